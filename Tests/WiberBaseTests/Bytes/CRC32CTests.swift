@@ -21,10 +21,10 @@ struct CRC32CTests {
 
     @Test func `the CPU's instruction and the portable loop agree at every length and place`() {
         var random = RandomSource(seed: 1)
-        let bytes = (0..<320).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        let bytes = (0..<4_820).map { _ in UInt8(truncatingIfNeeded: random.next()) }
         bytes.withUnsafeBytes { raw in
             for start in 0..<9 {
-                for count in 0..<300 {
+                for count in 0..<4_800 {
                     let part = UnsafeRawBufferPointer(rebasing: raw[start..<start + count])
                     let crc = UInt32(truncatingIfNeeded: random.next())
                     #expect(

@@ -29,6 +29,7 @@ package final class MemoryDisk: Disk {
         var operations = 0
         var syncs = 0
         var writes = 0
+        var bytesRead = 0
         var directorySyncs = 0
         var faultAt: Int?
         var fault = Fault.crash
@@ -53,6 +54,8 @@ package final class MemoryDisk: Disk {
     package var operations: Int { state.withLock { $0.operations } }
     package var syncs: Int { state.withLock { $0.syncs } }
     package var writes: Int { state.withLock { $0.writes } }
+    /// How many bytes reads have asked for.
+    package var bytesRead: Int { state.withLock { $0.bytesRead } }
     package var directorySyncs: Int { state.withLock { $0.directorySyncs } }
     package var paths: [String] { state.withLock { $0.names.keys.sorted() } }
 
@@ -166,6 +169,7 @@ package final class MemoryDisk: Disk {
         let bytes: [UInt8]? = state.withLock { state in
             guard let node = state.names[path], !state.isUnreadable else { return nil }
             let cache = state.nodes[node].cache
+            state.bytesRead += count
             return Array(cache[min(offset, cache.count)..<min(offset + count, cache.count)])
         }
         guard let bytes else { throw Self.failure("read", path) }

@@ -29,13 +29,37 @@ extension Chunk {
             }
         }
         guard count > made.erasedCount else { return nil }
+        return Chunk(made, erased: erased, count: count)
+    }
+
+    /// Reads a chunk as if all its bodies were erased: `bytes` need not reach further than
+    /// ``ChunkHeader/checkedLength``.
+    ///
+    /// - Throws: ``CodecError`` if header, table or removals are wrong.
+    public static func decodeWithoutBodies(
+        _ bytes: UnsafeRawBufferPointer
+    ) throws(CodecError) -> Chunk {
+        let header = try verifyIdentity(bytes)
+        _ = try removals(in: bytes, header)
+        var erased = [UInt8](bytes[..<header.checkedLength])
+        guard header.kind == .messages else { return Chunk(header: header, bytes: erased) }
+        for at in stride(from: ChunkHeader.size, to: header.removalsOffset, by: ChunkHeader.rowSize)
+        {
+            let length = bytes.loadUnaligned(fromByteOffset: at, as: UInt32.self).littleEndian
+            erased.setInteger(length | ChunkHeader.erasedRow, at: at)
+        }
+        return Chunk(header, erased: erased, count: header.count)
+    }
+
+    /// Lets the header of bytes in which `count` rows are marked say so.
+    private init(_ made: ChunkHeader, erased: consuming [UInt8], count: UInt32) {
         var header = made
         header.isErased = true
         header.erasedCount = count
         header.storedLength = UInt32(erased.count)
         erased.setInteger(ChunkHeader.erasedMagic, at: 0)
         erased.setInteger(header.storedLength, at: 12)
-        return Chunk(header: header, bytes: erased)
+        self.init(header: header, bytes: erased)
     }
 
     /// Checks header and table of a chunk with erased bodies against the checksum that it was made with.

@@ -14,6 +14,20 @@ public struct Chunk: Sendable {
     /// Index and term.
     public var id: EntryID { header.id }
 
+    /// The last message's time; the entry's if there is none.
+    public var lastTime: Timestamp { bytes.withUnsafeBytes { Self.lastTime(in: $0, header) } }
+
+    /// The same of a chunk in borrowed memory, of which header and table are enough.
+    public static func lastTime(
+        in chunk: UnsafeRawBufferPointer,
+        _ header: ChunkHeader
+    ) -> Timestamp {
+        guard header.count > 0 else { return header.baseTime }
+        var reader = ByteReader(chunk, at: header.removalsOffset - ChunkHeader.rowSize + 4)
+        let delta = (try? reader.integer(UInt32.self)) ?? 0
+        return Timestamp(header.baseTime.rawValue &+ UInt64(delta))
+    }
+
     /// Makes a chunk without messages.
     ///
     /// - Precondition: `header.kind` is not `messages`, and all fits ``ChunkHeader/lengthMax``.

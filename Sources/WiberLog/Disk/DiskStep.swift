@@ -103,6 +103,8 @@ enum DiskStep: Sendable {
         on disk: any Disk
     ) throws(DiskError) {
         var piece: [UInt8] = []
+        let length = chunks.reduce(0) { $0 + $1.bytes.count }
+        piece.reserveCapacity(min(length, pieceTarget + ChunkHeader.lengthMax))
         var written = 0
         for chunk in chunks {
             piece += chunk.bytes

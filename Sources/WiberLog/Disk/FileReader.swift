@@ -6,6 +6,8 @@ struct FileReader {
     static let window = 1 << 20
     /// How much is read at first: a header alone needs no more.
     static let firstWindow = 4 << 10
+    /// So much is worth a read of its own: what was read ahead of it would mostly be read twice.
+    static let large = 64 << 10
 
     let disk: any Disk
     let path: String
@@ -29,15 +31,22 @@ struct FileReader {
         let end = min(offset + count, size)
         guard offset < end else { return 0..<0 }
         if offset < start || end > start + buffer.count {
-            // Who reads on from here reads more.
-            let isNext = !buffer.isEmpty && offset >= start && offset - start <= Self.window
-            ahead = isNext ? min(ahead * 16, Self.window) : Self.firstWindow
+            ahead = readAhead(at: offset, count: count)
             buffer = []
             buffer = try read(at: offset, count: end - offset)
             start = offset
         }
         let loaded = min(end, start + buffer.count)
         return offset - start..<max(offset - start, loaded - start)
+    }
+
+    /// Who reads on in small steps reads more and more at once; who jumps begins anew.
+    private func readAhead(at offset: Int, count: Int) -> Int {
+        guard count < Self.large else { return 0 }
+        guard !buffer.isEmpty, offset >= start, offset <= start + buffer.count else {
+            return Self.firstWindow
+        }
+        return offset == start ? ahead : min(max(Self.firstWindow, ahead * 16), Self.window)
     }
 
     /// Reads ahead; a sector ahead that cannot be read is no failure of what was asked for.

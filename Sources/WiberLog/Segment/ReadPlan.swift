@@ -26,11 +26,14 @@ public struct ReadPlan: Sendable {
     var frame: SegmentFrame?
     /// Whether the file is written anew, so that how it is made does not matter.
     var isForRewrite = false
+    /// Of entries before this one only ids and removals matter: those without ids may come as if their
+    /// bodies were erased, which are neither read nor verified then.
+    public var bodiesFrom = LogIndex.zero
 
     /// Reads and verifies chunks, up to the byte budget or the end of the file, at least one.
     ///
     /// The first one holds the index or the sequence that was asked for, or is the first
-    /// after it; by time, it is the last one that begins earlier.
+    /// after it; by time, it is the first one that does not end earlier, or else the file's last.
     ///
     /// Chunks before a damaged one are returned without it: it comes first the next time.
     ///
@@ -41,42 +44,35 @@ public struct ReadPlan: Sendable {
         var reader = try SegmentReader.open(path, on: disk)
         if !isForRewrite { try reader.checkForm(of: group, header) }
         try frame?.check(&reader, of: group, trailer, sparseInterval: sparseInterval)
-        var (place, settled) = try firstPlace(&reader)
+        var place = try firstPlace(&reader)
         var chunks: [Chunk] = []
         var bytes = 0
         let end = min(end, isUnlisted ? reader.size : end)
         do throws(LogError) {
-            while place.offset < end, chunks.isEmpty || bytes < byteBudget || place.offset < settled
-            {
+            while place.offset < end, chunks.isEmpty || bytes < byteBudget {
                 let header = try reader.verify(place, of: group, isWhole: false)
-                if !isBefore(header) {
-                    if replacesLast(header, chunks) { chunks = [] }
-                    let length = Int(header.storedLength)
-                    guard chunks.isEmpty || bytes + length <= byteBudget else { break }
-                    chunks.append(try reader.chunk(place, of: group))
-                    bytes = chunks.count == 1 ? length : bytes + length
-                }
-                place = place.after(header)
+                defer { place = place.after(header) }
+                if chunks.isEmpty, try isBefore(header, at: place, &reader) { continue }
+                let withBodies = readsBodies(of: header)
+                bytes += withBodies ? Int(header.storedLength) : header.checkedLength
+                guard chunks.isEmpty || bytes <= byteBudget else { break }
+                chunks.append(try reader.chunk(place, header, withBodies: withBodies))
             }
         } catch {
-            if chunks.isEmpty || isByTime { throw error }
+            if chunks.isEmpty { throw error }
         }
         return chunks
     }
 
-    /// Whether what was read first may have to give way to a later chunk.
-    private var isByTime: Bool {
-        if case .time = start { return true }
-        return false
+    /// Bodies that come with the header anyway are verified, wanted or not.
+    private func readsBodies(of header: ChunkHeader) -> Bool {
+        header.index >= bodiesFrom || header.hasIDs || header.storedLength <= FileReader.firstWindow
     }
 
-    /// Where to start reading, and where no chunk can be one that ``replacesLast(_:_:)`` any more.
-    private func firstPlace(
-        _ reader: inout SegmentReader
-    ) throws(LogError) -> (ChunkPlace, settled: Int) {
-        let anywhere = isByTime ? Int.max : 0
-        if let place { return (place, anywhere) }
-        guard let trailer else { return (ChunkPlace(try reader.header()), anywhere) }
+    /// Where to start reading.
+    private func firstPlace(_ reader: inout SegmentReader) throws(LogError) -> ChunkPlace {
+        if let place { return place }
+        guard let trailer else { return ChunkPlace(try reader.header()) }
         var rows: [SparseRow] = []
         do throws(LogError) {
             rows = try reader.tables(trailer).sparse
@@ -86,9 +82,7 @@ public struct ReadPlan: Sendable {
         guard let row = Self.row(of: start, in: rows) else {
             throw .damaged([Damage(path: path, what: "the sparse index is empty")])
         }
-        let next = isByTime ? rows.first { $0.offset > row.offset } : nil
-        let settled = next.map { Int(clamping: $0.offset) } ?? anywhere
-        return (ChunkPlace(row, reader.spacing), settled)
+        return ChunkPlace(row, reader.spacing)
     }
 
     /// Where to start reading after a sparse index; `nil` if that is empty.
@@ -113,17 +107,16 @@ public struct ReadPlan: Sendable {
         }
     }
 
-    private func isBefore(_ header: ChunkHeader) -> Bool {
+    private func isBefore(
+        _ header: ChunkHeader,
+        at place: ChunkPlace,
+        _ reader: inout SegmentReader
+    ) throws(LogError) -> Bool {
         switch start {
         case .index(let index): header.index < index
         case .sequence(let sequence): header.nextSequence <= sequence
-        case .time: false
+        case .time(let time):
+            try reader.lastTime(at: place.offset, header) < time && place.after(header).offset < end
         }
-    }
-
-    /// By time: a later chunk that still begins before what was asked for.
-    private func replacesLast(_ header: ChunkHeader, _ chunks: [Chunk]) -> Bool {
-        guard case .time(let time) = start, chunks.count == 1 else { return false }
-        return header.baseTime < time
     }
 }

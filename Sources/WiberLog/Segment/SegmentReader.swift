@@ -63,9 +63,9 @@ struct SegmentReader {
         }
     }
 
-    /// Verifies the header of the chunk at `offset`, not the bodies.
+    /// Verifies the header of the chunk at `offset`, and reads no bodies.
     mutating func verifyIdentity(at offset: Int) throws(LogError) -> ChunkHeader {
-        let range = try loadChunk(at: offset)
+        let range = try load(at: offset, count: try claimedHeader(at: offset).checkedLength)
         return try verified(at: offset, range) { bytes throws(CodecError) in
             try Chunk.verifyIdentity(bytes)
         }
@@ -109,31 +109,48 @@ struct SegmentReader {
 
     /// Verifies all of the chunk that should stand at `place` and copies it out.
     mutating func chunk(_ place: ChunkPlace, of group: GroupID) throws(LogError) -> Chunk {
-        _ = try verify(place, of: group, isWhole: false)
+        try chunk(place, try verify(place, of: group, isWhole: false), withBodies: true)
+    }
+
+    /// Copies out the chunk at `place`, whose header is verified; its bodies are verified or left out.
+    mutating func chunk(
+        _ place: ChunkPlace,
+        _ header: ChunkHeader,
+        withBodies: Bool
+    ) throws(LogError) -> Chunk {
         do throws(LogError) {
-            return try chunk(at: place.offset)
+            if withBodies { return try chunk(at: place.offset) }
+            let range = try load(at: place.offset, count: header.checkedLength)
+            return try verified(at: place.offset, range) { bytes throws(CodecError) in
+                try Chunk.decodeWithoutBodies(bytes)
+            }
         } catch {
-            throw error.cured(by: .entry(group, place), path: path, offset: place.offset)
+            throw error.cured(by: .entry(header.group, place), path: path, offset: place.offset)
         }
+    }
+
+    /// When the chunk at `offset` ends, whose header has just been verified.
+    mutating func lastTime(at offset: Int, _ header: ChunkHeader) throws(LogError) -> Timestamp {
+        let range = try load(at: offset, count: header.checkedLength)
+        return try verified(at: offset, range) { Chunk.lastTime(in: $0, header) }
     }
 
     /// The length that the chunk at `offset` claims; `nil` if not even that can be read.
     mutating func claimedLength(at offset: Int) -> Int? {
-        guard let fixed = try? load(at: offset, count: ChunkHeader.size) else { return nil }
-        let header = try? verified(at: offset, fixed) { bytes throws(CodecError) in
+        (try? claimedHeader(at: offset)).map { Int($0.storedLength) }
+    }
+
+    /// A header whose fields are in their ranges, and that no checksum has vouched for yet.
+    private mutating func claimedHeader(at offset: Int) throws(LogError) -> ChunkHeader {
+        let fixed = try load(at: offset, count: ChunkHeader.size)
+        return try verified(at: offset, fixed) { bytes throws(CodecError) in
             var fields = ByteReader(bytes)
             return try ChunkHeader.decode(&fields)
         }
-        return header.map { Int($0.storedLength) }
     }
 
     private mutating func loadChunk(at offset: Int) throws(LogError) -> Range<Int> {
-        let fixed = try load(at: offset, count: ChunkHeader.size)
-        let length = try verified(at: offset, fixed) { bytes throws(CodecError) in
-            var fields = ByteReader(bytes)
-            return Int(try ChunkHeader.decode(&fields).storedLength)
-        }
-        return try load(at: offset, count: length)
+        try load(at: offset, count: Int(try claimedHeader(at: offset).storedLength))
     }
 
     private mutating func load(at offset: Int, count: Int) throws(LogError) -> Range<Int> {

@@ -61,6 +61,7 @@ extension LogStore {
     }
 
     /// Whether there may be something to flush: most turns have nothing, and should cost nothing.
+    @inline(__always)
     private var hasFlushWork: Bool {
         !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.free.isEmpty
             || !wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty || !repairs.isEmpty

@@ -109,11 +109,13 @@ extension LogStore {
         !queue.isEmpty || !changedHard.isEmpty || !registrations.isEmpty || isSuperblockChanged
     }
 
+    @inline(__always)  // A call would copy the store, in each turn.
     private var hasWork: Bool {
         !queue.isEmpty || !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty
             || isSuperblockChanged || isSealRequested || !wal.releasing.isEmpty
             || !healing.isEmpty || !marks.isEmpty || !written.isEmpty || !ended.isEmpty
-            || !pinnedByUncommitted.isEmpty || wal.mustRoll(for: BatchHeader.size)
+            || !wal.full.isEmpty && !pinnedByUncommitted.isEmpty
+            || wal.mustRoll(for: BatchHeader.size)
     }
 
     /// Groups that keep the oldest full file from being used again by entries that cannot be
@@ -252,6 +254,7 @@ extension LogStore {
 
     /// Hard states go ahead of the entries, so that a log never has a term above its hard state.
     private mutating func takeHard(_ parts: inout Parts) {
+        guard !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty else { return }
         var numbers = changedEnds.union(registrations)
         for (slot, position) in changedHard.sorted(by: { $0.key < $1.key })
         where position <= takenTotal {

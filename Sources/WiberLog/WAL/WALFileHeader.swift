@@ -60,10 +60,15 @@ struct WALFile: Equatable, Sendable {
     static let firstOffset = 4_096
 
     /// 1, 2, 3 …: says nothing about the order of use.
-    var number: UInt64
+    let number: UInt64
     var size: Int
+    let path: String
 
-    var path: String { Self.path(of: number) }
+    init(number: UInt64, size: Int) {
+        self.number = number
+        self.size = size
+        path = Self.path(of: number)
+    }
 
     static func path(of number: UInt64) -> String {
         let digits = String(number)

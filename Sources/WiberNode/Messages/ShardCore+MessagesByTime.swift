@@ -11,7 +11,7 @@ extension ShardCore {
     func continueRead(_ id: UInt64, since start: Timestamp, _ slot: Int) {
         for _ in 0..<Self.chunksAtOnce {
             guard let read = messageReads[id] else { return }
-            switch read.next.map({ place(of: $0, slot) }) ?? place(at: start, slot) {
+            switch read.next.map({ place(of: $0, slot, byteBudget: 1) }) ?? place(at: start, slot) {
             case .chunk(let chunk): if look(for: id, since: start, in: [chunk], slot) { return }
             case .plan(let plan):
                 messageReads[id]?.reading = Sequence(.max)

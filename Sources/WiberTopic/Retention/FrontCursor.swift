@@ -107,15 +107,4 @@ extension Chunk {
             }
         }
     }
-
-    /// The last message's time; the entry's if there is none.
-    var lastTime: Timestamp {
-        guard header.count > 0 else { return header.baseTime }
-        let row = ChunkHeader.size + (Int(header.count) - 1) * ChunkHeader.rowSize
-        let delta = bytes.withUnsafeBytes { raw -> UInt32 in
-            var reader = ByteReader(raw, at: row + 4)
-            return (try? reader.integer(UInt32.self)) ?? 0
-        }
-        return Timestamp(header.baseTime.rawValue &+ UInt64(delta))
-    }
 }

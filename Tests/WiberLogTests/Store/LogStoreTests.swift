@@ -72,9 +72,11 @@ struct LogStoreTests {
                 let found = try driver.resolve(driver.store.index(group, of: sequence))
                 #expect(found?.id == header.id)
             }
-            let time = Timestamp(header.baseTime.rawValue + 1)
-            let found = try driver.resolve(driver.store.index(group, at: time))
-            #expect(found?.id == header.id)
+            let found = try driver.resolve(driver.store.index(group, at: chunk.lastTime))
+            // Where a chunk begins the one before it may be named: the message is after that.
+            #expect(
+                found?.id == header.id || header.count == 1 && found?.id.index.next == header.index
+            )
             let early = try #require(driver.store.firstIndex(group, since: header.baseTime))
             #expect(early <= header.index)
         }

@@ -7,15 +7,12 @@ extension EndToEnd {
     /// `./dev check` runs a hundredth or less of it, `./dev bench` all.
     @Suite("Benchmarks of size")
     struct SizeBenchmarks {
-        /// A start reads what may have ids that count: what was published within the window.
-        @Test(arguments: [(1_000_000, "2m", 2.0), (10_000_000, "1s", 1.0)])
+        /// All of it is within the `dedup` window, in which a start looks for ids.
+        @Test(arguments: [1_000_000, 10_000_000])
         func `a long topic opens at once, and any message of it is read at once`(
-            messages: Int,
-            window: String,
-            limit: Double
+            messages: Int
         ) throws {
-            let topic = "  - { name: long, dedup: { window: \(window) } }\n"
-            let cluster = try Cluster.started(nodes: 1, topics: topic)
+            let cluster = try Cluster.started(nodes: 1, topics: "  - { name: long }\n")
             let node = cluster.nodes[0]
             try node.client().store("long", "first")
             let count = Settings.isBench ? messages : 50_000
@@ -37,19 +34,55 @@ extension EndToEnd {
                     """
                 )
                 #expect(last.messages.map(\.sequence) == [count + 1])
-                #expect(seconds < (Settings.isBench ? limit : 10))
+                #expect(seconds < (Settings.isBench ? 1 : 10))
                 #expect(megabytes < 100)
             }
+            try readBySequence(node, count)
+            try readByTime(node, count)
+        }
+
+        private func readBySequence(_ node: Node, _ count: Int) throws {
             let client = try node.client()
             let times = try (0..<2_000).map { _ in
                 let sequence = Int.random(in: 1...count)
-                let start = ContinuousClock.now
-                let line = try client.request("HISTORY long \(sequence) 1")
-                let seconds = (ContinuousClock.now - start).seconds
+                var line = ""
+                let took = try ContinuousClock().measure {
+                    line = try client.request("HISTORY long \(sequence) 1")
+                }
                 #expect(line.contains("\"sequence\":\(sequence),"))
-                return seconds
+                return took.seconds
             }
             print("One of \(count) messages by sequence: \(Int(median(times) * 1_000_000)) µs")
+            if Settings.isBench { #expect(median(times) < 0.001) }
+        }
+
+        /// By HTTP on one connection; as messages come in bursts, most times lie between two chunks.
+        private func readByTime(_ node: Node, _ count: Int) throws {
+            let style = Date.ISO8601FormatStyle(includingFractionalSeconds: true)
+            let ends = try [1, count].map { sequence in
+                let found = try node.client().history("long", from: sequence, limit: 1).messages
+                return try style.parse(try #require(found.first).time.prefix(23) + "Z")
+            }
+            let socket = try Socket(port: node.httpPort)
+            let times = try (0..<2_000).map { _ in
+                let since = style.format(
+                    ends[0] + .random(in: 0...ends[1].timeIntervalSince(ends[0]))
+                )
+                let request =
+                    "GET /api/topics/long/messages?since=\(since) HTTP/1.1\r\nHost: localhost\r\n\r\n"
+                var reply: [UInt8] = []
+                let took = try ContinuousClock().measure {
+                    try socket.send(Array(request.utf8))
+                    while !reply.suffix(2).contains(UInt8(ascii: "}")) {
+                        try socket.receive(into: &reply, within: .seconds(10))
+                    }
+                }
+                let body = Data(reply.drop { $0 != UInt8(ascii: "{") })
+                let message = try JSON.decode(History.Message.self, from: body)
+                #expect(message.time >= String(since.dropLast()))
+                return took.seconds
+            }
+            print("One of \(count) messages by time: \(Int(median(times) * 1_000_000)) µs")
             if Settings.isBench { #expect(median(times) < 0.001) }
         }
 

@@ -83,6 +83,25 @@ struct TopicTests {
         #expect(later.map { Reply($0) } == [.duplicate(2), .duplicate(1), .stored(3)])
     }
 
+    @Test(arguments: [TopicConfiguration.DedupKey.id, .content])
+    func `a start finds what it must remember among long messages in segments`(
+        key: TopicConfiguration.DedupKey
+    ) {
+        let lab = lab { $0.dedupKey = key }
+        let lines = (1...60).map { number in
+            (number % 10 == 3 ? "PUBID news id-\(number)" : "PUB news") + " \(number)"
+                + String(repeating: ".", count: 6_000)
+        }
+        for line in lines { _ = lab.ask(node: 0, line) }
+        for place in 0..<3 { lab.cutPower(place) }
+        for place in 0..<3 { lab.start(place) }
+        #expect(lab.run { lab.isSettled("news") })
+        for (number, line) in zip(1..., lines) where key == .content || line.hasPrefix("PUBID") {
+            #expect(lab.ask(node: 1, line) == ["OK \(number) duplicate"])
+        }
+        #expect(lab.ask(node: 2, "PUB news new") == ["OK 61"])
+    }
+
     @Test func `an id is taken again once its window has passed`() {
         let lab = lab {
             $0.dedupKey = .id

@@ -27,29 +27,23 @@ public struct Timestamp: Identifier {
         let month = monthFromMarch < 10 ? monthFromMarch + 3 : monthFromMarch - 9
         let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
         let secondOfDay = seconds % 86_400
-        append(year, digits: 4, to: &bytes)
-        bytes.append(UInt8(ascii: "-"))
-        append(month, digits: 2, to: &bytes)
-        bytes.append(UInt8(ascii: "-"))
-        append(dayOfYear - (153 * monthFromMarch + 2) / 5 + 1, digits: 2, to: &bytes)
-        bytes.append(UInt8(ascii: "T"))
-        append(secondOfDay / 3_600, digits: 2, to: &bytes)
-        bytes.append(UInt8(ascii: ":"))
-        append(secondOfDay / 60 % 60, digits: 2, to: &bytes)
-        bytes.append(UInt8(ascii: ":"))
-        append(secondOfDay % 60, digits: 2, to: &bytes)
-        bytes.append(UInt8(ascii: "."))
-        append(rawValue % 1_000_000_000, digits: 9, to: &bytes)
-        bytes.append(UInt8(ascii: "Z"))
-    }
-
-    private func append(_ value: UInt64, digits: Int, to bytes: inout [UInt8]) {
         let start = bytes.count
-        bytes.append(contentsOf: repeatElement(UInt8(ascii: "0"), count: digits))
-        var rest = value
-        for place in stride(from: start + digits - 1, through: start, by: -1) {
-            bytes[place] = UInt8(ascii: "0") + UInt8(rest % 10)
-            rest /= 10
+        bytes.appendLiteral("0000-00-00T00:00:00.000000000Z")
+        bytes.withUnsafeMutableBufferPointer { text in
+            func write(_ value: UInt64, _ places: Range<Int>) {
+                var rest = value
+                for place in places.reversed() {
+                    text[start + place] += UInt8(rest % 10)
+                    rest /= 10
+                }
+            }
+            write(year, 0..<4)
+            write(month, 5..<7)
+            write(dayOfYear - (153 * monthFromMarch + 2) / 5 + 1, 8..<10)
+            write(secondOfDay / 3_600, 11..<13)
+            write(secondOfDay / 60 % 60, 14..<16)
+            write(secondOfDay % 60, 17..<19)
+            write(rawValue % 1_000_000_000, 20..<29)
         }
     }
 }

@@ -2,7 +2,9 @@ import WiberBase
 import WiberWire
 
 /// One client's connection.
-struct Session {
+///
+/// A reference: a copy that lives while something is appended would copy the buffers, too.
+final class Session {
     /// A client's place in a topic that it follows.
     struct Subscription {
         let group: GroupID

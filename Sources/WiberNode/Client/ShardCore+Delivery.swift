@@ -127,10 +127,11 @@ extension ShardCore {
 
     /// Lends a session's output buffer without copying it.
     func withOut(of connection: ConnectionID, _ body: (inout [UInt8]) -> Void) {
-        guard var out = sessions[connection]?.out else { return }
-        sessions[connection]?.out = []
+        guard let session = sessions[connection] else { return }
+        var out = session.out
+        session.out = []
         body(&out)
-        sessions[connection]?.out = out
+        session.out = out
     }
 
     /// Where a connection's subscription is; `nil` once it has ended, or its topic is followed anew.

@@ -181,10 +181,8 @@ extension ShardCore {
 
     /// Answers a request at once, or once its turn has come.
     func reply(_ connection: ConnectionID, _ text: [UInt8]) {
-        guard sessions[connection] != nil else { return }
-        withOut(of: connection) { out in
-            sessions[connection]?.replies.add(reply: text, into: &out)
-        }
+        guard let session = sessions[connection] else { return }
+        session.replies.add(reply: text, into: &session.out)
         touch(connection)
     }
 
@@ -220,16 +218,15 @@ extension ShardCore {
     func flushSessions() {
         let touched = touchedSessions
         touchedSessions.removeAll(keepingCapacity: true)
-        for connection in touched where sessions[connection] != nil {
-            sessions[connection]?.isTouched = false
+        for connection in touched {
+            guard let session = sessions[connection] else { continue }
+            session.isTouched = false
             if let client = nats.clients[connection] {
                 acknowledgeStored(client)
                 continue
             }
-            withOut(of: connection) { out in
-                sessions[connection]?.replies.drain(into: &out)
-            }
-            if let session = sessions[connection], !isCongested(session), mayGoOn(session) {
+            session.replies.drain(into: &session.out)
+            if !isCongested(session), mayGoOn(session) {
                 if nats.pendingBytes < nats.turnBytes {
                     setReading(connection, true)
                     parseInbox(connection)
@@ -244,14 +241,14 @@ extension ShardCore {
 
     private func flush(_ connection: ConnectionID) {
         guard let session = sessions[connection] else { return }
-        if !session.out.isEmpty {
-            counters.clientBytesSent += UInt64(session.out.count)
-            emit(.write(connection, session.out))
-            sessions[connection]?.out = []
-        }
         // What is left in the inbox of a client that keeps up is half a line, and stays that; behind a
         // long reply that is still on its way whole requests may wait.
         let isHalfLine = session.inbox.isEmpty || !isCongested(session) && !holdsRequests
+        if !session.out.isEmpty {
+            counters.clientBytesSent += UInt64(session.out.count)
+            emit(.write(connection, session.out))
+            session.out = []
+        }
         let isDone =
             session.isQuitting || (session.hasInputEnded && session.isReading && isHalfLine)
         if isDone, session.replies.requestCount == 0 {

@@ -4,7 +4,9 @@ import WiberTopic
 import WiberWire
 
 /// A Raft group on this node: consensus, the topic's state, and who waits for what.
-struct Group {
+///
+/// A reference that only its shard holds: as a value, a look at one field often copied all 2.5 KB.
+final class Group {
     /// Somebody who waits until an entry is committed.
     struct Waiter {
         enum Answer {
@@ -127,6 +129,22 @@ struct Group {
     /// Log time may not run ahead of this plus what has passed since (rule 15).
     var electedAt: (wall: Timestamp, now: Instant)?
 
+    /// A group whose replica on this node, if there is one, is not in use yet.
+    init(
+        id: GroupID,
+        configuration: TopicConfiguration,
+        replicas: [NodeID],
+        firstReplicas: [NodeID],
+        topic: TopicState
+    ) {
+        self.id = id
+        self.configuration = configuration
+        nameBytes = Array(configuration.name.utf8)
+        self.replicas = replicas
+        self.firstReplicas = firstReplicas
+        self.topic = topic
+    }
+
     /// The member of its group that this node is; `nil` without a replica here.
     var memberID: NodeID? { raft?.id }
     /// The last entry of its log.
@@ -159,7 +177,7 @@ struct Group {
     /// Whether this node leads the group, and an entry of its own term is committed.
     var isTermCommitted: Bool { raft?.isTermCommitted ?? false }
     /// Steps its consensus; returns when that wants to be stepped again.
-    mutating func step(
+    func step(
         _ input: Input,
         _ now: Instant,
         _ liveness: Liveness,

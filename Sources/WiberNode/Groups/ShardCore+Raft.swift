@@ -13,21 +13,11 @@ extension ShardCore {
         guard groups[slot].raft != nil else { return }
         var effects: [Effect] = []
         groups[slot].stepCount &+= 1
-        let before = raftWatcher == nil ? nil : groups[slot].raft
-        let deadline = groups[slot].step(input, time.now, liveness, &effects)
-        if let raftWatcher, let before, let after = groups[slot].raft {
-            raftWatcher(
-                RaftStep(
-                    group: groups[slot].id,
-                    count: groups[slot].stepCount,
-                    input: input,
-                    effects: effects,
-                    before: before,
-                    after: after
-                )
-            )
+        if let raftWatcher {
+            step(slot, input, &effects, watchedBy: raftWatcher)
+        } else {
+            noteDeadline(slot, groups[slot].step(input, time.now, liveness, &effects))
         }
-        noteDeadline(slot, deadline)
         // Before anything of another leader is taken in: what waits may be replaced by it.
         if !groups[slot].isLeader,
             !groups[slot].waiters.isEmpty || !groups[slot].purges.isEmpty
@@ -37,6 +27,28 @@ extension ShardCore {
         }
         for effect in effects { perform(effect, slot, chunks) }
         if !effects.isEmpty { markDirty(slot) }
+    }
+
+    private func step(
+        _ slot: Int,
+        _ input: Input,
+        _ effects: inout [Effect],
+        watchedBy watcher: (RaftStep) -> Void
+    ) {
+        let group = groups[slot]
+        let before = group.raft
+        noteDeadline(slot, group.step(input, time.now, liveness, &effects))
+        guard let before, let after = group.raft else { return }
+        watcher(
+            RaftStep(
+                group: group.id,
+                count: group.stepCount,
+                input: input,
+                effects: effects,
+                before: before,
+                after: after
+            )
+        )
     }
 
     /// Consensus of a group may want to be stepped at another time.

@@ -61,9 +61,15 @@ extension ShardCore {
     }
 
     /// Reads entries at the start, where blocking is fine.
-    private func chunks(_ id: GroupID, from: LogIndex, through: LogIndex) -> [Chunk]? {
+    private func chunks(
+        _ id: GroupID,
+        from: LogIndex,
+        through: LogIndex,
+        bodiesFrom: LogIndex = .zero
+    ) -> [Chunk]? {
         if let chunk = store.chunk(id, at: from) { return [chunk] }
-        guard let plan = store.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
+        guard var plan = store.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
+        plan.bodiesFrom = bodiesFrom
         guard let chunks = try? startupReader(plan) else {
             // The same again where it does not block, and where damage is repaired.
             startRead(plan, for: .rebuild(id))
@@ -81,13 +87,11 @@ extension ShardCore {
         replicas: [NodeID],
         first: [NodeID]
     ) -> Int {
-        var group = Group(
+        let group = Group(
             id: id,
             configuration: configuration,
-            nameBytes: Array(configuration.name.utf8),
             replicas: replicas,
             firstReplicas: first,
-            raft: nil,
             topic: emptyTopic(id, configuration)
         )
         group.leaderHint = replicas.first { $0.node != selfID }?.node
@@ -197,10 +201,13 @@ extension ShardCore {
         let newest = committed == .zero ? first : committed
         // From here on every entry counts, and before only what removes messages.
         let whole = min(newest, dedupStart(slot, first: first, last: last) ?? newest)
+        let bodiesFrom = groups[slot].configuration.dedupKey == .content ? whole : newest
         var index = max(first, groups[slot].skippedTo)
         while index <= last {
             if index < whole { index = min(whole, firstRemovals(id, from: index) ?? whole) }
-            guard let chunks = chunks(id, from: index, through: last), let end = chunks.last else {
+            guard let chunks = chunks(id, from: index, through: last, bodiesFrom: bodiesFrom),
+                let end = chunks.last
+            else {
                 return false
             }
             for chunk in chunks {

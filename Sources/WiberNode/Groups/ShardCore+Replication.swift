@@ -111,6 +111,7 @@ extension ShardCore {
     /// A message with its sender and its receiver, as members of the group.
     private func letter(_ message: RaftMessage, _ slot: Int, to node: NodeID) -> [UInt8] {
         var bytes: [UInt8] = []
+        bytes.reserveCapacity(96)
         bytes.appendInteger(groups[slot].memberID?.rawValue ?? 0)
         bytes.appendInteger(node.rawValue)
         RaftMessageCodec.encode(message, into: &bytes)

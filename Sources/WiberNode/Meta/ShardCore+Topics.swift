@@ -97,10 +97,8 @@ extension Group {
         return Group(
             id: GroupID(.max),
             configuration: configuration,
-            nameBytes: [],
             replicas: [],
             firstReplicas: [],
-            raft: nil,
             topic: TopicState(configuration: configuration, budget: budget)
         )
     }

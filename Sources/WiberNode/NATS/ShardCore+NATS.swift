@@ -7,16 +7,16 @@ import WiberWire
 extension ShardCore {
     /// The first bytes of a connection said that it speaks NATS.
     func openNATS(_ session: Session, _ bytes: [UInt8]) {
-        sessions[session.connection]?.inbox = []
-        sessions[session.connection]?.out = []
-        sessions[session.connection]?.isUndecided = false
-        sessions[session.connection]?.replies.isUnordered = true
+        session.inbox = []
+        session.isUndecided = false
+        session.replies.isUnordered = true
         let client = NATSClient(
             connection: session.connection,
             address: session.address,
             now: time.now
         )
         client.output.tail = session.out
+        session.out = []
         client.infoVersion = session.infoVersion
         nats.clients[client.connection] = client
         nats.touch(client)

@@ -13,7 +13,7 @@ public enum PeerHealth: String, Sendable {
 }
 
 /// What a node knows about another one.
-struct Peer {
+final class Peer {
     /// Where the lane towards it stands; it carries our frames only, theirs come on their lane.
     enum Lane: Equatable {
         /// Nothing until the time to dial comes.
@@ -87,7 +87,7 @@ struct Peer {
     }
 
     /// Takes over where the node is; `nil`: there is no such node.
-    mutating func take(_ address: NodeAddress?) {
+    func take(_ address: NodeAddress?) {
         isPresent = address != nil
         if let address { self.address = address }
     }

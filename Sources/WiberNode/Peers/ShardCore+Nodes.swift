@@ -60,7 +60,7 @@ extension ShardCore {
 
     private func growPeers(to count: Int) {
         while peers.count < count {
-            var peer = Peer(
+            let peer = Peer(
                 id: NodeID(UInt64(peers.count + 1)),
                 address: NodeAddress(
                     name: "unknown",

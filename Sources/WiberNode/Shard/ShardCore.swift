@@ -377,8 +377,8 @@ public final class ShardCore {
     }
 
     func touch(_ connection: ConnectionID) {
-        guard sessions[connection]?.isTouched == false else { return }
-        sessions[connection]?.isTouched = true
+        guard let session = sessions[connection], !session.isTouched else { return }
+        session.isTouched = true
         touchedSessions.append(connection)
     }
 

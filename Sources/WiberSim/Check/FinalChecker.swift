@@ -105,7 +105,7 @@ extension World {
         chunk.forEachMessage { message in
             let text = ledger.topics[view.name]?.texts[message.sequence.rawValue]
             checker.require(
-                text?.elementsEqual(message.body.payload) ?? false,
+                text?.isSame(as: message.body.payload) ?? false,
                 "replicas are equal",
                 "\(machine.name) holds another \(message.sequence) of \(view.name)"
             )

@@ -43,4 +43,19 @@ extension ArraySlice<UInt8> {
     func place(of byte: UInt8) -> Int? {
         withUnsafeBytes { ByteSearch.firstIndex(of: byte, in: $0, from: 0) }.map { startIndex + $0 }
     }
+
+    /// Takes what stands before the first space, and the space.
+    mutating func takeWord() -> String {
+        let end = place(of: UInt8(ascii: " ")) ?? endIndex
+        defer { self = self[end...].dropFirst() }
+        return String(decoding: self[..<end], as: UTF8.self)
+    }
+}
+
+extension [UInt8] {
+    /// As `elementsEqual`, but without a way out in the middle, so that many bytes are compared at a time.
+    func isSame(as other: UnsafeRawBufferPointer) -> Bool {
+        count == other.count
+            && withUnsafeBytes { own in own.indices.reduce(0) { $0 | (own[$1] ^ other[$1]) } == 0 }
+    }
 }

@@ -213,7 +213,7 @@ final class SimClient {
         if line.starts(with: "MSG ".utf8) { return message(line, world) }
         guard let request = nextRequest(line, world) else { return }
         switch request {
-        case .publish(let publish): answered(publish, String(decoding: line, as: UTF8.self), world)
+        case .publish(let publish): answered(publish, line, world)
         case .history(let request): history(request, line, world)
         case .subscribe(let topic):
             if !line.starts(with: "OK".utf8) { subscriptions.removeAll { $0.topic == topic } }
@@ -253,12 +253,13 @@ final class SimClient {
         case refused
     }
 
-    private func answered(_ publish: Publish, _ text: String, _ world: World) {
-        let words = text.split(separator: " ")
-        if words.first == "OK", words.count >= 2, let sequence = UInt64(words[1]) {
-            answered(publish, .stored(sequence, isDuplicate: words.count == 3), world)
+    private func answered(_ publish: Publish, _ line: ArraySlice<UInt8>, _ world: World) {
+        var rest = line
+        let (first, second) = (rest.takeWord(), rest.takeWord())
+        if first == "OK", let sequence = UInt64(second) {
+            answered(publish, .stored(sequence, isDuplicate: !rest.isEmpty), world)
         } else {
-            let isUnknown = words.first == "ERR" && words.count > 1 && words[1] == "UNKNOWN"
+            let isUnknown = first == "ERR" && second == "UNKNOWN"
             answered(publish, isUnknown ? .unknown : .refused, world)
         }
     }
@@ -338,7 +339,7 @@ final class SimClient {
     ) {
         let stored = world.ledger.topics[topic]?.texts[sequence]
         world.checker.require(
-            stored.map { $0[...] == data } ?? false,
+            data.withUnsafeBytes { stored?.isSame(as: $0) ?? false },
             check,
             "\(name) got \(String(decoding: data, as: UTF8.self)) at \(sequence) of \(topic), where"
                 + " \(stored.map { String(decoding: $0, as: UTF8.self) } ?? "nothing") is"
@@ -346,14 +347,15 @@ final class SimClient {
     }
 
     private func message(_ line: ArraySlice<UInt8>, _ world: World) {
-        let words = line.split(separator: UInt8(ascii: " "), maxSplits: 4)
-        guard words.count == 5, let sequence = UInt64(String(decoding: words[2], as: UTF8.self))
+        var rest = line.dropFirst("MSG ".utf8.count)
+        let topic = rest.takeWord()
+        guard let sequence = UInt64(rest.takeWord()),
+            let timeEnd = rest.place(of: UInt8(ascii: " "))
         else {
             let text = String(decoding: line, as: UTF8.self)
             return world.checker.require(false, "subscription", "\(name) got \(text)")
         }
-        let topic = String(decoding: words[1], as: UTF8.self)
-        check(topic, sequence, words[4], "subscription", world)
+        check(topic, sequence, rest[(timeEnd + 1)...], "subscription", world)
         guard let place = subscriptions.firstIndex(where: { $0.topic == topic }) else { return }
         // Messages that have left the topic are passed over.
         let next = subscriptions[place].next

@@ -53,7 +53,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
     package func list(_ directory: String) throws(DiskError) -> [String] {
         let prefix = directory.isEmpty ? "" : directory + "/"
         var found: Set<String> = []
-        for path in directories.union(names.keys)
+        for path in Array(directories) + names.keys
         where path.hasPrefix(prefix) && path.utf8.count > prefix.utf8.count {
             let rest = path.utf8.dropFirst(prefix.utf8.count)
             found.insert(String(Substring(rest.prefix { $0 != Self.slash })))
@@ -85,7 +85,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
         let grows = offset + bytes.count > file?.bytes.count ?? 0
         let isCut = try begin("write", path, needsRoom: grows)
         guard let file else { throw Self.error("write", path, 2) }
-        if path.hasPrefix("wal/") { newestWAL = path }
+        if path.utf8.starts(with: "wal/".utf8) { newestWAL = path }
         let count = isCut ? random.place(bytes.count + 1) : bytes.count
         file.write(UnsafeRawBufferPointer(rebasing: bytes[..<count]), at: offset)
         if isCut { throw Self.error("write", path, 5) }

@@ -45,6 +45,7 @@ public enum FrameWriter {
         _ bytes: inout [UInt8]
     ) -> Int {
         let start = bytes.count
+        if start == 0 { bytes.reserveCapacity(224) }  // Most turns say no more to a node.
         bytes.appendInteger(UInt32(0))
         bytes.append(kind.rawValue)
         bytes.append(kind.isGreeting && version > 4 ? WireVersions.greeting : version)

@@ -27,8 +27,8 @@ extension SafetyChecker {
                 "durable log",
                 "\(machine.name) starts with an empty disk"
             )
-            // What it had acknowledged before may still be on its way.
-            machine.lost = machine.durable.mapValues(\.through)
+            // What it had acknowledged may still be on its way, also that of the disk before the last.
+            machine.lost.merge(machine.durable.mapValues(\.through)) { _, new in new }
             machine.durable = [:]
             machine.sealed = [:]
         }

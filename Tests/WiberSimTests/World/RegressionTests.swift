@@ -346,6 +346,20 @@ struct RegressionTests {
             scenario: .wipes,
             name: "the simulator lost one of the two disks that knew that a cluster was to form"
         ),
+        Regression(
+            seed: 703_011_703,
+            scenario: .absences,
+            name: "the checker counted on a segment that was damaged just before the heal"
+        ),
+        Regression(
+            seed: 703_014_851,
+            scenario: .absences,
+            name: "the checker counted on a replica whose damage showed only when it was read"
+        ),
+        Regression(
+            seed: 711_014_010,
+            name: "a second wipe let the checker forget what the first disk had acknowledged"
+        ),
     ]
 
     @Test(arguments: all)

@@ -73,7 +73,7 @@ extension EndToEnd {
     }
 }
 
-/// `wiber bench lines` with messages of 128 bytes and 5,000 unacknowledged.
+/// `wiber bench lines` unless told otherwise with messages of 128 bytes and 5,000 unacknowledged.
 struct LoadGenerator {
     struct Run: Decodable {
         let messages: Int
@@ -83,11 +83,18 @@ struct LoadGenerator {
 
     /// Publishes to one node; fails unless every message is acknowledged.
     @discardableResult
-    static func run(_ node: Node, topic: String, messages: Int) throws -> Run {
+    static func run(
+        _ node: Node,
+        topic: String,
+        messages: Int,
+        size: Int = 128,
+        window: Int = 5_000
+    ) throws -> Run {
         let command = try Command.wiber(
             [
-                "bench", "lines", topic, "--messages", "\(messages)", "--size", "128", "--window",
-                "5000", "--server", "nats://127.0.0.1:\(node.port)", "--output", "json",
+                "bench", "lines", topic, "--messages", "\(messages)", "--size", "\(size)",
+                "--window",
+                "\(window)", "--server", "nats://127.0.0.1:\(node.port)", "--output", "json",
             ],
             within: .seconds(300)
         )

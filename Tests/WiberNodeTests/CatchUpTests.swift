@@ -108,7 +108,7 @@ struct CatchUpTests {
         #expect(lab.counters(2).catchUps > 0)
     }
 
-    @Test func `the parts grow as long as commits hardly feel it`() {
+    @Test func `the parts grow as long as commits hardly feel it, and the pauses when they do`() {
         var pace = CatchUpPace()
         var now = Instant.zero + .seconds(10)
         /// Two seconds in which a commit takes 1 ms, and so many while others fetch.
@@ -118,7 +118,7 @@ struct CatchUpTests {
                 pace.sweep(at: start)
                 let isOpen = isFetching && pace.mayOffer(at: start)
                 if isOpen { pace.offered() }
-                pace.proposed(LogIndex(step), of: GroupID(7), at: start)
+                pace.appended(LogIndex(step), of: GroupID(7), at: start)
                 let end = start + .milliseconds(isOpen ? milliseconds : 1)
                 pace.committed(GroupID(7), through: LogIndex(step), at: end)
             }
@@ -126,10 +126,24 @@ struct CatchUpTests {
             pace.sweep(at: now)
             return pace.percent
         }
-        #expect((0..<5).map { _ in round(1) } == [200, 400, 800, 1_600, 1_600])
-        #expect((0..<2).map { _ in round(2) } == [1_200, 900])
-        #expect((0..<9).map { _ in round(2) }.last == 100)
-        #expect(round(1) == 200 && round(1, isFetching: false) == 100)
+        #expect((0..<6).map { _ in round(1) } == [100, 200, 400, 800, 1_600, 1_600])
+        #expect(pace.stretched(20) == 20)
+        #expect((0..<2).map { _ in round(2) } == [800, 400])
+        #expect((0..<9).map { _ in round(2) }.last == 20)
+        #expect(pace.stretched(20) == 100)
+        #expect(round(1) == 40 && round(1, isFetching: false) == 50)
+    }
+
+    @Test func `who waits for one small message after the other is spared, too`() {
+        var load = PublishLoad()
+        let now = Instant.zero + .seconds(5)
+        load.note(0, at: now)
+        load.waited(.milliseconds(8))
+        load.note(400, at: now + .milliseconds(100))
+        #expect(load.isIdle)
+        for _ in 0..<20 { load.waited(.milliseconds(4)) }
+        load.note(4_400, at: now + .milliseconds(200))
+        #expect(!load.isIdle)
     }
 
     @Test func `the load is what the log gets in a tenth of a second`() {

@@ -53,7 +53,8 @@ struct PullOffer {
 
 /// How much is published, as this node's log sees it: what others fetch must leave room for it.
 struct PublishLoad {
-    /// Below that, in a tenth of a second, nobody publishes who would notice.
+    /// Below that, in a tenth of a second, nobody publishes who would notice, unless commits are
+    /// waited for half of the time: one small message after the other is few bytes.
     private static let idleBytes: UInt64 = 16 << 10
     private static let interval = Instant.Span.milliseconds(100)
 
@@ -65,6 +66,10 @@ struct PublishLoad {
     /// Nobody has published for a second.
     private(set) var isIdle = true
     private var busyAt = Instant.zero
+    private var waitedNanoseconds: UInt64 = 0
+
+    /// A publisher has waited for a commit.
+    mutating func waited(_ span: Instant.Span) { waitedNanoseconds &+= span.nanoseconds }
 
     mutating func note(_ appended: UInt64, at now: Instant) {
         let elapsed = now.since(since)
@@ -73,7 +78,8 @@ struct PublishLoad {
         bytes = (appended &- before) / max(1, elapsed.nanoseconds / share)
         before = appended
         since = now
-        if bytes >= Self.idleBytes { busyAt = now }
+        if bytes >= Self.idleBytes || waitedNanoseconds >= elapsed.nanoseconds / 2 { busyAt = now }
+        waitedNanoseconds = 0
         isIdle = busyAt == .zero || now.since(busyAt) >= .seconds(1)
     }
 

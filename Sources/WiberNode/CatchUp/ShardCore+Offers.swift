@@ -30,8 +30,10 @@ extension ShardCore {
             return false
         }
         let isPaced = !publishLoad.isIdle
-        let pause =
-            isPaced ? limits.catchUpPause.scaled(by: offersUnderWay) : .milliseconds(20)
+        let paced = Instant.Span(
+            nanoseconds: catchUpPace.stretched(limits.catchUpPause.nanoseconds)
+        )
+        let pause = isPaced ? paced.scaled(by: offersUnderWay) : .milliseconds(20)
         offer.waiting = replication
         guard time.now.since(offer.said) >= pause, !isPaced || catchUpPace.mayOffer(at: time.now)
         else { return true }
@@ -104,7 +106,10 @@ extension ShardCore {
         let pause = limits.catchUpPause
         let way = min(peers[place].shortestTrip ?? .milliseconds(0), .seconds(1)).nanoseconds
         let least =
-            max(UInt64(limits.catchUpStepBytes), publishLoad.fetchable(in: pause))
+            max(
+                UInt64(limits.catchUpStepBytes),
+                catchUpPace.stretched(publishLoad.fetchable(in: pause))
+            )
             * (1 + 2 * way / max(1, pause.nanoseconds))
         let most = max(least, UInt64(limits.catchUpStepBytes) * catchUpPace.percent / 100)
         guard gap.bytes > most, gap.through > first else { return gap.through }

@@ -8,7 +8,9 @@ import WiberWire
 extension ShardCore {
     func committed(_ slot: Int, _ through: LogIndex) {
         let id = groups[slot].id
-        catchUpPace.committed(id, through: through, at: time.now)
+        if let took = catchUpPace.committed(id, through: through, at: time.now) {
+            publishLoad.waited(took)
+        }
         while groups[slot].applied < through {
             let index = groups[slot].applied.next
             guard let chunk = askStore({ $0.chunk(id, at: index) }) else {

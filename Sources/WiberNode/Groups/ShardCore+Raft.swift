@@ -133,7 +133,7 @@ extension ShardCore {
     /// Appends a chunk that this node made as the leader, and starts its replication.
     func propose(_ slot: Int, _ chunk: Chunk) {
         if chunk.header.kind == .messages {
-            catchUpPace.proposed(chunk.header.index, of: groups[slot].id, at: time.now)
+            catchUpPace.appended(chunk.header.index, of: groups[slot].id, at: time.now)
         }
         append(slot, chunk)
         step(slot, .proposed(kind: .normal, bytes: chunk.bytes.count))
@@ -154,6 +154,9 @@ extension ShardCore {
             counters.truncations += 1
         }
         for chunk in accepted { groups[slot].topic.appended(chunk, digester: digester) }
+        if let last = accepted.last?.header, last.kind == .messages, pulls[id] == nil {
+            catchUpPace.appended(last.index, of: id, at: time.now)
+        }
         store.append(id, accepted, tag: groups[slot].raft?.currentTerm ?? .zero)
         counters.chunksAppended += UInt64(accepted.count)
     }

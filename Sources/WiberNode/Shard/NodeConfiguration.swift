@@ -203,7 +203,7 @@ public struct NodeLimits: Sendable {
     public var catchUpBytes = 8 << 20
     /// How many bytes it is told to fetch at a time while others publish, at least.
     public var catchUpStepBytes = 512 << 10
-    /// The time from one such step to the next.
+    /// The time from one such step to the next, at least.
     public var catchUpPause = Instant.Span.milliseconds(20)
     /// How long it may get no further before it is sent entries.
     public var catchUpPatience = Instant.Span.seconds(3)

@@ -214,7 +214,7 @@ extension ShardCore {
             ),
             metric(
                 "wiber_catch_up_pace_ratio",
-                "How large such a part is: 1 is the least, and more if commits hardly feel it.",
+                "How much is offered so, by how commits feel it: 0.2 to 16 times 512 KiB in 20 ms.",
                 .gauge,
                 Double(catchUpPace.percent) / 100
             ),

@@ -1,0 +1,76 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    /// How fast a node fetches what it lacks, and what publishers feel of it, as docs/benchmarks.md has it.
+    ///
+    /// `./dev bench` lets it lack 10 GB, and needs three times that on the disk; `./dev check` 160 MB.
+    @Suite("Benchmarks of catching up")
+    struct CatchUpBenchmarks {
+        private static let size = 8_192
+        private static let messages = Settings.isBench ? 1_221_000 : 20_000
+        /// How many messages a publisher has under way, and how many take it some seconds.
+        private static let publishers: [(window: Int, messages: Int)] = [
+            (1, 10_000), (20, 150_000), (5_000, 2_000_000),
+        ]
+
+        @Test func `a node that lacks much fetches it, and publishers hardly feel it`() throws {
+            let cluster = try Cluster.started(
+                nodes: 3,
+                topics: "  - { name: big }\n  - { name: live }\n"
+            )
+            let leader = try cluster.leader(of: "live")
+            let away = cluster.others(than: leader)[0]
+            let before = try rates(leader)
+            try away.terminate()
+            try leader.client().store("big", "first")
+            try LoadGenerator.run(
+                leader,
+                topic: "big",
+                messages: Self.messages,
+                size: Self.size,
+                window: 1_000
+            )
+            try away.startAndWait(within: .seconds(60))
+            var meanwhile: [Double] = []
+            let beside = try fetched(by: away) { meanwhile = try rates(leader) }
+            let wasBehind = try away.topic("big").lastSequence < Self.messages
+            let alone = try fetched(by: away) {
+                try eventually("\(away.id) has all", within: .seconds(600)) {
+                    try away.topic("big").lastSequence > Self.messages
+                }
+            }
+            print("Fetched beside publishers: \(beside); then alone: \(alone)")
+            let usual = zip(before, try rates(leader)).map { ($0 + $1) / 2 }
+            for (place, publisher) in Self.publishers.enumerated() {
+                print(
+                    """
+                    With \(publisher.window) under way: \(Int(meanwhile[place])) publishes a second \
+                    meanwhile, \(Int(usual[place])) before and after
+                    """
+                )
+                if Settings.isBench { #expect(wasBehind && meanwhile[place] >= 0.8 * usual[place]) }
+            }
+            let own = try away.client().history("big", from: Self.messages / 2, limit: 10)
+            let theirs = try leader.client().history("big", from: Self.messages / 2, limit: 10)
+            #expect(own.count == 10 && own.messages == theirs.messages)
+        }
+
+        /// Acknowledged messages a second, of one publisher after the other.
+        private func rates(_ node: Node) throws -> [Double] {
+            try Self.publishers.map { window, messages in
+                let count = Settings.isBench ? messages : messages / 100
+                return try LoadGenerator.run(node, topic: "live", messages: count, window: window)
+                    .perSecond
+            }
+        }
+
+        /// How much a node gets while something is done, and how fast, for people.
+        private func fetched(by node: Node, during work: () throws -> Void) throws -> String {
+            let first = try obtain("the topic") { try node.topic("big").lastSequence }
+            let seconds = try ContinuousClock().measure(work).seconds
+            let megabytes = (try node.topic("big").lastSequence - first) * Self.size / 1_000_000
+            return "\(megabytes) MB at \(Int(Double(megabytes) / seconds)) MB/s"
+        }
+    }
+}

@@ -148,9 +148,14 @@ public struct JSONWriter: Sendable {
     }
 
     private mutating func escape(_ text: UnsafeRawBufferPointer) {
+        func isSpecial(_ byte: UInt8) -> Bool {
+            byte < 32 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\")
+        }
+        guard ByteSearch.contains(text, where: isSpecial) else {
+            return bytes.append(contentsOf: text)
+        }
         var start = 0
-        for (place, byte) in text.enumerated()
-        where byte < 32 || byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") {
+        for (place, byte) in text.enumerated() where isSpecial(byte) {
             bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: text[start..<place]))
             start = place + 1
             switch byte {

@@ -75,6 +75,14 @@ public struct LineScanner: Sendable {
 
 /// Looks for a byte eight at a time.
 package enum ByteSearch {
+    /// For bytes that are seldom there: without a way out in the middle many are looked at at a time.
+    @inline(__always)
+    static func contains(_ bytes: UnsafeRawBufferPointer, where isWanted: (UInt8) -> Bool) -> Bool {
+        var found: UInt8 = 0
+        for place in bytes.indices { found |= isWanted(bytes[place]) ? 1 : 0 }
+        return found != 0
+    }
+
     package static func firstIndex(
         of byte: UInt8,
         in bytes: UnsafeRawBufferPointer,

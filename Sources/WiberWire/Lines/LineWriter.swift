@@ -33,7 +33,7 @@ public enum LineWriter {
 
     /// Text in one line: `\\`, `\n`, `\r`, and bytes that are not UTF-8 as `\xHH`.
     static func escape(_ text: UnsafeRawBufferPointer, into bytes: inout [UInt8]) {
-        if text.allSatisfy({ $0 >= 32 && $0 < 127 && $0 != UInt8(ascii: "\\") }) {
+        if !ByteSearch.contains(text, where: { $0 < 32 || $0 >= 127 || $0 == UInt8(ascii: "\\") }) {
             return bytes.append(contentsOf: text)
         }
         var offset = 0

@@ -35,7 +35,7 @@ extension World {
         for machine in machines {
             resume(machine.place)
             guard !core.contains(machine.place) else { continue }
-            machine.downFaults = 1
+            machine.downFaults = .max / 2  // Faults that end only now must not bring it back.
             kill(machine.place)
         }
         // A change of members that was on its way when the others went may count on them.
@@ -75,7 +75,7 @@ extension World {
         // One may still stop in the orderly way that it was asked to before.
         let isCalm = core.map { machines[$0].epoch } == epochs
         let after = isCalm ? leaders(among: core) : before
-        for (group, (place, term)) in before
+        for (group, (place, term)) in before.sorted(by: { $0.key < $1.key })
         where !moving.contains(group) && !checker.ended.contains(group) {
             let isKept = after[group].map { $0 == (place, term) } ?? false
             checker.require(

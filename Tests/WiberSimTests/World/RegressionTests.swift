@@ -360,6 +360,10 @@ struct RegressionTests {
             seed: 711_014_010,
             name: "a second wipe let the checker forget what the first disk had acknowledged"
         ),
+        Regression(
+            seed: 711_052_661,
+            name: "a node that was to stay off came back, and hid that a disk of the quorum hung"
+        ),
     ]
 
     @Test(arguments: all)

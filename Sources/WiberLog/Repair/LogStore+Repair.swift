@@ -18,25 +18,28 @@ struct PendingRepair: Sendable {
 
     /// What was there is kept first; the new bytes are durable at the end, in a new file, too.
     static func steps(path: String, offset: Int, bytes: [UInt8]) -> [DiskStep] {
-        var steps: [DiskStep] = [
-            .quarantine(path: path, offset: offset, count: bytes.count),
-            .create(path: path),
-            .write(path: path, offset: offset, bytes: bytes),
-        ]
+        var steps: [DiskStep] = [.quarantine(path: path, offset: offset, count: bytes.count)]
+        steps += offset == 0 ? creation(of: path) : [.create(path: path)]
+        steps.append(.write(path: path, offset: offset, bytes: bytes))
         let end = offset + bytes.count
         if SegmentTrailer.isAtEnd(of: bytes, fileSize: end) {
             steps.append(.truncate(path: path, size: end))
         }
-        steps.append(.sync(path: path))
-        guard offset == 0 else { return steps }
-        // A new file, perhaps in a directory that is gone as well.
+        return steps + [.sync(path: path)]
+    }
+
+    /// Makes a file that may be gone, perhaps with its directory.
+    ///
+    /// Its name is durable before it has a header: the next process would go on behind a header that it
+    /// finds, and never know that the name is in the page cache only (rule 3).
+    private static func creation(of path: String) -> [DiskStep] {
         var directories: [String] = []
         var directory = DiskStep.directory(of: path)
         while !directory.isEmpty {
             directories.append(directory)
             directory = DiskStep.directory(of: directory)
         }
-        return directories.reversed().map(DiskStep.makeDirectory) + steps
+        return directories.reversed().map(DiskStep.makeDirectory) + [.create(path: path)]
             + (directories + [""]).map(DiskStep.syncDirectory)
     }
 }

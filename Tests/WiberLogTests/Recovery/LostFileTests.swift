@@ -78,6 +78,32 @@ struct LostFileTests {
         try heal(&store, disk, driver)
     }
 
+    @Test func `a file that is put back keeps its name, wherever the process before has died`()
+        throws
+    {
+        let driver = try driver()
+        let path = segments(driver.disk)[0]
+        let options = driver.store.options
+        for call in 1...12 {
+            let first = driver.disk.afterProcessCrash()
+            try first.remove(path)
+            try first.syncAll()
+            first.fail(at: first.operations + call, .crash, seed: 1)
+            #expect(throws: LogError.self) {
+                try LogStore.open(first, options: options, identity: LogDriver.identity)
+            }
+            let disk = first.afterProcessCrash()
+            var (store, _) = try LogStore.open(disk, options: options, identity: LogDriver.identity)
+            try heal(&store, disk, driver)
+            for seed in 0..<8 as Range<UInt64> {
+                #expect(
+                    disk.afterPowerCut(seed: seed).bytes(path) == driver.disk.bytes(path),
+                    "call \(call)"
+                )
+            }
+        }
+    }
+
     private func damage(_ store: LogStore, _ disk: MemoryDisk) -> Damage? {
         do throws(LogError) {
             _ = try store.recovery(of: Self.group)?.run(on: disk)

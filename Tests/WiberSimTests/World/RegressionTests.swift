@@ -364,6 +364,10 @@ struct RegressionTests {
             seed: 711_052_661,
             name: "a node that was to stay off came back, and hid that a disk of the quorum hung"
         ),
+        Regression(
+            seed: 711_084_239,
+            name: "a lost file that two processes had put back had no durable name"
+        ),
     ]
 
     @Test(arguments: all)

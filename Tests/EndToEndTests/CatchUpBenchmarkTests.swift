@@ -11,7 +11,7 @@ extension EndToEnd {
         private static let messages = Settings.isBench ? 1_221_000 : 20_000
         /// How many messages a publisher has under way, and how many take it some seconds.
         private static let publishers: [(window: Int, messages: Int)] = [
-            (1, 10_000), (20, 150_000), (5_000, 2_000_000),
+            (1, 5_000), (20, 100_000), (5_000, 1_200_000),
         ]
 
         @Test func `a node that lacks much fetches it, and publishers hardly feel it`() throws {
@@ -56,13 +56,20 @@ extension EndToEnd {
             #expect(own.count == 10 && own.messages == theirs.messages)
         }
 
-        /// Acknowledged messages a second, of one publisher after the other.
+        /// Acknowledged messages a second, of one publisher after the other: the medians of three rounds.
         private func rates(_ node: Node) throws -> [Double] {
-            try Self.publishers.map { window, messages in
-                let count = Settings.isBench ? messages : messages / 100
-                return try LoadGenerator.run(node, topic: "live", messages: count, window: window)
-                    .perSecond
+            let rounds = try (0..<3).map { _ in
+                try Self.publishers.map { window, messages in
+                    let count = Settings.isBench ? messages : messages / 100
+                    return try LoadGenerator.run(
+                        node,
+                        topic: "live",
+                        messages: count,
+                        window: window
+                    ).perSecond
+                }
             }
+            return Self.publishers.indices.map { place in median(rounds.map { $0[place] }) }
         }
 
         /// How much a node gets while something is done, and how fast, for people.

@@ -49,6 +49,8 @@ struct PullOffer {
     var waiting: ShardCore.Replication?
     /// The node made nothing of it: until then it is sent entries.
     var refusedUntil = Instant.zero
+    /// What is published to this topic: the node has to be faster than that, and no faster.
+    var growth = PublishLoad()
 }
 
 /// How much is published, as this node's log sees it: what others fetch must leave room for it.

@@ -29,6 +29,7 @@ extension ShardCore {
             offer.refusedUntil = time.now + limits.catchUpRefusal
             return false
         }
+        offer.growth.note(groups[slot].proposedBytes, at: time.now)
         let isPaced = !publishLoad.isIdle
         let paced = Instant.Span(
             nanoseconds: catchUpPace.stretched(limits.catchUpPause.nanoseconds)
@@ -49,7 +50,8 @@ extension ShardCore {
                     term: replication.request.term,
                     previous: replication.request.previous,
                     through: isPaced
-                        ? step(of: gap, from: replication.first, to: place) : gap.through,
+                        ? step(of: gap, from: replication.first, to: place, offer.growth)
+                        : gap.through,
                     bytes: gap.bytes
                 )
             ),
@@ -101,14 +103,15 @@ extension ShardCore {
     private func step(
         of gap: (through: LogIndex, bytes: UInt64),
         from first: LogIndex,
-        to place: Int
+        to place: Int,
+        _ growth: PublishLoad
     ) -> LogIndex {
         let pause = limits.catchUpPause
         let way = min(peers[place].shortestTrip ?? .milliseconds(0), .seconds(1)).nanoseconds
         let least =
             max(
                 UInt64(limits.catchUpStepBytes),
-                catchUpPace.stretched(publishLoad.fetchable(in: pause))
+                catchUpPace.stretched(growth.fetchable(in: pause))
             )
             * (1 + 2 * way / max(1, pause.nanoseconds))
         let most = max(least, UInt64(limits.catchUpStepBytes) * catchUpPace.percent / 100)

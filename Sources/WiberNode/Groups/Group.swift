@@ -95,6 +95,8 @@ final class Group {
     var isDirty = false
     /// How often consensus was stepped: what a checker has seen of it is old once this has grown.
     var stepCount: UInt64 = 0
+    /// The bytes of all entries that this process has proposed for it.
+    var proposedBytes: UInt64 = 0
     /// Since when no leader is known, for messages to clients.
     var leaderlessSince: Timestamp?
     /// For a node without a replica: who led last.

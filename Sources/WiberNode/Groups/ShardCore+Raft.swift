@@ -135,6 +135,7 @@ extension ShardCore {
         if chunk.header.kind == .messages {
             catchUpPace.appended(chunk.header.index, of: groups[slot].id, at: time.now)
         }
+        groups[slot].proposedBytes &+= UInt64(chunk.bytes.count)
         append(slot, chunk)
         step(slot, .proposed(kind: .normal, bytes: chunk.bytes.count))
     }

@@ -41,6 +41,9 @@ struct LogOpening {
             for step in slots.repairSteps + log.quarantine { try step.run(on: disk) }
             // Now that the hard states are durable which say so; the disk may be full.
             for path in unneeded { try disk.remove(path) }
+            // A suspect group keeps its segments as far as they were durable once. The process before
+            // may have cut them below that and written them again, to the page cache only (rule 3).
+            if tails.contains(where: \.isSuspect) { try disk.syncAll() }
         }
         var wal = try rewrite(&superblock, log)
         try attempt { () throws(DiskError) in

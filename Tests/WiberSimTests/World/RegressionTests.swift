@@ -368,6 +368,11 @@ struct RegressionTests {
             seed: 711_084_239,
             name: "a lost file that two processes had put back had no durable name"
         ),
+        Regression(
+            seed: 717_000_123,
+            scenario: .damage,
+            name: "a suspect group kept a segment that only the page cache had"
+        ),
     ]
 
     @Test(arguments: all)

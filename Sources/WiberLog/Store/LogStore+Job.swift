@@ -48,8 +48,9 @@ extension LogStore {
         // A feature level is durable ahead of all that needs it.
         takeSuperblock(&parts)
         takeHard(&parts)
-        // That files can be used again takes a block, and may be what the rest waits for.
-        let isBatchDue = hasRoom || !wal.releasing.isEmpty && wal.hasRoom(for: BatchHeader.size)
+        // A seal takes a block. So does that files can be used again, which the rest may wait for.
+        let isBlockDue = isSealRequested || !wal.releasing.isEmpty
+        let isBatchDue = hasRoom || isBlockDue && wal.hasRoom(for: BatchHeader.size)
         if isBatchDue { makeBatch(&parts) }
         guard hasRoom || !parts.steps.isEmpty else {
             changedLogs = changed
@@ -230,8 +231,11 @@ extension LogStore {
     }
 
     /// Goes to another file if the batch does not fit; `false` if that one is still being made.
+    ///
+    /// Records leave a block for their seal (rule 4): on a full disk there may be no next file.
     private mutating func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
-        let length = Batch.length(records: records, payload: payload)
+        let seal = records > 0 ? WALFile.blockSize : 0
+        let length = Batch.length(records: records, payload: payload) + seal
         let hasRoom = wal.hasRoom(for: length)
         guard !hasRoom || wal.mustRoll(for: length) else { return true }
         var file = wal.takeFree(for: length)

@@ -215,10 +215,9 @@ public struct LogStore: Sendable {
     public var uncommittedBytesMax: Int { options.memoryBudget / 4 }
 
     /// Whether a durable end has not been recorded: ask for a ``seal()`` after 20 ms without jobs,
-    /// and at a clean stop (rule 4).
+    /// also while entries wait for room, and at a clean stop (rule 4).
     public var needsSeal: Bool {
-        !wal.isSealed && !isSealRequested && queue.isEmpty && jobInFlight == nil
-            && !Mutant.sealMissing.isOn
+        !wal.isSealed && !isSealRequested && jobInFlight == nil && !Mutant.sealMissing.isOn
     }
 
     /// Records with the next job that everything before it is durable.

@@ -33,7 +33,7 @@ struct Story {
 
         /// 64 KiB of batches that a start replays.
         static let full = Size(
-            walFileSize: 36 << 10,
+            walFileSize: 40 << 10,
             chunks: 3,
             rounds: 8,
             segmentSize: 6 << 10,
@@ -41,7 +41,7 @@ struct Story {
         )
         /// So little that it can be opened some ten thousand times a minute in a debug build.
         static let short = Size(
-            walFileSize: 16 << 10,
+            walFileSize: 20 << 10,
             chunks: 1,
             rounds: 2,
             segmentSize: 512,

@@ -10,7 +10,9 @@ struct ExpansionTests {
 
     /// A log of which the write-ahead log still has entries that are in compressed segments, too.
     private func compressed(seed: UInt64) throws -> LogDriver {
-        var driver = try LogDriver(MemoryDisk(), seed: seed)
+        var options = LogDriver.options
+        options.firstWALFileSize = 24 << 10  // It ends in the middle of these entries.
+        var driver = try LogDriver(MemoryDisk(), seed: seed, options: options)
         driver.append(Self.group, count: 40 + Int(seed % 20))
         driver.persist(Self.group)
         try driver.settle()

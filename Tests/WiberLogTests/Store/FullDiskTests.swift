@@ -120,6 +120,21 @@ struct FullDiskTests {
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
 
+    @Test(arguments: [1, 16])
+    func `a log whose entries wait for room is still sealed`(entriesInBatch: Int) throws {
+        var host = try Host()
+        for _ in 0..<200 where !host.driver.store.hasUnwritten {
+            host.driver.append(GroupID(9), count: entriesInBatch)
+            try host.run()
+        }
+        #expect(host.driver.store.hasUnwritten)
+        if host.driver.store.needsSeal { host.driver.store.seal() }
+        try host.run()
+        let isSealed = host.driver.store.wal.isSealed
+        #expect(isSealed)
+        _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
+    }
+
     @Test func `a start removes what nothing needs before it asks for room`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 42)
         try RecyclingTests.work(&driver, rounds: 60)

@@ -42,8 +42,21 @@ extension World {
         if [.moves, .repairs, .nodes, .turnover, .upgrades].contains(settings.scenario) {
             _ = run(within: 1_000_000_000) { false }
         }
+        let healed = now
         probe(core, "liveness of a quorum")
+        outlastFaults(core, healed)
         checkStability(core)
+    }
+
+    /// Leaders may still change for what was before a quorum was healed: one whose slow write goes on
+    /// hands over, and if no topic could be tried, nothing has shown that the nodes hear each other.
+    private func outlastFaults(_ core: [Int], _ healed: UInt64) {
+        func isWriting(_ place: Int) -> Bool {
+            machines[place].logJob != nil && machines[place].logJobEnded < healed
+        }
+        guard now == healed || core.contains(where: isWriting) else { return }
+        _ = run(within: Simulation.patience) { !core.contains(where: isWriting) }
+        _ = run(within: Simulation.calm / 2) { false }
     }
 
     /// A node that cannot reach a leader must not depose it while a quorum can (rules.md 12): those

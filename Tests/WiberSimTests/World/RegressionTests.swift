@@ -373,6 +373,17 @@ struct RegressionTests {
             scenario: .damage,
             name: "a suspect group kept a segment that only the page cache had"
         ),
+        Regression(
+            seed: 719_010_888,
+            name: "a leader was to be kept that nobody had heard for long"
+        ),
+        Regression(seed: 719_013_917, name: "a leader was to be kept before its lanes were open"),
+        Regression(seed: 719_056_485, name: "a leader was to be kept by a node that was cut off"),
+        Regression(seed: 719_039_038, name: "a leader whose slow write went on handed over"),
+        Regression(seed: 719_064_962, name: "a slow write outlasted the probes of a quorum"),
+        Regression(seed: 719_074_211, name: "a slow write began just before the faults ended"),
+        Regression(seed: 719_064_371, name: "a full disk left no block for the seal"),
+        Regression(seed: 719_088_225, name: "rot of a full log's last block passed for torn"),
     ]
 
     @Test(arguments: all)

@@ -130,8 +130,8 @@ struct WALScan {
 
     /// A header that is there twice was written to a wrong place once, where its batch is not.
     ///
-    /// A short batch may be there as well. The later place counts: the first one in a file would say
-    /// that nothing was before it.
+    /// A short batch may be there as well. The later place counts, unless the next batch stands
+    /// behind the earlier one: the first place in a file would say that nothing was before it.
     private mutating func dropStrays() throws(DiskError) {
         var kept: [Found] = []
         for batch in found {
@@ -141,9 +141,16 @@ struct WALScan {
             }
             let isLastComplete = try isComplete(last)
             let isComplete = try isComplete(batch)
-            if isComplete || !isLastComplete { kept[kept.count - 1] = batch }
+            if isComplete && !isFollowed(last) || !isLastComplete { kept[kept.count - 1] = batch }
         }
         found = kept
+    }
+
+    private func isFollowed(_ batch: Found) -> Bool {
+        found.contains { next in
+            next.file == batch.file && next.offset - batch.offset == batch.header.paddedLength
+                && next.header.previousChecksum == batch.header.checksum
+        }
     }
 
     /// Where the last batch that counts is: the top one if it is complete; else the one before,

@@ -32,8 +32,10 @@ struct Story {
         var hasReplicas = false
 
         /// 64 KiB of batches that a start replays.
+        ///
+        /// The last one begins no file: a start that cut it would make a file more than ``before``.
         static let full = Size(
-            walFileSize: 40 << 10,
+            walFileSize: 44 << 10,
             chunks: 3,
             rounds: 8,
             segmentSize: 6 << 10,

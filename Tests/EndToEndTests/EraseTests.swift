@@ -49,9 +49,6 @@ extension EndToEnd {
             #expect(try client.request("PUB orders \(secret)") == "OK 2")
             #expect(try client.request("PUB orders after") == "OK 3")
             try eventually("all hold it") { try holders(of: secret, cluster).count >= 3 }
-            try eventually("the cluster is at level 3 or above") {
-                try cluster.nodes.allSatisfy { try metric("wiber_feature_level", $0) >= 3 }
-            }
             let erased = try wiber("topic remove orders 2 --erase --yes", at: second)
             let said = "removed message 2 of orders; every replica erases it in the background\n"
             #expect(erased.output == said, "\(erased.errors)")
@@ -94,7 +91,8 @@ extension EndToEnd {
                 port: node.httpPort,
                 method: "DELETE"
             )
-            #expect(answer.status == 200 && answer.text.contains("\"erasing\":true"), "\(answer)")
+            try #require(answer.status == 200, "\(answer.text)")
+            #expect(answer.text.contains("\"erasing\":true"))
             try awaitErasure(cluster)
             #expect(try holders(of: secret, cluster) == [])
             #expect(try node.topic("orders").messages == 20_000)

@@ -12,6 +12,8 @@ struct PurgeTask {
         case erasure(Sequence, Erasing)
         /// Messages of some subjects.
         case subject(SubjectPurge, SubjectPurge.Progress)
+        /// Nothing, for this reason.
+        case refused(String)
     }
     /// How far a message is that shall be erased.
     enum Erasing {
@@ -23,6 +25,10 @@ struct PurgeTask {
     }
     let origin: CommandOrigin
     var work: Work
+    /// The read that is to confirm this leader; `nil` once it has.
+    ///
+    /// Who finds nothing to remove commits nothing, and may have been replaced unawares (rule 19).
+    var confirmation: UInt64?
 
     var isBySubject: Bool {
         if case .subject = work { return true }

@@ -161,6 +161,7 @@ extension ShardCore {
             return answer(origin, .refused, text: text)
         }
         guard command.level <= meta.level else {
+            if isLevelRising(to: command.level) { return answer(origin, .notNow) }
             let text =
                 "this needs feature level \(command.level), and the cluster is at \(meta.level);"
                 + " `wiber cluster status` says what the level waits for"

@@ -20,10 +20,18 @@ extension ShardCore {
             areTopicsKnown,  // Else there may be a floor of which this node has not heard.
             groups[slot].purges.count < Self.purgesMax
         else { return answer(origin, .notNow) }
+        if case .erase = command, level < .erase, isLevelRising(to: .erase) {
+            return answer(origin, .notNow)
+        }
         seal(slot)
-        if let text = refusal(of: command, slot) { return answer(origin, .refused, text: text) }
-        counters.purges += 1
-        groups[slot].purges.append(PurgeTask(origin: origin, work: work(for: command, slot)))
+        let text = refusal(of: command, slot)
+        if text == nil { counters.purges += 1 }
+        let work = text.map { .refused($0) } ?? work(for: command, slot)
+        let confirmation = token()
+        groups[slot].purges.append(
+            PurgeTask(origin: origin, work: work, confirmation: confirmation)
+        )
+        requestRead(groups[slot].id, .purge(confirmation))
         advancePurges(slot)
         nextSweep = time.now
         nextTopicSweep = time.now
@@ -99,7 +107,7 @@ extension ShardCore {
         refuseKeptPurges(slot)
         for place in groups[slot].purges.indices {
             switch groups[slot].purges[place].work {
-            case .front: break
+            case .front, .refused: break
             case .message(let sequence, let isRead):
                 guard !isRead, groups[slot].topic.isLive(sequence) else { continue }
                 switch self.place(of: sequence, slot) {
@@ -164,6 +172,7 @@ extension ShardCore {
             case .erasure(let sequence, let stage):
                 return stage != .decided && topic.reachesFloor(.erase(sequence))
             case .subject: return false  // It takes nothing above the floor.
+            case .refused: return false
             }
         }
         let kept = tasks.filter(isKept)
@@ -202,22 +211,38 @@ extension ShardCore {
                 else { continue }
                 groups[slot].topic.erase(sequence, length: length)
                 groups[slot].purges[place].work = .erasure(sequence, .decided)
-            case .front, .message, .erasure, .subject: continue
+            case .front, .message, .erasure, .subject, .refused: continue
             }
         }
     }
 
-    /// Tells those whose messages are gone.
+    /// A majority has said that this node still leads, or has not in time.
+    func finishConfirmation(_ id: UInt64, _ slot: Int, isConfirmed: Bool) {
+        guard let place = groups[slot].purges.firstIndex(where: { $0.confirmation == id })
+        else { return }
+        guard isConfirmed else { return failPurges(slot) }
+        groups[slot].purges[place].confirmation = nil
+        answerPurges(slot)
+    }
+
+    /// Tells those whose messages are gone, and those who are refused.
     func answerPurges(_ slot: Int) {
         guard !groups[slot].purges.isEmpty, groups[slot].isLeader else { return }
         let tasks = groups[slot].purges
         let done = tasks.filter { isDone($0, slot) }
         guard !done.isEmpty else { return }
         groups[slot].purges = tasks.filter { !isDone($0, slot) }
-        for purge in done { answer(purge.origin, .done, at: groups[slot].applied) }
+        for purge in done {
+            if case .refused(let text) = purge.work {
+                answer(purge.origin, .refused, text: text)
+            } else {
+                answer(purge.origin, .done, at: groups[slot].applied)
+            }
+        }
     }
 
     private func isDone(_ purge: PurgeTask, _ slot: Int) -> Bool {
+        guard purge.confirmation == nil else { return false }
         let topic = groups[slot].topic
         switch purge.work {
         case .front(let target): return target <= topic.firstSequence
@@ -226,10 +251,11 @@ extension ShardCore {
         case .erasure(let sequence, let stage):
             return stage == .decided && !topic.isErasureOpen(sequence)
         case .subject(_, let progress): return topic.hasEnded(progress)
+        case .refused: return true
         }
     }
 
-    /// Another node leads now, and was not asked.
+    /// Another node leads now, or may, and was not asked.
     func failPurges(_ slot: Int) {
         groups[slot].topic.endPurge()
         let waiting = groups[slot].purges

@@ -43,6 +43,8 @@ final class Group {
             case topics
             /// Whether there is a topic that this node does not know.
             case lookup(UInt64)
+            /// Whether this node still led when it took a purge.
+            case purge(UInt64)
         }
         var origin: Origin
         /// `nil` until the leader has confirmed it.

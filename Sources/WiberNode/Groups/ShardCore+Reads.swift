@@ -140,7 +140,7 @@ extension ShardCore {
         case .peer(let node, let request):
             groups[slot].reads[context] = nil
             sendReadIndexReply(to: node, request, groups[slot].id, nil)
-        case .history, .backup, .message, .topics, .lookup:
+        case .history, .backup, .message, .topics, .lookup, .purge:
             unaskedReads.append((groups[slot].id, context))
         }
     }
@@ -164,6 +164,7 @@ extension ShardCore {
         case .message(let id): startMessageRead(id, index)
         case .topics: topicsAreKnown()
         case .lookup(let id): lookedUp(id)
+        case .purge(let id): finishConfirmation(id, slot, isConfirmed: true)
         case .peer: break  // Answered as soon as its index was known.
         }
     }
@@ -183,6 +184,7 @@ extension ShardCore {
             case .message(let id): expireMessageRead(id, slot)
             case .topics: break  // It is asked again.
             case .lookup(let id): lookupFailed(id)
+            case .purge(let id): finishConfirmation(id, slot, isConfirmed: false)
             }
         }
     }

@@ -36,6 +36,15 @@ extension ShardCore {
         )
     }
 
+    /// Whether all nodes are up and know a level: it is in force in a moment, as in a cluster just formed.
+    func isLevelRising(to level: FeatureLevel) -> Bool {
+        meta.nodes.allSatisfy { node in
+            guard node.storeID != .zero else { return true }
+            let isUp = node.id == selfID || place(of: node.id).map { peers[$0].health } == .alive
+            return isUp && announced(by: node)?.levels.contains(level) ?? false
+        }
+    }
+
     // MARK: As the meta leader
 
     /// Writes down what a node says of itself, if the log says something else.

@@ -384,6 +384,7 @@ struct RegressionTests {
         Regression(seed: 719_074_211, name: "a slow write began just before the faults ended"),
         Regression(seed: 719_064_371, name: "a full disk left no block for the seal"),
         Regression(seed: 719_088_225, name: "rot of a full log's last block passed for torn"),
+        Regression(seed: 723_035_480, name: "a replaced leader found nothing to purge: done"),
     ]
 
     @Test(arguments: all)

@@ -104,6 +104,30 @@ struct LostFileTests {
         }
     }
 
+    @Test func `segments that a start keeps for want of the write-ahead log outlast a power cut`()
+        throws
+    {
+        let driver = try driver()
+        let disk = driver.disk.afterProcessCrash()
+        // As a start leaves it that has cut a segment, written it again, and died.
+        let path = segments(disk)[1]
+        let bytes = disk.bytes(path)
+        try disk.truncate(path, to: 0)
+        for file in disk.paths where file.hasPrefix(WALFile.directory) { try disk.remove(file) }
+        try disk.syncAll()
+        try bytes.withUnsafeBytes { try disk.write(path, at: 0, $0) }
+        let (_, recovery) = try LogStore.open(
+            disk,
+            options: driver.store.options,
+            identity: LogDriver.identity
+        )
+        #expect(recovery.impaired.contains(Self.group))
+        for seed in 0..<8 as Range<UInt64> {
+            let isKept = disk.afterPowerCut(seed: seed).bytes(path) == bytes
+            #expect(isKept, "seed \(seed)")
+        }
+    }
+
     private func damage(_ store: LogStore, _ disk: MemoryDisk) -> Damage? {
         do throws(LogError) {
             _ = try store.recovery(of: Self.group)?.run(on: disk)

@@ -91,10 +91,11 @@ extension ShardCore {
     }
 
     private func replaceLog(_ slot: Int, _ commit: LogIndex, _ snapshot: LogSnapshot) {
-        // Otherwise the leader's entries fit behind what is here.
-        let own = store.term(groups[slot].id, at: snapshot.previous.index)
-        let isNeeded =
-            own != snapshot.previous.term && snapshot.previous.index >= commit
+        // With the entry before the snapshot, the leader's entries fit behind what is here. A replica that
+        // is not in use takes none: it can pass over damage only if it has the snapshot's own entry.
+        let entry = groups[slot].raft == nil ? snapshot.entry : snapshot.previous
+        let own = store.term(groups[slot].id, at: entry.index)
+        let isNeeded = own != entry.term && snapshot.previous.index >= commit
         guard isNeeded || Mutant.snapshotTakenAnyway.isOn else { return }
         guard store.install(snapshot) else {
             return trace(.error, "a snapshot was not taken", [("group", "\(groups[slot].id)")])

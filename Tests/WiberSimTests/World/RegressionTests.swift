@@ -385,6 +385,11 @@ struct RegressionTests {
         Regression(seed: 719_064_371, name: "a full disk left no block for the seal"),
         Regression(seed: 719_088_225, name: "rot of a full log's last block passed for torn"),
         Regression(seed: 723_035_480, name: "a replaced leader found nothing to purge: done"),
+        Regression(
+            seed: 775,
+            scenario: .absences,
+            name: "a damaged log that ended just before a snapshot did not take it"
+        ),
     ]
 
     @Test(arguments: all)

@@ -33,6 +33,8 @@ package struct Fault: Sendable {
         case lostFounder
         /// The power fails as soon as a snapshot has taken the place of a log. Scenarios only.
         case cutAtInstall
+        /// See ``World/crashLoop(_:_:)``. Scenarios only.
+        case crashLoop
         /// See ``World/rotEverywhere(_:)`` and ``World/rotAlone(_:_:)``. The latter in scenarios only.
         case rotEverywhere, rotAlone
 
@@ -46,7 +48,7 @@ package struct Fault: Sendable {
                 .oneWay, .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync,
                 .fullDisk, .unreadable, .clockJump, .transfer, .move, .scratch, .drain, .purge,
                 .remove, .cutAtInstall, .addNode, .removeNode, .replaceNode, .loseNode,
-                .upgrade, .downgrade, .visit, .backup, .quota:
+                .upgrade, .downgrade, .visit, .backup, .quota, .crashLoop:
                 false
             }
         }
@@ -104,7 +106,7 @@ struct FaultPlan {
         switch kind {
         case .lostPromise, .lostFounder, .rotAlone, .cutAtInstall, .move, .scratch, .drain, .remove,
             .addNode, .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup,
-            .quota:
+            .quota, .crashLoop:
             true
         default: false
         }

@@ -54,7 +54,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .kill, .isolate, .oneWay, .pause, .stall, .stall, .clockJump, .crashAtEffect,
                 .transfer,
             ]
-        case .restarts: [.kill, .kill, .kill, .shutdown, .reset, .slowDisk]
+        case .restarts: [.kill, .kill, .kill, .shutdown, .reset, .slowDisk, .crashLoop]
         case .wipes: [.wipe, .wipe, .lostFounder, .kill, .isolate, .powerCut, .reset]
         case .absences:
             [

@@ -58,7 +58,8 @@ extension World {
         case .wipe: wipe(machine)
         case .kill, .crashAtEffect, .powerCut, .powerCutAll, .pause, .shutdown, .isolate, .oneWay,
             .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync, .fullDisk,
-            .unreadable, .clockJump, .transfer, .move, .scratch, .drain, .purge, .remove,
+            .unreadable, .crashLoop, .clockJump, .transfer, .move, .scratch, .drain, .purge,
+            .remove,
             .cutAtInstall, .lostPromise, .lostFounder, .rotEverywhere, .rotAlone, .addNode,
             .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota:
             break

@@ -39,6 +39,7 @@ extension World {
         case .powerCutAll:
             for place in machines.indices { endProcess(place, fault) { $0.cutPower(place) } }
         case .crashAtEffect: machines[place].effectsUntilCrash = Int(random.draw(0...60))
+        case .crashLoop: crashLoop(place, &random)
         case .shutdown: handle(place, .shutdown)
         case .pause:
             pause(place)
@@ -107,6 +108,32 @@ extension World {
         after(fault.length) { world in
             world.machines[place].downFaults = max(0, world.machines[place].downFaults - 1)
             world.start(place)
+        }
+    }
+
+    /// A node dies several times while the others' disks hang, and each of its processes forwards
+    /// publishes: the last one hears the answers to all of them (rule 14).
+    func crashLoop(_ place: Int, _ random: inout RandomSource) {
+        let life = random.draw(50_000_000...200_000_000)
+        let lives: UInt64 = 3
+        for other in machines.indices where other != place {
+            machines[other].isDiskHung = true
+            after(lives * life) { $0.releaseDisk(other) }
+        }
+        for number in 0..<lives {
+            let client = SimClient(name: "l\(number)-\(now)", seed: random.next())
+            client.isIdle = true
+            clients.append(client)
+            after(number * life) { world in
+                guard !world.isQuiet else { return }
+                world.kill(place)
+                world.start(place)
+                client.connect(world, to: place)
+                guard client.link != nil else { return }
+                for topic in world.settings.topics {
+                    client.publish(client.newPublish(topic, world), world)
+                }
+            }
         }
     }
 
@@ -186,7 +213,7 @@ extension World {
             .transfer, .move, .scratch, .drain, .purge, .remove, .cutAtInstall, .rot, .addNode,
             .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota,
             .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise, .lostFounder,
-            .rotEverywhere, .rotAlone:
+            .rotEverywhere, .rotAlone, .crashLoop:
             for other in others { pairs += [(place, other), (other, place)] }
         }
         for (from, to) in pairs { block(from: from, to: to) }
@@ -237,7 +264,7 @@ extension World {
             .split, .partial, .reset, .stall, .clockJump, .transfer, .move, .scratch, .drain,
             .purge, .remove, .cutAtInstall, .rot, .staleSector, .misdirected, .lostEnd, .lostFile,
             .wipe, .lostPromise, .lostFounder, .rotEverywhere, .rotAlone, .addNode, .removeNode,
-            .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota:
+            .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota, .crashLoop:
             break
         }
     }

@@ -112,7 +112,8 @@ struct SegmentRecovery {
         let files = try list()
         for (place, file) in files.enumerated() {
             let next = place + 1 < files.count ? files[place + 1].base : nil
-            if let next, next <= hard.logStart {
+            // A log begins with a file. What is before it has left the log, also if that one is lost.
+            if file.base < hard.logStart {
                 result.unneeded.append(file.path)
             } else if isBeyondLimit(file) {
                 try skip(file)

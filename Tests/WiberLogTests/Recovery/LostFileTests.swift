@@ -128,6 +128,30 @@ struct LostFileTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a file that has left the log does not stand in for a lost first one`(
+        isZeroed: Bool
+    )
+        throws
+    {
+        var driver = try driver()
+        let before = driver.disk.afterProcessCrash()
+        driver.store.trim(Self.group, below: Sequence(1 << 40), index: LogIndex(60))
+        try driver.settle()
+        let disk = driver.disk.afterProcessCrash()
+        let left = try #require(segments(before).last { !disk.paths.contains($0) })
+        try disk.remove(segments(disk)[0])
+        try disk.create(left)
+        disk.set(left, before.bytes(left).map { isZeroed ? 0 : $0 })
+        let (_, recovery) = try LogStore.open(
+            disk,
+            options: driver.store.options,
+            identity: LogDriver.identity
+        )
+        let start = try #require(driver.store.firstIndex(Self.group))
+        #expect(recovery.impairedBy.map(\.cure) == [.start(Self.group, start)])
+    }
+
     private func damage(_ store: LogStore, _ disk: MemoryDisk) -> Damage? {
         do throws(LogError) {
             _ = try store.recovery(of: Self.group)?.run(on: disk)

@@ -390,6 +390,11 @@ struct RegressionTests {
             scenario: .absences,
             name: "a damaged log that ended just before a snapshot did not take it"
         ),
+        Regression(
+            seed: 726_000_073,
+            scenario: .removals,
+            name: "a file that had left the log was taken for its lost first one"
+        ),
     ]
 
     @Test(arguments: all)

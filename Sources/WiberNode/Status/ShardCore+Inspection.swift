@@ -62,6 +62,9 @@ extension ShardCore {
     /// The feature level of what this node writes.
     package var levelInForce: FeatureLevel { level }
 
+    /// Whether a replica here fetches closed segments from others.
+    package var isCatchingUp: Bool { !pulls.isEmpty }
+
     /// The feature level, as this node has it.
     package var levels: LevelView {
         LevelView(

@@ -203,6 +203,10 @@ extension World {
         if settings.spares > 0 {
             // A node may have joined, or left, without those that were there.
             _ = run(within: Simulation.patience) { !areNodesChanging }
+            // Beside publishers a new replica fetches at a pace, and a long log takes longer (decision 17).
+            if machines.contains(where: { $0.core?.isCatchingUp == true }) {
+                _ = run(within: Simulation.patience) { !areNodesChanging }
+            }
             checker.require(!areNodesChanging, "nodes", "\(nodesText): \(unsettled)")
         }
         let members = sound.map(\.place).filter { !isForeign($0) }

@@ -117,7 +117,8 @@ extension World {
     /// Whether all topics can do without any one node: none was lost for good whose place is not filled,
     /// and no topic has two replicas.
     var canSpareOne: Bool {
-        guard let core = newestCore else { return false }
+        // One that has not joined yet may be all that is up, and knows of nobody.
+        guard let core = newestCore, core.isFormed else { return false }
         return !machines.contains { $0.isGone && core.hasNode($0.id) }
             && checker.groups.values.allSatisfy { $0.replicas.count != 2 }
     }

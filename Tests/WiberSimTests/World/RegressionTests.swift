@@ -395,6 +395,16 @@ struct RegressionTests {
             scenario: .removals,
             name: "a file that had left the log was taken for its lost first one"
         ),
+        Regression(
+            seed: 728_000_402,
+            scenario: .turnover,
+            name: "a second node of three was damaged, on the word of one that had not joined"
+        ),
+        Regression(
+            seed: 728_000_743,
+            scenario: .turnover,
+            name: "a new replica that fetched at a pace was not waited for"
+        ),
     ]
 
     @Test(arguments: all)

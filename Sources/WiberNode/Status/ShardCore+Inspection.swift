@@ -65,6 +65,9 @@ extension ShardCore {
     /// Whether a replica here fetches closed segments from others.
     package var isCatchingUp: Bool { !pulls.isEmpty }
 
+    /// Whether damage was found here that is not put right yet.
+    package var isRepairing: Bool { !repairs.isEmpty }
+
     /// The feature level, as this node has it.
     package var levels: LevelView {
         LevelView(

@@ -118,7 +118,8 @@ extension World {
     /// find it.
     private func isIntact(_ machine: Machine) -> Bool {
         guard let core = machine.core, machine.damageCount == 0, machine.impaired.isEmpty,
-            core.recoveryReadiness == nil, !machine.isWiped
+            core.recoveryReadiness == nil, !machine.isWiped,
+            !core.isRepairing  // A replica that waits for that has no view.
         else { return false }
         for slot in 0..<core.groupCount {
             guard let view = core.view(slot) else { continue }

@@ -405,6 +405,11 @@ struct RegressionTests {
             scenario: .turnover,
             name: "a new replica that fetched at a pace was not waited for"
         ),
+        Regression(
+            seed: 728_000_149,
+            scenario: .repairs,
+            name: "a node passed for whole while a replica waited for a repair"
+        ),
     ]
 
     @Test(arguments: all)

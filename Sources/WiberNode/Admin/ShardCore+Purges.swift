@@ -24,17 +24,24 @@ extension ShardCore {
             return answer(origin, .notNow)
         }
         seal(slot)
-        let text = refusal(of: command, slot)
-        if text == nil { counters.purges += 1 }
-        let work = text.map { .refused($0) } ?? work(for: command, slot)
-        let confirmation = token()
-        groups[slot].purges.append(
-            PurgeTask(origin: origin, work: work, confirmation: confirmation)
-        )
-        requestRead(groups[slot].id, .purge(confirmation))
+        if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
+        counters.purges += 1
+        enqueue(work(for: command, slot), slot, origin)
         advancePurges(slot)
         nextSweep = time.now
         nextTopicSweep = time.now
+    }
+
+    /// Refuses a command for what the log holds, once it is confirmed that no other leader has gone on.
+    func refuseAsLeader(_ origin: CommandOrigin, _ text: String, _ slot: Int) {
+        guard groups[slot].purges.count < Self.purgesMax else { return answer(origin, .notNow) }
+        enqueue(.refused(text), slot, origin)
+    }
+
+    private func enqueue(_ work: PurgeTask.Work, _ slot: Int, _ origin: CommandOrigin) {
+        let id = token()
+        groups[slot].purges.append(PurgeTask(origin: origin, work: work, confirmation: id))
+        requestRead(groups[slot].id, .purge(id))
     }
 
     private func refusal(of command: TopicCommand, _ slot: Int) -> String? {

@@ -27,7 +27,7 @@ extension ShardCore {
         } catch {
             return answer(origin, .refused, text: "\(error)")
         }
-        if let text = refusal(of: task, slot) { return answer(origin, .refused, text: text) }
+        if let text = refusal(of: task, slot) { return refuseAsLeader(origin, text, slot) }
         groups[slot].importTask = task
         counters.importedBlocks += 1
         markDirty(slot)

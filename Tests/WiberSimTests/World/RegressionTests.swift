@@ -410,6 +410,11 @@ struct RegressionTests {
             scenario: .repairs,
             name: "a node passed for whole while a replica waited for a repair"
         ),
+        Regression(
+            seed: 728_000_551,
+            scenario: .operations,
+            name: "a replaced leader refused the next block of a restore"
+        ),
     ]
 
     @Test(arguments: all)

@@ -49,12 +49,11 @@ extension World {
     }
 
     /// Leaders may still change for what was before a quorum was healed: one whose slow write goes on
-    /// hands over, and if no topic could be tried, nothing has shown that the nodes hear each other.
+    /// hands over, and a dial that a partition swallowed keeps two nodes apart until it is tried again.
     private func outlastFaults(_ core: [Int], _ healed: UInt64) {
         func isWriting(_ place: Int) -> Bool {
             machines[place].logJob != nil && machines[place].logJobEnded < healed
         }
-        guard now == healed || core.contains(where: isWriting) else { return }
         _ = run(within: Simulation.patience) { !core.contains(where: isWriting) }
         _ = run(within: Simulation.calm / 2) { false }
     }

@@ -415,6 +415,7 @@ struct RegressionTests {
             scenario: .operations,
             name: "a replaced leader refused the next block of a restore"
         ),
+        Regression(seed: 1_798_203_859_694, name: "a dial outlasted the probes of a quorum"),
     ]
 
     @Test(arguments: all)

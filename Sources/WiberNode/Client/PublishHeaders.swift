@@ -76,7 +76,8 @@ struct PublishHeaders {
         return Array(subject)
     }
 
-    private static func rollup(
+    /// What a header block asks to take along.
+    static func rollup(
         _ headers: UnsafeRawBufferPointer
     ) throws(Refusal) -> PublishConditions.Rollup? {
         guard let rollup = NATSHeaders.value(of: "Nats-Rollup", in: headers) else { return nil }

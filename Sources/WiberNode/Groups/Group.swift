@@ -114,6 +114,8 @@ final class Group {
     var indexRead: (token: UInt64, from: Sequence)?
     /// Whether the last message is being read, for its id.
     var isReadingLastID = false
+    /// Whether chunks are being read whose rollups may be unfinished.
+    var isReadingRollups = false
     /// Every replica holds the log up to here, as the leader announced in the log.
     var replicatedTo = LogIndex.zero
     var announcedFirst = Sequence(1)

@@ -20,6 +20,8 @@ enum ReadPurpose {
     case lastID(GroupID)
     /// A message that somebody wants to go.
     case removal(GroupID, Sequence)
+    /// The messages from this one on, whose rollups may be unfinished.
+    case rollups(GroupID, Sequence)
     /// Entries that another node's disk lost.
     case repair(NodeID, RepairRequest)
     /// What a group needs to be in use.
@@ -77,6 +79,7 @@ extension ShardCore {
         case .index(let group): feedIndex(group, token, chunks)
         case .lastID(let group): finishLastIDRead(group, chunks)
         case .removal(let group, let sequence): finishRemovalRead(group, sequence, chunks)
+        case .rollups(let group, let sequence): finishRollupRead(group, sequence, chunks)
         case .repair(let node, let request): finishRepairRead(request, chunks, for: node)
         case .rebuild(let group): if let slot = slotOfGroup[group] { activate(slot) }
         case .snapshot(let group, let node, let term):
@@ -148,6 +151,7 @@ extension ShardCore {
             if let slot = slotOfGroup[group] { groups[slot].indexRead = nil }
         case .lastID(let group): finishLastIDRead(group, [])
         case .removal(let group, let sequence): finishRemovalRead(group, sequence, [])
+        case .rollups(let group, let sequence): finishRollupRead(group, sequence, [])
         case .repair(let node, let request): finishRepairRead(request, [], for: node)
         case .rebuild(let group): groupsToRecover.insert(group)
         case .snapshot: break  // The core asks again.

@@ -22,6 +22,7 @@ extension ShardCore {
             expireReads(slot)
             giveRoomBack(slot)
             advancePurges(slot)
+            sweepRollups(slot)
             sweepRetention(slot)
             sweepMove(slot)
             sweepIdle(slot)

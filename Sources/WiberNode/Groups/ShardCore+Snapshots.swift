@@ -153,6 +153,7 @@ extension ShardCore {
         groups[slot].frontReadToken = nil
         groups[slot].indexRead = nil
         groups[slot].isReadingLastID = false
+        groups[slot].isReadingRollups = false
         recoveredGroups[groups[slot].id] = nil
     }
 

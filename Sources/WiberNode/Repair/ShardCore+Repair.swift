@@ -278,7 +278,7 @@ extension ShardCore {
         case .index(let group):
             if let slot = slotOfGroup[group] { groups[slot].indexRead?.token = token }
         case .replication, .history, .backup, .message, .repair, .rebuild, .snapshot, .scrub,
-            .removal, .rewrite, .lastID, .archive:
+            .removal, .rollups, .rewrite, .lastID, .archive:
             break
         }
     }

@@ -142,6 +142,7 @@ extension TopicState {
 
     /// This node leads the topic from now on: what others have let go meanwhile counts no more.
     public mutating func beginLeading() {
+        unfinishedRollups.finished = .zero
         index?.goneFromWithin()
         sweepSubjectsAgain()
     }

@@ -23,6 +23,7 @@ extension TopicState {
         committed = tail
         followLastID(chunk)
         removals.recovered(chunk)
+        unfinishedRollups.committed(chunk.header)
         dedup.expire(before: windowStart(committed.lastTime))
         resetOpen()
     }
@@ -55,6 +56,7 @@ extension TopicState {
         committed = Tail(after: chunk.header, lastTime: lastTime)
         front.drop(before: committed.firstSequence)
         front.dropAhead(before: committed.nextSequence)
+        unfinishedRollups.committed(chunk.header)
         let hasGone = removals.applied(chunk.header)
         if hasGone, chunk.header.kind == .trim { index?.goneFromWithin() }
         if hasGone || committed.firstSequence > first {

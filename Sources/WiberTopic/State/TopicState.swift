@@ -36,6 +36,7 @@ public struct TopicState {
     /// What the archive has, and limits may let go; the leader's alone.
     var archivedRun: ArchiveRun?
     var removals = Removals()
+    var unfinishedRollups = UnfinishedRollups()
     /// Which messages have which subject, where that is wanted.
     var index: MessageIndex?
     var isIndexAskedFor = false

@@ -152,7 +152,8 @@ let package = Package(
             [
                 "WiberBase", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft", "WiberSim",
                 "WiberTopic", "WiberWire",
-            ]
+            ],
+            exclude: ["World/stories.txt"]
         ),
         tests(
             "WiberNIOTests",

@@ -91,6 +91,15 @@ extension EndToEnd {
             #expect(command.errors.contains("\(port)"), "\(command.errors)")
         }
 
+        @Test func `sim many runs all seeds that it is asked for, or says that it cannot`() throws {
+            let last = ["sim", "many", "--from", "\(UInt64.max - 2)", "--count"]
+            let all = try Command.wiber(last + ["2"])
+            #expect(all.output.contains("2 seeds, "))
+            let beyond = try Command.wiber(last + ["3"])
+            #expect(!beyond.isSuccess)
+            #expect(beyond.errors.contains("--from is \(UInt64.max - 3) at most"))
+        }
+
         @Test func `every command has help with an example`() throws {
             for command in [
                 ["serve"], ["cluster", "up"], ["cluster", "status"], ["ping"], ["pub"], ["sub"],

@@ -19,6 +19,9 @@ extension SimCommand {
         func validate() throws {
             guard (1...100_000_000).contains(count), jobs.map({ (1...256).contains($0) }) ?? true
             else { throw ValidationError("--count is 1 to 10^8, --jobs 1 to 256") }
+            guard from <= .max - count else {
+                throw ValidationError("--from is \(UInt64.max - count) at most for so many seeds")
+            }
         }
 
         func run() throws {

@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberNode
 
-@Suite("A full disk (rules.md 6)")
+/// See docs/invariants.md, "Write errors".
+@Suite("A full disk")
 struct FullDiskTests {
     private static let text = String(repeating: "x", count: 900)
 

@@ -4,7 +4,8 @@ import WiberLog
 
 @testable import WiberNode
 
-@Suite("The seal of a log that rests (rules.md 4)")
+/// See docs/invariants.md, "Torn writes".
+@Suite("The seal of a log that rests")
 struct SealTests {
     @Test func `it comes 20 ms after the last write, once, and costs no further turns`() throws {
         let lab = NodeLab(nodes: 1)

@@ -41,7 +41,8 @@ struct TransferTests {
             #expect(transfer(lab, at: place, to: "n\(target + 1)") == .done)
             #expect(lab.run { lab.leader("news") == target })
             let replies = lab.answers(client)
-            // What was under way when the leader changed may be stored or not (rule 14).
+            // What was under way when the leader changed may be stored or not
+            // (docs/invariants.md, "Forwarding").
             let isAnswered = replies.allSatisfy { reply in
                 reply.hasPrefix("OK ") || reply.hasPrefix("ERR UNKNOWN ")
             }

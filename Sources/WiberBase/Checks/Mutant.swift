@@ -15,11 +15,13 @@ package enum Mutant: String, CaseIterable, Sendable {
     case upToDateSkipped
     /// Elections begin without a pre-vote.
     case preVoteSkipped
-    /// A leader goes on without a quorum (rule 11).
+    /// A leader goes on without a quorum (docs/invariants.md, "Heartbeats").
     case quorumNotChecked
-    /// A pre-vote is granted though the granter hears its leader (rule 12).
+    /// A pre-vote is granted though the granter hears its leader
+    /// (docs/invariants.md, "Fast failover").
     case leaderNotSticky
-    /// What a node's former process had on disk counts for the new one (rule 13).
+    /// What a node's former process had on disk counts for the new one
+    /// (docs/invariants.md, "Incarnations").
     case matchKeptAcrossRestart
 
     // MARK: Replication (Raft §5.3, §5.4.2)
@@ -45,7 +47,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case readWithoutQuorum
     /// A leader answers reads before it knows what is committed.
     case readBeforeNoOp
-    /// HISTORY is served from the node's own log as it is (rule 19).
+    /// HISTORY is served from the node's own log as it is
+    /// (docs/invariants.md, "Linearizable reads").
     case historyLocal
 
     // MARK: Membership (Raft §6)
@@ -63,79 +66,95 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     // MARK: Disk
 
-    /// A tail that is appended again leaves out what is in a newer file already (rule 1).
+    /// A tail that is appended again leaves out what is in a newer file already
+    /// (docs/invariants.md, "WAL replay").
     case tailCopiedInPart
-    /// Only one of the two slots of a hard state is written (rule 2).
+    /// Only one of the two slots of a hard state is written (docs/invariants.md, "Hard state").
     case hardStateOnce
-    /// The two slots of a hard state are written with one sync for both (rule 2).
+    /// The two slots of a hard state are written with one sync for both
+    /// (docs/invariants.md, "Hard state").
     case hardStateSyncedOnce
-    /// What the page cache shows at a start is taken for durable (rule 3).
+    /// What the page cache shows at a start is taken for durable
+    /// (docs/invariants.md, "Page cache").
     case cacheTrusted
-    /// A damaged batch is cut as if it were the torn end, with all that follows (rule 4).
+    /// A damaged batch is cut as if it were the torn end, with all that follows
+    /// (docs/invariants.md, "Torn writes").
     case rotCutAsTorn
-    /// A log ends before its first damaged entry, and nobody is asked for it (rule 4).
+    /// A log ends before its first damaged entry, and nobody is asked for it
+    /// (docs/invariants.md, "Torn writes").
     case holesCut
-    /// What cannot be read between two batches is passed over (rule 4).
+    /// What cannot be read between two batches is passed over (docs/invariants.md, "Torn writes").
     case gapIgnored
-    /// A lost entry is replaced by whatever is committed at its index (rule 5).
+    /// A lost entry is replaced by whatever is committed at its index
+    /// (docs/invariants.md, "Suspect logs").
     case holeFilledAsIs
-    /// What a node has lost is not written down again at its next start (rule 5).
+    /// What a node has lost is not written down again at its next start
+    /// (docs/invariants.md, "Suspect logs").
     case woundForgotten
-    /// A suspect log counts as soon as it has what its own segments prove (rule 5).
+    /// A suspect log counts as soon as it has what its own segments prove
+    /// (docs/invariants.md, "Suspect logs").
     case barrierSkipped
-    /// A log that rests does not say where it ends (rule 4).
+    /// A log that rests does not say where it ends (docs/invariants.md, "Torn writes").
     case sealMissing
-    /// A damaged segment ends where the damage begins (rule 4).
+    /// A damaged segment ends where the damage begins (docs/invariants.md, "Torn writes").
     case segmentRotCut
-    /// Segments are not cut where the write-ahead log begins (rule 4).
+    /// Segments are not cut where the write-ahead log begins (docs/invariants.md, "Torn writes").
     case segmentsNotCut
-    /// A sync that failed is tried again (rule 6).
+    /// A sync that failed is tried again (docs/invariants.md, "Write errors").
     case failedSyncRetried
-    /// Nobody looks at the errors of writes and syncs (rule 6).
+    /// Nobody looks at the errors of writes and syncs (docs/invariants.md, "Write errors").
     case diskErrorIgnored
-    /// A log file is used again though the segments are not synced (rule 8).
+    /// A log file is used again though the segments are not synced
+    /// (docs/invariants.md, "File syncing").
     case segmentsNotSynced
-    /// The name of a new log file is not synced (rule 8).
+    /// The name of a new log file is not synced (docs/invariants.md, "File syncing").
     case nameNotSynced
     /// The new superblock is renamed, and the directory not synced.
     case renameNotSynced
-    /// A group whose files are damaged or missing begins anew (rule 9).
+    /// A group whose files are damaged or missing begins anew
+    /// (docs/invariants.md, "Replica identity").
     case damagedIsNew
-    /// Messages that were read are not compared with their checksums (rule 10).
+    /// Messages that were read are not compared with their checksums
+    /// (docs/invariants.md, "Chunk format").
     case payloadNotVerified
 
     // MARK: Topics and clients
 
-    /// A leader takes what was meant for one of another term (rule 14).
+    /// A leader takes what was meant for one of another term (docs/invariants.md, "Forwarding").
     case staleForwardTaken
-    /// A forward whose answer is lost is sent again (rule 14).
+    /// A forward whose answer is lost is sent again (docs/invariants.md, "Forwarding").
     case forwardSentTwice
     /// Every process numbers its requests from 1: answers to the one before pass for its own
-    /// (rule 14).
+    /// (docs/invariants.md, "Forwarding").
     case requestsNumberedAnew
     /// A leader stores messages in a topic that may be about to end.
     case claimIgnored
-    /// What may be stored is called not stored (rule 14).
+    /// What may be stored is called not stored (docs/invariants.md, "Forwarding").
     case unknownCalledRefused
     /// A publish is answered as soon as it is in the leader's log.
     case answeredBeforeCommit
-    /// Expiry goes by the leader's clock, however it jumps (rule 15).
+    /// Expiry goes by the leader's clock, however it jumps (docs/invariants.md, "Log time").
     case expiryByWallClock
-    /// A message's time is the leader's clock, even behind the last message (rule 15).
+    /// A message's time is the leader's clock, even behind the last message
+    /// (docs/invariants.md, "Log time").
     case timeNotAfterLast
-    /// Time goes on from the last committed entry, not from the last in the log (rule 15).
+    /// Time goes on from the last committed entry, not from the last in the log
+    /// (docs/invariants.md, "Log time").
     case tailNotFollowed
-    /// A wiped node votes before it is known again (rule 17).
+    /// A wiped node votes before it is known again (docs/invariants.md, "Cluster formation").
     case unformedVotes
-    /// Two nodes may stand in one term before the cluster has formed (rule 17).
+    /// Two nodes may stand in one term before the cluster has formed
+    /// (docs/invariants.md, "Cluster formation").
     case termsShared
-    /// Another store under a known node's name is let in (rule 17).
+    /// Another store under a known node's name is let in (docs/invariants.md, "Cluster formation").
     case otherStoreAccepted
-    /// A restart forgets the ids of stored messages (rule 20).
+    /// A restart forgets the ids of stored messages (docs/invariants.md, "Deduplication").
     case idsForgotten
-    /// A truncation does not take the ids of its messages back (rule 20).
+    /// A truncation does not take the ids of its messages back
+    /// (docs/invariants.md, "Deduplication").
     case idsKeptAfterTruncation
-    /// A repeat is answered before the first one is committed (rule 20).
+    /// A repeat is answered before the first one is committed
+    /// (docs/invariants.md, "Deduplication").
     case duplicateBeforeCommit
     /// Files go although ids of messages in them are remembered: a snapshot lacks them.
     case idsTrimmed

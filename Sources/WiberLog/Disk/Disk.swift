@@ -3,7 +3,7 @@
 /// Paths are relative to the data directory, with `/` between their parts. What a `write` leaves
 /// is durable after the `sync` of its file has returned, and a new or renamed file only after the
 /// `syncDirectory` of its directory has, too. After an error of a write or a sync nothing is known
-/// of what the disk holds: the process has to end (rule 6).
+/// of what the disk holds: the process has to end (docs/invariants.md, "Write errors").
 public protocol Disk: AnyObject, Sendable {
     /// The names in a directory, in no order; none if it does not exist.
     func list(_ directory: String) throws(DiskError) -> [String]

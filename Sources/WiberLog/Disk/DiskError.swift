@@ -25,8 +25,9 @@ public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
 
     /// Whether a file could not be made or grow because the disk is full (ENOSPC).
     ///
-    /// The one error that need not end the process (rule 6): entries go to files whose blocks are
-    /// there already, so only a new file or a segment meets it. The job that failed can be run
-    /// again, all of it, once there is room. A sync that fails is never of this kind.
+    /// The one error that need not end the process (docs/invariants.md, "Write errors"): entries go
+    /// to files whose blocks are there already, so only a new file or a segment meets it. The job
+    /// that failed can be run again, all of it, once there is room. A sync that fails is never of
+    /// this kind.
     public var isNoSpace: Bool { code == 28 && operation != "sync" }
 }

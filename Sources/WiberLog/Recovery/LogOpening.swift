@@ -42,7 +42,8 @@ struct LogOpening {
             // Now that the hard states are durable which say so; the disk may be full.
             for path in unneeded { try disk.remove(path) }
             // A suspect group keeps its segments as far as they were durable once. The process before
-            // may have cut them below that and written them again, to the page cache only (rule 3).
+            // may have cut them below that and written them again, to the page cache only
+            // (docs/invariants.md, "Page cache").
             if tails.contains(where: \.isSuspect) { try disk.syncAll() }
         }
         var wal = try rewrite(&superblock, log)
@@ -208,7 +209,8 @@ struct LogOpening {
 
     /// Makes every entry that is not in a segment durable in a fresh file.
     ///
-    /// The page cache is not the disk (rule 3). Replay starts there next time.
+    /// The page cache is not the disk (docs/invariants.md, "Page cache"). Replay starts there next
+    /// time.
     private mutating func rewrite(
         _ superblock: inout Superblock,
         _ log: FoundLog

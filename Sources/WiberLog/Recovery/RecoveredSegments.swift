@@ -49,7 +49,8 @@ struct RecoveredSegments: Sendable {
             switch self {
             case .remove(let path): try disk.removeIfThere(path)
             case .erase(let path):
-                // The other one may have its name in the page cache only (rule 3).
+                // The other one may have its name in the page cache only
+                // (docs/invariants.md, "Page cache").
                 try disk.syncDirectory(DiskStep.directory(of: path))
                 try disk.overwrite(path, 0..<Int.max)
                 try disk.sync(path)
@@ -64,7 +65,8 @@ struct RecoveredSegments: Sendable {
 /// Reads a group's segment files at a start.
 ///
 /// What the write-ahead log still holds is cut from the segments and flushed again, because the
-/// segments may not be durable there (rule 4); what is below must be intact.
+/// segments may not be durable there (docs/invariants.md, "Torn writes"); what is below must be
+/// intact.
 struct SegmentRecovery {
     let disk: any Disk
     let group: GroupSlot

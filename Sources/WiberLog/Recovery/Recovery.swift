@@ -66,6 +66,7 @@ public struct Recovery: Sendable {
     public var repairs: [String] = []
     /// Entries read from the write-ahead log.
     public var replayedEntries = 0
-    /// Bytes of entries that were made durable again in a fresh file (rule 3).
+    /// Bytes of entries that were made durable again in a fresh file
+    /// (docs/invariants.md, "Page cache").
     public var rewrittenBytes = 0
 }

@@ -9,7 +9,7 @@ struct SlotRecovery {
     private(set) var repairs: [String] = []
     /// Copies that are bad; their twins are good.
     private(set) var badCopies: [Damage] = []
-    /// What has to be written before anything is answered (rule 2).
+    /// What has to be written before anything is answered (docs/invariants.md, "Hard state").
     var repairSteps: [DiskStep] {
         [.sync(path: GroupSlot.path)] + groupSteps + superblockSteps + hardSteps
     }

@@ -1,7 +1,7 @@
 import WiberBase
 
-/// What the write-ahead log holds of each group, by rule 1; what is damaged has a name, or makes a
-/// group suspect.
+/// What the write-ahead log holds of each group (docs/invariants.md, "WAL replay"); what is damaged
+/// has a name, or makes a group suspect.
 struct WALReplay {
     /// One group's part.
     struct Tail {

@@ -3,8 +3,9 @@ import WiberBase
 /// Finds the batches of the write-ahead log, and decides which of them count.
 ///
 /// Every block of every file is looked at, so that a damaged batch is never taken for the end: the
-/// last batch alone may be cut, and only if no header anywhere says that it was durable (rule 4).
-/// Anything else that is missing is a *gap*, which makes every group suspect.
+/// last batch alone may be cut, and only if no header anywhere says that it was durable
+/// (docs/invariants.md, "Torn writes"). Anything else that is missing is a *gap*, which makes every
+/// group suspect.
 struct WALScan {
     /// A batch header that is intact, and where it is.
     struct Found {

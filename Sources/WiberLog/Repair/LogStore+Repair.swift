@@ -31,7 +31,8 @@ struct PendingRepair: Sendable {
     /// Makes a file that may be gone, perhaps with its directory.
     ///
     /// Its name is durable before it has a header: the next process would go on behind a header that it
-    /// finds, and never know that the name is in the page cache only (rule 3).
+    /// finds, and never know that the name is in the page cache only
+    /// (docs/invariants.md, "Page cache").
     private static func creation(of path: String) -> [DiskStep] {
         var directories: [String] = []
         var directory = DiskStep.directory(of: path)

@@ -1,6 +1,7 @@
 public import WiberBase
 
-/// The end of a group's log after the write-ahead log was damaged (rules.md 4 and 5).
+/// The end of a group's log after the write-ahead log was damaged
+/// (docs/invariants.md, "Torn writes", "Suspect logs").
 ///
 /// The group is not in use: it neither votes nor acknowledges. Either every lost entry has a name
 /// and is put back as it was, from whoever has it; or the group is suspect, and its log begins anew

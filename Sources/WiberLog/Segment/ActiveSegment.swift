@@ -3,7 +3,8 @@ import WiberBase
 /// The segment that committed chunks are added to, and how it closes.
 ///
 /// Everything follows from the log's own bytes: replicas cut alike, and a replica that writes a
-/// part again after a crash writes the same bytes to the same places (rules 4 and 10).
+/// part again after a crash writes the same bytes to the same places
+/// (docs/invariants.md, "Torn writes", "Chunk format").
 struct ActiveSegment: Equatable, Sendable {
     let header: SegmentHeader
     let path: String

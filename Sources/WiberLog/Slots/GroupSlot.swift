@@ -12,8 +12,9 @@ import WiberBase
 ///     …           zeros up to 512
 ///
 /// The second copy is written only once the group's hard state is durable: a group whose second
-/// copy exists and whose hard state does not is damaged, never new (rule 9). Both are written again
-/// when the group leaves or comes back.
+/// copy exists and whose hard state does not is damaged, never new
+/// (docs/invariants.md, "Replica identity"). Both are written again when the group leaves or comes
+/// back.
 struct GroupSlot: SlotRecord {
     static let magic: UInt32 = 0x3152_4757
     static let slotSize = 512

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// A small record that is kept twice, in two pages, so that one bad write never loses it (rule 2).
+/// A small record that is kept twice, in two pages, so that one bad write never loses it
+/// (docs/invariants.md, "Hard state").
 ///
 /// Every slot begins alike; integers are little-endian.
 ///

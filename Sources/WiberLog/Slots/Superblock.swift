@@ -25,7 +25,7 @@ public struct Superblock: Equatable, Sendable {
 
     /// Counts the changes of this block.
     public internal(set) var generation: UInt64 = 1
-    /// The cluster, zero while unformed (rule 17).
+    /// The cluster, zero while unformed (docs/invariants.md, "Cluster formation").
     public internal(set) var clusterID = UniqueID.zero
     /// What names this directory's contents: a wiped one has another.
     public internal(set) var storeID: UniqueID

@@ -54,7 +54,7 @@ public struct LogJob: Sendable {
     ///
     /// - Throws: ``DiskError``. If ``DiskError/isNoSpace`` is set, the same job can be run again;
     ///   otherwise the process has to end, because nothing is known of what the disk holds
-    ///   (rule 6).
+    ///   (docs/invariants.md, "Write errors").
     public func run(on disk: any Disk) throws(DiskError) {
         for step in steps {
             do throws(DiskError) {

@@ -1,7 +1,8 @@
 public import WiberBase
 
 extension LogStore {
-    /// The most files that are made durable one by one; above it the file system is (rule 8).
+    /// The most files that are made durable one by one; above it the file system is
+    /// (docs/invariants.md, "File syncing").
     static let syncedFilesMax = 64
 
     /// What a flush is made of, while it is made.
@@ -213,7 +214,8 @@ extension LogStore {
         dirtyDirectories = []
     }
 
-    /// Makes the next write-ahead log file while the one in use fills (rule 8).
+    /// Makes the next write-ahead log file while the one in use fills
+    /// (docs/invariants.md, "File syncing").
     private mutating func prepareFile(_ parts: inout Parts) -> WALFile? {
         // Who waits for room makes none itself, and may have none to say which files are free.
         let isOneComing = !wal.releasing.isEmpty || !wal.overwriting.isEmpty

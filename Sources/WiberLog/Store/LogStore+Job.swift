@@ -136,7 +136,8 @@ extension LogStore {
         }
     }
 
-    /// Copies whole unflushed tails, first to last, so that their old file is free (rule 1).
+    /// Copies whole unflushed tails, first to last, so that their old file is free
+    /// (docs/invariants.md, "WAL replay").
     private mutating func takeReappends(_ parts: inout Parts) {
         for slot in pinnedByUncommitted where parts.payload < options.batchTarget {
             if groups[slot].wound != nil {
@@ -180,7 +181,7 @@ extension LogStore {
     }
 
     /// The end of a log from the first entry on that was lost, in one batch: a torn one changes
-    /// nothing (rule 1).
+    /// nothing (docs/invariants.md, "WAL replay").
     private mutating func takeHealed(_ parts: inout Parts) {
         for slot in healing {
             guard let wound = groups[slot].wound else { continue }
@@ -232,7 +233,8 @@ extension LogStore {
 
     /// Goes to another file if the batch does not fit; `false` if that one is still being made.
     ///
-    /// Records leave a block for their seal (rule 4): on a full disk there may be no next file.
+    /// Records leave a block for their seal (docs/invariants.md, "Torn writes"): on a full disk
+    /// there may be no next file.
     private mutating func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
         let seal = records > 0 ? WALFile.blockSize : 0
         let length = Batch.length(records: records, payload: payload) + seal

@@ -3,9 +3,10 @@ public import WiberBase
 /// The logs and hard states of all groups of a shard over one data directory.
 ///
 /// A value that makes no system call after ``open(_:options:identity:)``: what has to be written
-/// comes out as a ``LogJob`` or a ``FlushJob``, and goes back in when it is done (rule 23). One
-/// write-ahead log takes the entries of all groups; committed ones move to segment files of their
-/// group. At most one job of each kind is out at a time.
+/// comes out as a ``LogJob`` or a ``FlushJob``, and goes back in when it is done
+/// (docs/invariants.md, "Pure core"). One write-ahead log takes the entries of all groups;
+/// committed ones move to segment files of their group. At most one job of each kind is out at a
+/// time.
 public struct LogStore: Sendable {
     struct Pending: Sendable {
         var slot: Int
@@ -215,7 +216,7 @@ public struct LogStore: Sendable {
     public var uncommittedBytesMax: Int { options.memoryBudget / 4 }
 
     /// Whether a durable end has not been recorded: ask for a ``seal()`` after 20 ms without jobs,
-    /// also while entries wait for room, and at a clean stop (rule 4).
+    /// also while entries wait for room, and at a clean stop (docs/invariants.md, "Torn writes").
     public var needsSeal: Bool {
         !wal.isSealed && !isSealRequested && jobInFlight == nil && !Mutant.sealMissing.isOn
     }

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// The start of a batch: what one write and one flush make durable together (rule 4).
+/// The start of a batch: what one write and one flush make durable together
+/// (docs/invariants.md, "Torn writes").
 ///
 /// A batch starts on a 4 KiB block of its file and is padded with zeros to the next one.
 ///

@@ -13,10 +13,12 @@ struct RecordHeader: Equatable, Sendable {
     enum Kind: UInt32, Sendable {
         /// An entry; its bytes are the payload.
         case entry = 0
-        /// An entry that was in the log and is damaged: a *hole*, without payload (rule 4).
+        /// An entry that was in the log and is damaged: a *hole*, without payload
+        /// (docs/invariants.md, "Torn writes").
         case hole = 1
         /// From here on nothing is known of what the group's log has lost: it is *suspect*
-        /// (rule 5). What the log held of the group before is of no account.
+        /// (docs/invariants.md, "Suspect logs"). What the log held of the group before is of no
+        /// account.
         case suspect = 2
         /// The group is suspect no more.
         case trusted = 3

@@ -84,7 +84,8 @@ struct WALFile: Equatable, Sendable {
         return number
     }
 
-    /// Makes the file with zeros and its header, durable with its name (rule 8).
+    /// Makes the file with zeros and its header, durable with its name
+    /// (docs/invariants.md, "File syncing").
     func creationSteps(salt: UInt32) -> [DiskStep] {
         let header = WALFileHeader(number: number, size: UInt64(size))
         let steps: [DiskStep] = [

@@ -38,7 +38,7 @@ struct WriteAheadLog: Sendable {
     /// Whether the last batch is a seal.
     private(set) var isSealed = false
 
-    /// Continues after the batch of a start, which is durable (rule 3).
+    /// Continues after the batch of a start, which is durable (docs/invariants.md, "Page cache").
     init(
         salt: UInt32,
         active: WALFile,

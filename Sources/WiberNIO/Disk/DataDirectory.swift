@@ -21,7 +21,8 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// A node's directory: its lock for life, and the file with its process id (rule 9).
+/// A node's directory: its lock for life, and the file with its process id
+/// (docs/invariants.md, "Replica identity").
 public final class DataDirectory: Sendable {
     /// The directory.
     public let path: String

@@ -136,7 +136,8 @@ public final class PosixDisk: Disk {
         }
     }
 
-    /// Writes zeros: fallocate would cost a journal commit at each flush (rule 8).
+    /// Writes zeros: fallocate would cost a journal commit at each flush
+    /// (docs/invariants.md, "File syncing").
     public func createZeroed(_ path: String, size: Int) throws(DiskError) {
         forget(path)
         let file = try open(path, flags: O_RDWR | O_CREAT | O_TRUNC)

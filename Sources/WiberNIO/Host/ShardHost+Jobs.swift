@@ -72,7 +72,7 @@ extension ShardHost {
     }
 
     /// A full disk is waited for, and the shard is told; anything else ends the process
-    /// (rules.md 6).
+    /// (docs/invariants.md, "Write errors").
     private func failed(
         _ error: DiskError,
         _ job: DiskJob,

@@ -27,7 +27,8 @@ struct PurgeTask {
     var work: Work
     /// The read that is to confirm this leader; `nil` once it has.
     ///
-    /// Who finds nothing to remove commits nothing, and may have been replaced unawares (rule 19).
+    /// Who finds nothing to remove commits nothing, and may have been replaced unawares
+    /// (docs/invariants.md, "Linearizable reads").
     var confirmation: UInt64?
 
     var isBySubject: Bool {

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberRaft
 
-/// What a follower fetches that lacks closed segments (architecture §4.6).
+/// What a follower fetches that lacks closed segments.
 struct PullTask {
     /// The most topics that fetch at a time; the others are sent entries, or wait.
     static let countMax = 4

@@ -17,7 +17,8 @@ enum TopicLookup {
 }
 
 /// Nobody hears that there is no topic before the meta group's leader has confirmed how far its log must
-/// be applied here: the topic may have been made, and used, through another node just now (rule 19).
+/// be applied here: the topic may have been made, and used, through another node just now
+/// (docs/invariants.md, "Linearizable reads").
 extension ShardCore {
     /// The most that are being looked up at a time.
     static let lookupsMax = 4_096

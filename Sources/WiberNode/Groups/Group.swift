@@ -132,7 +132,8 @@ final class Group {
     /// When meta may be told again who the members are.
     var nextReport = Instant.zero
     var lastAnnouncement = Instant.zero
-    /// Log time may not run ahead of this plus what has passed since (rule 15).
+    /// Log time may not run ahead of this plus what has passed since
+    /// (docs/invariants.md, "Log time").
     var electedAt: (wall: Timestamp, now: Instant)?
 
     /// A group whose replica on this node, if there is one, is not in use yet.

@@ -24,7 +24,8 @@ extension ShardCore {
     /// Takes up a replica that this node is to hold and does not.
     ///
     /// Not before meta has entered this node's store: what another one promised that was lost before
-    /// it was entered, or was entered and then lost, would be forgotten (rules.md 17).
+    /// it was entered, or was entered and then lost, would be forgotten
+    /// (docs/invariants.md, "Cluster formation").
     func takeUp(_ slot: Int) {
         let id = groups[slot].id
         guard groups[slot].raft == nil, id != .meta,

@@ -304,7 +304,7 @@ extension ShardCore {
         markDirty(slot)
     }
 
-    /// What a leader stamps with: rule 15's bound until the cluster clock exists.
+    /// The time that a leader stamps messages with (docs/invariants.md, "Log time").
     func logTime(_ slot: Int) -> Timestamp { time.wall }
 
     /// The time that expiry goes by: never ahead of the time at election plus what has passed.

@@ -25,7 +25,8 @@ struct HistoryJob {
     var writer: HistoryWriter?
 }
 
-/// Linearizable reads: confirmed by the leader, served from this node's own log (rule 19).
+/// Linearizable reads: confirmed by the leader, served from this node's own log
+/// (docs/invariants.md, "Linearizable reads").
 extension ShardCore {
     /// Begins a HISTORY; its reply comes at `slot` of the connection.
     func beginHistory(_ job: HistoryJob) {

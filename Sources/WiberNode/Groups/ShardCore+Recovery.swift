@@ -181,7 +181,7 @@ extension ShardCore {
     }
 
     /// Who votes before the log says so: nobody as far as a replica knows that came later; it gets
-    /// its configuration with its log (rule 9).
+    /// its configuration with its log (docs/invariants.md, "Replica identity").
     private func firstConfiguration(_ slot: Int, _ committed: [Chunk]) -> Configuration {
         let group = groups[slot]
         if group.id == .meta {

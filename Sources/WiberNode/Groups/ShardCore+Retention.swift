@@ -4,7 +4,7 @@ import WiberRaft
 import WiberTopic
 
 /// Retention: the leader decides in the log, message by message; files follow once every replica
-/// whose node is there has their entries (rules.md 22).
+/// whose node is there has their entries (docs/invariants.md, "Log trimming").
 extension ShardCore {
     /// Proposes an expiry that no publish has carried, and loads what the next one needs.
     func sweepRetention(_ slot: Int) {

@@ -3,7 +3,7 @@ import WiberTopic
 import WiberWire
 
 /// Single messages by sequence or by subject, confirmed by the leader and served from this node's own
-/// log (rule 19).
+/// log (docs/invariants.md, "Linearizable reads").
 ///
 /// Each is answered exactly once: by what is found, or by the sweep after ``messageWait``.
 extension ShardCore {

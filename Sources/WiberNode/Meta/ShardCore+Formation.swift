@@ -4,7 +4,8 @@ import WiberMeta
 import WiberRaft
 import WiberWire
 
-/// A cluster forms once (rules.md 17): who may elect whom before everybody knows that it has.
+/// A cluster forms once (docs/invariants.md, "Cluster formation"): who may elect whom before
+/// everybody knows that it has.
 ///
 /// A data directory that was lost takes its promises along; the empty one in its place must not
 /// help to elect a leader that lacks what the lost one had acknowledged. The meta log names the

@@ -9,7 +9,8 @@ import WiberWire
 extension ShardCore {
     static let metaSlot = 0
 
-    /// How many of so many nodes vote in meta: 3, from five nodes on 5; the others learn (rule 17).
+    /// How many of so many nodes vote in meta: 3, from five nodes on 5; the others learn
+    /// (docs/invariants.md, "Cluster formation").
     static func metaVoters(of nodes: Int) -> Int { nodes >= 5 ? 5 : min(3, nodes) }
 
     /// Who votes in meta when a cluster begins: the first of its nodes.

@@ -3,7 +3,8 @@ import WiberLog
 import WiberRaft
 import WiberWire
 
-/// Beats between nodes, none a group (rules.md 11), and the failure detector that they feed.
+/// Beats between nodes, none a group (docs/invariants.md, "Heartbeats"), and the failure detector
+/// that they feed.
 extension ShardCore {
     /// Everything that depends on time and not on an event.
     func runTimers() {
@@ -132,7 +133,7 @@ extension ShardCore {
     }
 
     /// When a log that rests says where it ends, so that nothing before that can pass for a torn
-    /// tail (rule 4); once after the last write.
+    /// tail (docs/invariants.md, "Torn writes"); once after the last write.
     var sealDeadline: Instant {
         !hasLogJob && askStore { $0.needsSeal } ? logJobSince + limits.sealAfter : .distantFuture
     }

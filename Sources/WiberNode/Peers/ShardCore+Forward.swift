@@ -11,7 +11,8 @@ struct OutstandingForward {
 }
 
 /// Publishes between nodes. What was sent is never sent again, because nobody can know whether the
-/// first time was enough (rule 14); what is refused was not stored and is taken elsewhere.
+/// first time was enough (docs/invariants.md, "Forwarding"); what is refused was not stored and is
+/// taken elsewhere.
 extension ShardCore {
     /// Sends a batch to the group's leader.
     func forward(_ slot: Int, _ batch: PublishBatch, to place: Int) {

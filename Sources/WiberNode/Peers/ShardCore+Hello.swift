@@ -4,7 +4,7 @@ import WiberMeta
 import WiberRaft
 import WiberWire
 
-/// HELLO: who may talk to whom (rules.md 17).
+/// HELLO: who may talk to whom (docs/invariants.md, "Cluster formation").
 extension ShardCore {
     func receiveHello(_ hello: Hello, _ connection: ConnectionID) {
         let place = place(of: hello)

@@ -19,7 +19,7 @@ final class IncomingLane {
 }
 
 /// The lanes between nodes: dialled by the sender, greeted with HELLO, ended with or without
-/// goodbye (rules.md 12 and 13).
+/// goodbye (docs/invariants.md, "Fast failover", "Incarnations").
 extension ShardCore {
     // MARK: Dialling
 

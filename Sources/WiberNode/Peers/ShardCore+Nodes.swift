@@ -22,7 +22,8 @@ extension ShardCore {
     /// The nodes that belong to the cluster, this one among them.
     var presentPeers: [Peer] { peers.filter { $0.isPresent && !$0.isGuess } }
 
-    /// The default replica count: the largest odd number up to min(3, nodes) (rule 18).
+    /// The default replica count: the largest odd number up to min(3, nodes)
+    /// (docs/invariants.md, "Default replicas").
     var defaultReplicas: Int {
         let nodes = meta.isFormed ? meta.stayingNodes.count : configuration.nodes.count
         return nodes >= 3 ? 3 : 1
@@ -135,7 +136,8 @@ extension ShardCore {
         nats.forget(peer: place)
     }
 
-    /// Meta is the truth; a list that says something else is worth a word (rule 17).
+    /// Meta is the truth; a list that says something else is worth a word
+    /// (docs/invariants.md, "Cluster formation").
     func compareNodes() {
         guard mustCompareNodes, meta.isFormed, groups[ShardCore.metaSlot].leader != nil,
             groups[ShardCore.metaSlot].applied == groups[ShardCore.metaSlot].raft?.lastIndex

@@ -2,7 +2,7 @@ import WiberBase
 import WiberLog
 
 /// Groups whose segments were damaged at the start: repaired from other replicas before they are
-/// in use (rules.md 4; reliability §3, rules 2 and 5).
+/// in use (docs/invariants.md, "Torn writes", "Repair from replicas").
 ///
 /// Nothing is cut and nothing is concluded from what is missing. Until every entry is back the
 /// group does not vote, campaign, append or acknowledge here, and it serves other replicas' repairs

@@ -2,8 +2,9 @@ import WiberBase
 import WiberLog
 import WiberWire
 
-/// Damage that a read finds: fetched from another replica, put back, and read again (reliability
-/// §3, rules 5 and 11). Nothing is ever served, dropped or renumbered because it cannot be read.
+/// Damage that a read finds: fetched from another replica, put back, and read again
+/// (docs/invariants.md, "Repair from replicas"). Nothing is ever served, dropped or renumbered
+/// because it cannot be read.
 extension ShardCore {
     /// Starts a read from disk; returns the token with which its result comes.
     @discardableResult

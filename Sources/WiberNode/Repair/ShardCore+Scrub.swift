@@ -18,7 +18,7 @@ struct Scrub {
 }
 
 /// Reads everything that is in segments, slowly and for ever, so that rot is found while other
-/// replicas still have what rotted (reliability §3, rule 11).
+/// replicas still have what rotted (docs/invariants.md, "Repair from replicas").
 extension ShardCore {
     func sweepScrub() {
         guard limits.scrubBytesPerSecond > 0, !scrub.isReading, scrub.due <= time.now,

@@ -25,7 +25,8 @@ struct WoundTask {
     }
 }
 
-/// Groups whose write-ahead log was damaged (rules.md 4 and 5): silent until they are whole again.
+/// Groups whose write-ahead log was damaged (docs/invariants.md, "Torn writes", "Suspect logs"):
+/// silent until they are whole again.
 ///
 /// Lost entries with a name are put back as they were, by whoever has them, committed or not; so
 /// replicas that are damaged in different places heal each other without a leader. What cannot be

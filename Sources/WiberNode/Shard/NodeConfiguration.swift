@@ -120,7 +120,8 @@ public struct NodeConfiguration: Sendable {
         NodeID(UInt64((nodes.firstIndex { $0.name == nodeName } ?? -1) + 1))
     }
 
-    /// A hash of the list, so that nodes with different lists do not form a cluster (rule 17).
+    /// A hash of the list, so that nodes with different lists do not form a cluster
+    /// (docs/invariants.md, "Cluster formation").
     var listHash: UInt64 {
         var text = cluster
         for node in nodes { text += "|\(node.name) \(node.host) \(node.port) \(node.rpcPort ?? 0)" }
@@ -143,7 +144,8 @@ public struct NodeLimits: Sendable {
     var forwardedBytes: Int { outboxBytes / 4 }
     /// What clients and all other nodes bring may wait together up to this.
     var outboxBytesMax: Int { outboxBytes * 4 }
-    /// How long a publish waits for a leader before it is refused (rule 14).
+    /// How long a publish waits for a leader before it is refused
+    /// (docs/invariants.md, "Forwarding").
     public var leaderWait = Instant.Span.seconds(2)
     /// How long the leader's answer may take before the outcome is unknown.
     public var answerWait = Instant.Span.seconds(10)
@@ -173,9 +175,9 @@ public struct NodeLimits: Sendable {
     public var pendingTopics = 1_024
     /// From when on a flush of the log is worth a line.
     public var slowFlush = Instant.Span.milliseconds(200)
-    /// From when on a flush that does not end counts as a stall (rule 11).
+    /// From when on a flush that does not end counts as a stall (docs/invariants.md, "Heartbeats").
     public var diskStall = Instant.Span.milliseconds(500)
-    /// After this time without writes the log's end is sealed (rule 4).
+    /// After this time without writes the log's end is sealed (docs/invariants.md, "Torn writes").
     public var sealAfter = Instant.Span.milliseconds(20)
     /// How long damage may take to be repaired before the reads that wait for it fail.
     public var repairWait = Instant.Span.seconds(10)

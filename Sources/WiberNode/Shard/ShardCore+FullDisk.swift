@@ -20,7 +20,7 @@ struct FullDisk {
 }
 
 /// A full disk stores nothing new: publishes are refused, other replicas lead if they can, reading
-/// goes on, and so does everything once there is room (rules.md 6).
+/// goes on, and so does everything once there is room (docs/invariants.md, "Write errors").
 extension ShardCore {
     /// How long a write may take before others shall lead.
     private static let hangMax = Instant.Span.seconds(2)

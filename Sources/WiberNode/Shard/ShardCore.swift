@@ -8,8 +8,9 @@ import WiberWire
 /// A shard: groups, clients and lanes, driven by events and answering with effects.
 ///
 /// Everything that decides is here and runs in one thread without I/O, so that the simulator can
-/// run it; the host only moves bytes and runs jobs (rules.md 23). A turn is a burst of events, then
-/// one ``endTurn(at:effects:)``, in which chunks are sealed, frames built and jobs handed out.
+/// run it; the host only moves bytes and runs jobs (docs/invariants.md, "Pure core"). A turn is a
+/// burst of events, then one ``endTurn(at:effects:)``, in which chunks are sealed, frames built and
+/// jobs handed out.
 public final class ShardCore {
     let configuration: NodeConfiguration
     let limits: NodeLimits

@@ -1,6 +1,7 @@
 import WiberBase
 
-/// Connections that end and come back (rules 12 and 13): between nodes, whatever members they are.
+/// Connections that end and come back (docs/invariants.md, "Fast failover", "Incarnations"):
+/// between nodes, whatever members they are.
 extension Raft {
     /// The member that a node is; the node itself if it is none.
     private func member(on node: NodeID) -> NodeID {
@@ -59,7 +60,7 @@ extension Raft {
         }
     }
 
-    /// Another process runs on a node (rules.md 13).
+    /// Another process runs on a node (docs/invariants.md, "Incarnations").
     mutating func restarted(_ node: NodeID) {
         if role == .follower, leader?.node == node.node {
             leader = nil

@@ -92,7 +92,7 @@ extension Raft {
     }
 
     /// Steps down without a quorum of fresh beats, or when the log makes no progress though the
-    /// others' disks are well (rule 11).
+    /// others' disks are well (docs/invariants.md, "Heartbeats").
     private mutating func checkQuorum(_ liveness: Liveness, _ effects: inout [Effect]) {
         let limit = options.electionTimeoutMax
         let oldest = configuration.quorumValue { node in

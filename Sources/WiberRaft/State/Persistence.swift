@@ -28,7 +28,7 @@ struct Persistence: Sendable {
     }
 }
 
-/// Durable before told: hard state and log (Raft §5.1; architecture §4.1).
+/// Durable before told: hard state and log (Raft §5.1).
 extension Raft {
     /// Whether term and vote are on disk.
     var isHardStateDurable: Bool { persistence.durable == hardState }

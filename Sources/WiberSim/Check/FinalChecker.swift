@@ -48,7 +48,8 @@ extension World {
         return nil
     }
 
-    /// Reads every log from every disk, and compares it with what was committed (I11, I12).
+    /// Reads every log from every disk, and compares it with what was committed
+    /// (docs/invariants.md, "Acknowledged messages", "Identical replicas").
     func checkLogs() {
         for machine in machines {
             guard let core = machine.core else { continue }

@@ -2,7 +2,7 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// Leaders that nobody hears must not go on (rule 11).
+/// Leaders that nobody hears must not go on (docs/invariants.md, "Heartbeats").
 extension World {
     /// A leader has heard from a quorum within this time, in nanoseconds: several times of what a
     /// leader waits.

@@ -152,7 +152,8 @@ extension SafetyChecker {
         }
     }
 
-    /// Nothing is sent that the sender's disk does not hold (I6).
+    /// Nothing is sent that the sender's disk does not hold
+    /// (docs/invariants.md, "Durable before sent").
     func sent(_ bytes: [UInt8], by machine: Machine, to target: Int, _ world: World) {
         bytes.withUnsafeBytes { raw in
             FrameWalk.forEach(in: raw) { kind, _, body in
@@ -206,7 +207,7 @@ extension SafetyChecker {
     }
 
     /// What a process had acknowledged counts no more once the next one has greeted the leader, which
-    /// may have lost it (rules.md 13).
+    /// may have lost it (docs/invariants.md, "Incarnations").
     func checkMatches(
         _ view: GroupView,
         of machine: Machine,

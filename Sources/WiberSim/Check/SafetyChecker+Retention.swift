@@ -2,7 +2,7 @@ import WiberBase
 import WiberNode
 
 /// Messages go for a reason: too many, too large, or too old by a clock that cannot run ahead of the
-/// leader's election (rule 15).
+/// leader's election (docs/invariants.md, "Log time").
 extension SafetyChecker {
     /// What separates the checker's clock from the leader's, in nanoseconds, and a body from its
     /// text, in bytes.

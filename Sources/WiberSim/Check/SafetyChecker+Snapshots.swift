@@ -1,7 +1,7 @@
 import WiberBase
 import WiberWire
 
-/// Snapshots have nothing that is not committed (I10).
+/// Snapshots have nothing that is not committed (docs/invariants.md, "Committed snapshots").
 extension SafetyChecker {
     /// A node sends the start of its log to another one.
     func check(_ snapshot: InstallSnapshot, _ machine: Machine) {

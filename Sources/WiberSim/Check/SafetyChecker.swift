@@ -15,7 +15,7 @@ package struct Violation: Error, Equatable, Sendable {
 }
 
 /// Looks at every node after every turn, at every promise before it is sent, and at every entry when
-/// it is committed (reliability.md §4, I1 to I14).
+/// it is committed (docs/invariants.md, "Raft safety").
 final class SafetyChecker {
     /// What is known about a group from all that was seen of it.
     struct GroupRecord {
@@ -131,7 +131,8 @@ final class SafetyChecker {
         }
     }
 
-    /// One leader a term (I1), and it has every committed entry of earlier terms (I4).
+    /// One leader a term (docs/invariants.md, "Election safety"), and it has every committed entry
+    /// of earlier terms (docs/invariants.md, "Leader completeness").
     private func checkLeader(
         _ view: GroupView,
         _ slot: Int,
@@ -170,8 +171,9 @@ final class SafetyChecker {
         )
     }
 
-    /// What a leader calls committed is on the disks of a majority (I7): of the configuration that is
-    /// in force, or of the one that was until this turn.
+    /// What a leader calls committed is on the disks of a majority
+    /// (docs/invariants.md, "Majority commit"): of the configuration that is in force, or of the
+    /// one that was until this turn.
     private func checkQuorum(
         _ view: GroupView,
         _ before: Configuration?,
@@ -191,7 +193,8 @@ final class SafetyChecker {
         )
     }
 
-    /// All nodes apply the same entries (I3, I5, I12), and the messages are those of the clients.
+    /// All nodes apply the same entries (docs/invariants.md, "Identical replicas"), and the
+    /// messages are those of the clients.
     private func apply(
         _ view: GroupView,
         after applied: LogIndex,

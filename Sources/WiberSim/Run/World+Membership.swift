@@ -2,7 +2,8 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// Who belongs to the cluster, as its rules of formation have it (rules.md 17).
+/// Who belongs to the cluster, as its rules of formation have it
+/// (docs/invariants.md, "Cluster formation").
 extension World {
     /// Whether a machine came back with an empty disk after the cluster had learned of its old one:
     /// it is refused until the node is replaced.

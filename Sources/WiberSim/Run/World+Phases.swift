@@ -17,7 +17,7 @@ extension World {
     }
 
     /// Heals a quorum and freezes the rest: within a bounded time every topic with a quorum of
-    /// replicas in it has a leader and accepts writes (I17).
+    /// replicas in it has a leader and accepts writes (docs/invariants.md, "Liveness").
     func checkLiveness() {
         guard checker.violation == nil else { return }
         healAll()
@@ -58,8 +58,9 @@ extension World {
         _ = run(within: Simulation.calm / 2) { false }
     }
 
-    /// A node that cannot reach a leader must not depose it while a quorum can (rules.md 12): those
-    /// outside of a quorum come back, and do not hear one node of it.
+    /// A node that cannot reach a leader must not depose it while a quorum can
+    /// (docs/invariants.md, "Fast failover"): those outside of a quorum come back, and do not hear
+    /// one node of it.
     private func checkStability(_ core: [Int]) {
         guard checker.violation == nil, settings.network.isCalm, let deaf = core.first,
             core.count < members.count

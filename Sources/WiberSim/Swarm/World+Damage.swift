@@ -3,7 +3,8 @@ import WiberBase
 /// Faults that harm data which was on the disk.
 extension World {
     /// Whether damage would hit a last batch that no seal and no other batch has followed: nobody can
-    /// tell it from a write that was cut short (rule 4), and until then it may not count.
+    /// tell it from a write that was cut short (docs/invariants.md, "Torn writes"), and until then
+    /// it may not count.
     private func isOpenEnd(
         _ fault: Fault,
         _ machine: Machine,

@@ -112,7 +112,7 @@ extension World {
     }
 
     /// A node dies several times while the others' disks hang, and each of its processes forwards
-    /// publishes: the last one hears the answers to all of them (rule 14).
+    /// publishes: the last one hears the answers to all of them (docs/invariants.md, "Forwarding").
     func crashLoop(_ place: Int, _ random: inout RandomSource) {
         let life = random.draw(50_000_000...200_000_000)
         let lives: UInt64 = 3

@@ -3,7 +3,7 @@ import WiberLog
 import WiberNode
 import WiberRaft
 
-/// Disks that are lost while a cluster forms (rules.md 17).
+/// Disks that are lost while a cluster forms (docs/invariants.md, "Cluster formation").
 extension World {
     /// Whether a lost disk leaves the formation of the cluster to others: nodes that have never met a
     /// member, and do not have the entry, can only form another one (`docs/decisions/0006`).

@@ -91,7 +91,8 @@ final class Machine {
     var seenInTotal: UInt64?
     /// What the disk holds of each group, as completed jobs say.
     var durable: [GroupID: DurableState] = [:]
-    /// What a later batch or a seal says to be durable: no damage can pass for its end (rule 4).
+    /// What a later batch or a seal says to be durable: no damage can pass for its end
+    /// (docs/invariants.md, "Torn writes").
     var sealed: [GroupID: DurableState] = [:]
     /// Up to where each group's log reaches if a job is on the disk that the process did not live to see:
     /// it may have put a shorter end of a newer leader's in the place of what was promised.
@@ -122,7 +123,8 @@ final class Machine {
     /// Within this time a log that rests says where it ends, in nanoseconds.
     private static let sealedAfter: UInt64 = 60_000_000
 
-    /// The process is about to end: if its log has rested, all of it is sealed (rule 4).
+    /// The process is about to end: if its log has rested, all of it is sealed
+    /// (docs/invariants.md, "Torn writes").
     func noteRest(_ now: UInt64) {
         let since = max(logJobEnded, awakeSince)
         guard core != nil, !isPaused, logJob == nil, now - since > Self.sealedAfter else { return }

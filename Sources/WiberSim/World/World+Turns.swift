@@ -160,7 +160,8 @@ extension World {
         }
     }
 
-    /// As a host does: a full disk is waited for, anything else ends the process (rule 6).
+    /// As a host does: a full disk is waited for, anything else ends the process
+    /// (docs/invariants.md, "Write errors").
     private func failed(
         _ place: Int,
         _ error: DiskError,

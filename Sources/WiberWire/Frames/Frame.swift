@@ -50,7 +50,8 @@ public enum Frame: Sendable, Equatable {
     case routed([UInt8])
 }
 
-/// A sign of life, every 50 ms (rules.md 11), which also measures the way there and back.
+/// A sign of life, every 50 ms (docs/invariants.md, "Heartbeats"), which also measures the way
+/// there and back.
 public struct Beat: Sendable, Equatable {
     /// What a node knows of the cluster's formation.
     public enum Formation: UInt8, Sendable, CaseIterable {

@@ -3,7 +3,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Every bit of segments (rules 4 and 10)")
+/// See docs/invariants.md, "Torn writes", "Chunk format".
+@Suite("Every bit of segments")
 struct SegmentDamageTests {
     /// What a flipped bit may lead to: refusal by the start or by the read, or a repair.
     ///

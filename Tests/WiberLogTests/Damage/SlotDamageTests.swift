@@ -3,7 +3,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Every bit of hard state, groups and superblock (rules 2 and 9)")
+/// See docs/invariants.md, "Hard state", "Replica identity".
+@Suite("Every bit of hard state, groups and superblock")
 struct SlotDamageTests {
     @Test(arguments: ["super", "groups", "hard"])
     func `a flipped bit in one copy, or in one of no record, is put right`(path: String) throws {

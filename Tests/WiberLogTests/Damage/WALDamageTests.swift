@@ -3,7 +3,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Every bit of the write-ahead log (rules 3 and 4)")
+/// See docs/invariants.md, "Page cache", "Torn writes".
+@Suite("Every bit of the write-ahead log")
 struct WALDamageTests {
     private static let size = Sweep.isFull ? Story.Size.full : .short
 

@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A crash at every operation (rules 1 to 4)")
+/// See docs/invariants.md, "WAL replay", "Hard state", "Page cache", "Torn writes".
+@Suite("A crash at every operation")
 struct CrashTests {
     /// Runs a workload until the disk fails.
     static func run(_ disk: MemoryDisk, seed: UInt64, steps: Int) -> LogDriver? {

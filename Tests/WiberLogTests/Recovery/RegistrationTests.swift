@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Groups that are opened together (rule 9)")
+/// See docs/invariants.md, "Replica identity".
+@Suite("Groups that are opened together")
 struct RegistrationTests {
     @Test func `a power cut while several groups are opened is no damage`() throws {
         for operation in 1...5 {

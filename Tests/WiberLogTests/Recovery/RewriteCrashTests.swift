@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A kill while a segment is written anew, then a power cut (rule 3)")
+/// See docs/invariants.md, "Page cache".
+@Suite("A kill while a segment is written anew, then a power cut")
 struct RewriteCrashTests {
     private static let group = GroupID(7)
 

@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Rot is never taken for what was written (rule 4)")
+/// See docs/invariants.md, "Torn writes".
+@Suite("Rot is never taken for what was written")
 struct RotTests {
     /// A directory with closed and active segments and a sealed write-ahead log.
     static func make() throws -> LogDriver {

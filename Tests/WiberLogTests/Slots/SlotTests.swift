@@ -3,7 +3,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Records in two slots (rule 2)")
+/// See docs/invariants.md, "Hard state".
+@Suite("Records in two slots")
 struct SlotTests {
     static let hard: HardSlot = {
         var slot = HardSlot(group: GroupID(7))

@@ -4,7 +4,8 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Files are used again (rules 1 and 8)")
+/// See docs/invariants.md, "WAL replay", "File syncing".
+@Suite("Files are used again")
 struct RecyclingTests {
     /// Appends, commits and flushes `rounds` times.
     static func work(_ driver: inout LogDriver, rounds: Int, group: GroupID = GroupID(7)) throws {

@@ -1,7 +1,10 @@
-# Three nodes on this machine: `wiber cluster up --config examples/cluster.yaml`.
+# A three-node cluster on one machine. To start it, run:
+#   wiber cluster up --config examples/cluster.yaml
+# docs/reference/configuration.md describes every key.
 cluster: demo
 nodes:
-  - { id: n1, host: 127.0.0.1, port: 9101 }   # other nodes: port + 1000, HTTP: port + 4000
+  # Clients connect to `port`. Other nodes use port + 1000, and HTTP uses port + 4000.
+  - { id: n1, host: 127.0.0.1, port: 9101 }
   - { id: n2, host: 127.0.0.1, port: 9102 }
   - { id: n3, host: 127.0.0.1, port: 9103 }
 data_dir: ./wiber-data

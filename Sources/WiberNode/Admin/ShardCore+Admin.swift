@@ -16,7 +16,7 @@ extension ShardCore {
     func administer(_ token: UInt64, _ command: AdminCommand) {
         counters.adminCommands += 1
         guard adminTasks.count + commandLookupCount < Self.adminTasksMax || command.isRead else {
-            let text = "too many commands are under way; try again in a moment"
+            let text = "Too many admin commands are in progress. Try again in a moment."
             return emit(.adminDone(token, .busy(text)))
         }
         let isUnknown = command.topic.map { slotOfName[Array($0.utf8)] == nil } ?? false
@@ -78,8 +78,9 @@ extension ShardCore {
         guard address != nil || !isConnected(old.id) else {
             return refuse(
                 token,
-                "\(name) is up: stop it first, and ask another node; or say which machine takes its"
-                    + " place, with --by, --host and --port"
+                "Cannot replace node \(name) while it is running. Stop it and send the"
+                    + " command to another node, or name its replacement with --by, --host and"
+                    + " --port."
             )
         }
         let record = address.map { NodeRecord($0) } ?? old
@@ -87,8 +88,8 @@ extension ShardCore {
         guard old.storeID != .zero || record.name != old.name || !isAlone else {
             return refuse(
                 token,
-                "\(name) has not come yet, so there is nothing to replace: start it on an empty data"
-                    + " directory, on any machine; it says itself where it is"
+                "Node \(name) has never joined, so there is nothing to replace. Start it"
+                    + " with an empty data directory on any machine. It reports its own address."
             )
         }
         begin(token, .addNode(record, replacing: old.id))
@@ -107,7 +108,7 @@ extension ShardCore {
 
     func topic(_ name: String, _ token: UInt64) -> GroupID? {
         if let slot = slotOfName[Array(name.utf8)] { return groups[slot].id }
-        refuse(token, "there is no topic of this name; `wiber topics` lists them")
+        refuse(token, "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics.")
         return nil
     }
 
@@ -117,8 +118,8 @@ extension ShardCore {
         let known = meta.nodes.map(\.name).joined(separator: ", ")
         let text =
             known.isEmpty
-            ? readiness() ?? "this node knows no others yet"
-            : "there is no node \(names[unknown]); the nodes are \(known)"
+            ? readiness() ?? "This node does not know any other nodes yet."
+            : "Node '\(names[unknown])' does not exist. The nodes are \(known)."
         refuse(token, text)
         return nil
     }
@@ -129,8 +130,8 @@ extension ShardCore {
         guard count >= 1, count <= min(most, Configuration.nodesMax) else {
             return refuse(
                 token,
-                "a topic has 1 to \(min(most, Configuration.nodesMax)) replicas in this cluster: as many"
-                    + " as there are nodes that may hold one"
+                "Invalid replica count: use 1 to \(min(most, Configuration.nodesMax)). Each"
+                    + " replica needs its own node, and drained nodes do not count."
             )
         }
         // The meta leader chooses the nodes.
@@ -144,10 +145,16 @@ extension ShardCore {
         let members = groups[slot].members
         guard groups[slot].member(on: target) != nil else {
             let names = members.map { self.name(of: $0) }.joined(separator: ", ")
-            return refuse(token, "\(node) has no replica of the topic; \(names) have one")
+            return refuse(
+                token,
+                "Node \(node) has no replica of the topic. Choose one of \(names)."
+            )
         }
         guard meta.node(target)?.isDrained == false else {
-            return refuse(token, "\(node) is drained; `wiber cluster drain \(node) --undo` first")
+            return refuse(
+                token,
+                "Node \(node) is drained. Run `wiber cluster drain \(node) --undo` first."
+            )
         }
         adminTasks[token] = AdminTask(
             work: .transfer(id, target),
@@ -178,7 +185,7 @@ extension ShardCore {
     private func advance(_ token: UInt64, _ group: GroupID, to target: NodeID) {
         guard let task = adminTasks[token] else { return }
         guard let slot = slotOfGroup[group] else {
-            return end(token, .refused("the topic was deleted meanwhile"))
+            return end(token, .refused("The topic was deleted while the command was running."))
         }
         let leader = groups[slot].leader
         // Without a replica it is a guess until the leader says so.
@@ -186,10 +193,11 @@ extension ShardCore {
             return end(token, .done)
         }
         guard time.now < task.deadline else {
-            let who = leader.map { "\(name(of: $0)) leads" } ?? "no leader is known"
+            let who = leader.map { "the leader is \(name(of: $0))" } ?? "no leader is known"
             let text =
-                "\(name(of: target)) did not take over in time, and \(who); it may be down or"
-                + " far behind: look at `wiber cluster status` and `wiber stats`, and try again"
+                "Node \(name(of: target)) did not become leader in time (\(who)). It may be"
+                + " down or far behind. Check `wiber cluster status` and `wiber topic info`,"
+                + " then try again."
             return end(token, .late(text))
         }
         guard task.nextAsk <= time.now else { return }

@@ -54,8 +54,8 @@ extension ShardCore {
         guard !open.isEmpty else { return end(token, .done) }
         guard time.now < task.deadline else {
             let text =
-                "\(open.count) of \(targets.count) topics have not changed their leader yet; look at"
-                + " `wiber cluster status`, and give the command again"
+                "\(open.count) of \(targets.count) topics have not changed their leader yet."
+                + " Check `wiber cluster status`, then run the command again."
             return end(token, .late(text))
         }
         guard task.nextAsk <= time.now else { return }

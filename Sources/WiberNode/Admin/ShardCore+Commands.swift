@@ -35,7 +35,7 @@ extension ShardCore {
     func advance(_ token: UInt64, _ group: GroupID, _ command: [UInt8]) {
         guard let task = adminTasks[token] else { return }
         guard let slot = slotOfGroup[group] else {
-            return end(token, .refused("the topic was deleted meanwhile"))
+            return end(token, .refused("The topic was deleted while the command was running."))
         }
         switch task.stage {
         case .waiting:
@@ -110,24 +110,26 @@ extension ShardCore {
     private static let commandWait = Instant.Span.seconds(5)
 
     private var commandUntaken: String {
-        let reason = readiness() ?? "the meta group's leader is busy or cannot be reached"
-        return "nothing was done: \(reason); try again when `wiber cluster status` shows a leader"
+        let reason = readiness() ?? "the meta leader is busy or unreachable"
+        return "Nothing was changed. Try again when `wiber cluster status` shows a leader."
+            + " Reason: \(reason)"
     }
 
     private func untakenText(_ slot: Int) -> String {
         guard let leader = groups[slot].leader else { return noLeaderText(slot) }
         return
-            "nothing was done: \(name(of: leader)) leads the topic and takes no commands now, because its disk"
-            + " is full, it hands over, or is busy; look at `wiber cluster status`, and try again"
+            "Nothing was changed. The topic's leader, \(name(of: leader)), is busy, out of"
+            + " disk space, or transferring leadership. Check `wiber cluster status`, then try"
+            + " again."
     }
 
     static let commandUnknown =
-        "the leader changed before it answered: the command may or may not be carried out; look with"
-        + " `wiber topics` or `wiber cluster status`, and give it again if it was not"
+        "The leader changed before it replied, so the command may or may not take effect."
+        + " Check `wiber topic ls` or `wiber cluster status`, and run it again if necessary."
 
     private static let purgeLate =
-        "the messages are still being removed, or the leader changed: messages in `wiber stats` says how far it"
-        + " is; give the command again if it does not move"
+        "The messages are still being removed, or the leader changed. Watch the message"
+        + " count in `wiber topic info`, and run the command again if it stops falling."
 
     // MARK: Who leads
 
@@ -143,7 +145,11 @@ extension ShardCore {
     private func take(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
         guard groups[slot].id == .meta else { return takePurge(bytes, slot, origin) }
         guard bytes.count <= Self.metaCommandMax else {
-            return answer(origin, .refused, text: "subjects and description are too long together")
+            return answer(
+                origin,
+                .refused,
+                text: "The topic's subjects and description are too long in total. Shorten them."
+            )
         }
         guard leadsMeta, meta.isFormed, shutdown == nil else { return answer(origin, .notNow) }
         let decoded = bytes.withUnsafeBytes { raw -> MetaCommand? in
@@ -151,7 +157,8 @@ extension ShardCore {
             return try? MetaCommand.decode(&reader)
         }
         guard let asked = decoded, let command = placed(asked) else {
-            let text = "the leader does not know this command; it may run an older version"
+            let text =
+                "The leader does not support this command. It may be running an older version."
             return answer(origin, .refused, text: text)
         }
         guard decidesMeta || Self.standsAlone(command), !isOutdated(command) else {
@@ -163,8 +170,9 @@ extension ShardCore {
         guard command.level <= meta.level else {
             if isLevelRising(to: command.level) { return answer(origin, .notNow) }
             let text =
-                "this needs feature level \(command.level), and the cluster is at \(meta.level);"
-                + " `wiber cluster status` says what the level waits for"
+                "This command needs feature level \(command.level), but the cluster is at"
+                + " level \(meta.level). Run `wiber cluster status` to see what blocks the"
+                + " upgrade."
             return answer(origin, .refused, text: text)
         }
         propose(command)

@@ -12,7 +12,8 @@ extension ShardCore {
     /// Takes a command for a topic's messages, as its leader.
     func takePurge(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
         guard let command = try? TopicCommand.decode(bytes) else {
-            let text = "the leader does not know this command; it may run an older version"
+            let text =
+                "The leader does not support this command. It may be running an older version."
             return answer(origin, .refused, text: text)
         }
         if case .importBlock(let block) = command { return takeImport(block, slot, origin) }
@@ -47,8 +48,8 @@ extension ShardCore {
     private func refusal(of command: TopicCommand, _ slot: Int) -> String? {
         guard !groups[slot].configuration.isRestoring else {
             return
-                "topic \(groups[slot].configuration.name) is being restored; let `wiber restore` end, or"
-                + " delete the topic"
+                "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
+                + " restore` to finish, or delete the topic."
         }
         let isKept = groups[slot].topic.reachesFloor(command)
         switch command {
@@ -60,27 +61,29 @@ extension ShardCore {
             }
             if mayBeArchived(sequence, slot) {
                 return
-                    "there is no message \(sequence) in topic \(groups[slot].configuration.name); what a limit has"
-                    + " let go is in the archive, which no command changes: delete its file there"
+                    "Message \(sequence) is not in topic \(groups[slot].configuration.name)."
+                    + " Expired messages are in the archive, which commands do not modify. To"
+                    + " remove one, delete its file from the archive."
             }
             return
-                "there is no message \(sequence) in topic \(groups[slot].configuration.name); it may"
-                + " have gone before"
+                "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
+                + " may already have been removed."
         case .erase(let sequence):
             guard level >= .erase else {
                 return
-                    "erasing needs feature level \(FeatureLevel.erase), and the cluster is at \(level);"
-                    + " `wiber cluster status` says what the level waits for"
+                    "Erasing needs feature level \(FeatureLevel.erase), but the cluster is"
+                    + " at level \(level). Run `wiber cluster status` to see what blocks the"
+                    + " upgrade."
             }
             guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
                 return isKept ? keptText(slot) : nil
             }
             return
-                "there was never a message \(sequence) in topic \(groups[slot].configuration.name)"
+                "Message \(sequence) never existed in topic \(groups[slot].configuration.name)."
         case .purgeSubject(let purge):
             let isValid = purge.pattern.withUnsafeBytes { Subject.isValid($0) }
             guard isValid else {
-                return "this is no subject; tokens stand between dots, as in orders.*.paid"
+                return "Invalid subject: use tokens separated by dots, such as orders.*.paid."
             }
             return isKept ? keptText(slot) : nil
         }
@@ -90,8 +93,9 @@ extension ShardCore {
         let topic = groups[slot].configuration
         let floor = topic.keepFrom ?? 0
         return
-            "topic \(topic.name) keeps its messages from \(floor) on, and nothing was removed; purge with"
-            + " --before \(floor) at most, or give `wiber topic update \(topic.name) --keep-from none` first"
+            "Nothing was removed: topic \(topic.name) has a retention hold from sequence"
+            + " \(floor). Purge with --before \(floor) or lower, or first run `wiber topic"
+            + " edit \(topic.name) --keep-from none`."
     }
 
     private func work(for command: TopicCommand, _ slot: Int) -> PurgeTask.Work {
@@ -162,8 +166,8 @@ extension ShardCore {
         let tasks = groups[slot].purges
         groups[slot].purges = tasks.filter { !$0.isBySubject }
         let text =
-            "the subjects of the topic's messages need more than the \(subjectBudget.limit) bytes that a node"
-            + " has for them; purge by sequence, with --before or --keep"
+            "The topic's subject index exceeds the node's limit of \(subjectBudget.limit)"
+            + " bytes (subject_memory). Purge by sequence instead, with --before or --keep."
         for task in tasks where task.isBySubject { answer(task.origin, .refused, text: text) }
     }
 

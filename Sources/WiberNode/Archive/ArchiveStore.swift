@@ -32,12 +32,13 @@ public enum ArchiveError: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .failed(let what, let reason):
-            "the archive failed: cannot \(what): \(reason); check that it is mounted, writable and not"
-                + " full"
+            "Archive error: cannot \(what): \(reason). Check that the archive is mounted,"
+                + " writable and not full."
         case .damaged(let object, let error):
-            "the archive's object \(object) is damaged (\(error)); bring it back from a copy of the archive"
+            "Archive object \(object) is corrupt (\(error)). Restore it from a copy of the"
+                + " archive."
         case .tooMany(let folder):
-            "the archive's folder \(folder) has too many files to be read; move some of them away"
+            "Archive directory \(folder) has too many files to list. Move some of them elsewhere."
         }
     }
 }

@@ -47,7 +47,7 @@ extension ShardCore {
         guard archiving.withoutArchive.insert(groups[slot].id).inserted else { return }
         trace(
             .warning,
-            "a topic asks for an archive and this node has none: its limits wait; give the node archive:",
+            "retention paused: topic needs an archive; set `archive` on this node",
             [("topic", groups[slot].configuration.name)]
         )
     }
@@ -97,7 +97,7 @@ extension ShardCore {
             let before = export.next
             export.isReading = false
             for chunk in chunks { add(chunk, to: &export, slot) }
-            guard export.next > before else { return exportFailed("the messages cannot be read") }
+            guard export.next > before else { return exportFailed("cannot read the messages") }
         }
         while export.next <= export.run.last, !export.isReading {
             let before = export.next
@@ -110,7 +110,7 @@ extension ShardCore {
             case .end: break
             }
             guard export.next > before || export.isReading else {
-                return exportFailed("the messages are not there any more")
+                return exportFailed("the messages no longer exist")
             }
         }
         archiving.export = export
@@ -193,7 +193,7 @@ extension ShardCore {
         archiving.retryAt = time.now + Instant.Span(nanoseconds: pause)
         trace(
             .warning,
-            "messages could not be archived: limits wait, nothing is lost; it is tried again",
+            "archiving failed; retention is paused until a retry succeeds",
             [("why", reason), ("failures_in_a_row", "\(archiving.failures)")]
         )
     }
@@ -207,7 +207,7 @@ extension ShardCore {
     /// The read from disk for an export has failed.
     func archiveReadFailed(_ attempt: UInt64) {
         guard archiving.export?.name.attempt == attempt else { return }
-        exportFailed("this node could not read its disk; run `wiber data check` on it")
+        exportFailed("disk read failed; run `wiber data check` on this node")
     }
 
     /// Topics that this node leads no more, or from which nothing leaves.
@@ -235,7 +235,7 @@ extension ShardCore {
         archiving.export?.isLateTold = true
         trace(
             .warning,
-            "the archive has not stored an object for long: limits wait; check that it is reachable",
+            "archive write is slow and retention is paused; check that the archive is reachable",
             [("object", export.name.file)]
         )
     }

@@ -3,27 +3,28 @@ import WiberBase
 extension ShardCore {
     func archiveMetrics() -> [Metric] {
         let counts: [(String, String, UInt64)] = [
-            ("exports_total", "Objects that the archive has stored.", counters.archiveExports),
-            ("bytes_total", "Bytes of messages given to it.", counters.archiveBytes),
+            ("exports_total", "Objects written to the archive.", counters.archiveExports),
+            ("bytes_total", "Message bytes sent to the archive.", counters.archiveBytes),
             (
-                "failures_total", "Exports that failed; they are tried again.",
+                "failures_total", "Failed archive exports. Each is retried.",
                 counters.archiveFailures
             ),
-            ("void_total", "Exports that were given up and done anew.", counters.archiveVoid),
-            ("reads_total", "Reads of the archive.", counters.archiveReads),
-            ("read_failures_total", "Those that failed.", counters.archiveReadFailures),
+            ("void_total", "Archive exports abandoned and restarted.", counters.archiveVoid),
+            ("reads_total", "Archive reads.", counters.archiveReads),
+            ("read_failures_total", "Failed archive reads.", counters.archiveReadFailures),
         ]
         let gauges: [(String, String, Int)] = [
-            ("exports_pending", "Objects that are being written.", archiving.export == nil ? 0 : 1),
+            ("exports_pending", "Archive objects being written.", archiving.export == nil ? 0 : 1),
             (
-                "topics_waiting", "Topics whose limits wait for the archive.",
+                "topics_waiting", "Topics whose retention is waiting for the archive.",
                 archiving.dueSince.count
             ),
             (
-                "topics_without", "Topics led here that ask for an archive, and there is none.",
+                "topics_without",
+                "Topics led by this node that need an archive when none is configured.",
                 archiving.withoutArchive.count
             ),
-            ("reads_pending", "Reads that are under way.", archiving.readsUnderWay),
+            ("reads_pending", "Archive reads in progress.", archiving.readsUnderWay),
         ]
         return counts.map { name, help, value in
             Metric(

@@ -41,7 +41,7 @@ extension ShardCore {
             finishArchiveRead(read.purpose, messages, through: through)
         case .success: finishArchiveRead(read.purpose, [], through: nil)
         case .failure(let error):
-            trace(.warning, "the archive could not be read", [("why", "\(error)")])
+            trace(.warning, "archive read failed", [("why", "\(error)")])
             failArchiveRead(read.purpose, "\(error)")
         }
     }
@@ -55,9 +55,9 @@ extension ShardCore {
     }
 
     private static let archiveSilent =
-        "the archive does not answer; check that it is reachable from this node, or ask another one"
+        "The archive is not responding. Check that this node can reach it, or use another node."
     static let archiveBusy =
-        "too many reads of the archive are under way at this node; try again in a moment"
+        "Too many archive reads are in progress on this node. Try again in a moment."
 
     func failArchiveRead(_ purpose: Archiving.Read.Purpose, _ text: String) {
         counters.archiveReadFailures += 1
@@ -114,8 +114,8 @@ extension ShardCore {
         guard let message = messages.first(where: { $0.sequence == sequence }) else {
             let name = groups[slot].configuration.name
             let text =
-                "message \(sequence) of topic \(name) is gone: a limit or a command has removed it, and it"
-                + " is not in the archive"
+                "Message \(sequence) of topic \(name) has expired or was removed, and it is"
+                + " not in the archive."
             return endMessageRead(id, .missing(text))
         }
         var json = JSONWriter()

@@ -18,17 +18,19 @@ extension ImportError {
     func text(_ topic: String) -> String {
         switch self {
         case .notRestoring:
-            "topic \(topic) is not being restored; `wiber restore` begins with a topic that there is not"
+            "Topic \(topic) is not being restored. `wiber restore` needs a topic name that"
+                + " does not exist yet."
         case .outOfOrder(let sequence):
-            "message \(sequence) does not come after what topic \(topic) has; delete the topic and"
-                + " restore it again"
+            "Message \(sequence) is out of order for topic \(topic). Delete the topic and"
+                + " restore it again."
         case .badBody(let sequence):
-            "message \(sequence) of the backup is damaged; use another copy of it"
+            "Message \(sequence) in the backup is corrupt. Use another copy of the backup."
         case .dedupMemoryFull:
-            "the memory for message ids is full; give the command again when others have expired, or"
-                + " restore to a node with fewer topics"
+            "The deduplication table (dedup_memory) is full. Run the command again after"
+                + " other message IDs have expired, or restore to a node with fewer topics."
         case .tooMuchGone(let sequence):
-            "so many messages are gone before \(sequence) that a node cannot remember them"
+            "The backup has more deleted messages before sequence \(sequence) than a node"
+                + " can track."
         }
     }
 }

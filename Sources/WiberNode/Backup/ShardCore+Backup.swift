@@ -15,18 +15,23 @@ extension ShardCore {
     func beginBackup(_ token: UInt64, _ name: String) {
         guard let id = topic(name, token), let slot = slotOfGroup[id] else { return }
         guard !groups[slot].configuration.isRestoring else {
-            return refuse(token, "topic \(name) is being restored; back it up when that is done")
+            return refuse(
+                token,
+                "Topic \(name) is being restored. Back it up after the restore has finished."
+            )
         }
         guard fullDisk == nil else {
             return refuse(
                 token,
-                "the disk of this node is nearly full, and a backup keeps files on it; ask another node"
+                "This node's disk is nearly full, and a backup prevents files from being"
+                    + " deleted. Use another node."
             )
         }
         guard backups.count < Self.backupsMax else {
             return refuse(
                 token,
-                "\(backups.count) backups are being read from this node; try again when one is done"
+                "This node is already serving \(backups.count) backups. Try again when one"
+                    + " has finished."
             )
         }
         guard !groups[slot].relaysReads else {
@@ -71,7 +76,7 @@ extension ShardCore {
 
     func readBackup(_ token: UInt64, _ session: UInt64) {
         guard let backup = backups[session], backup.waiting == nil else {
-            return refuse(token, "this backup has ended; begin another one")
+            return refuse(token, "This backup has ended. Start a new one.")
         }
         backups[session]?.waiting = token
         backups[session]?.lastUse = time.now
@@ -84,7 +89,7 @@ extension ShardCore {
             return
         }
         guard let slot = slotOfGroup[group] else {
-            return failBackup(session, "the topic was deleted meanwhile")
+            return failBackup(session, "The topic was deleted during the backup.")
         }
         // The only owner changes it in place.
         backups[session]?.reading = nil
@@ -130,8 +135,8 @@ extension ShardCore {
     }
 
     private static let backupGap =
-        "messages that the topic had when the backup began cannot be read here any more; take the"
-        + " backup again, from another node if this one is damaged"
+        "Some messages that existed when the backup started can no longer be read. Run the"
+        + " backup again, on another node if this node's data is corrupt."
 
     /// Ends a backup; what it kept may go.
     func endBackup(_ session: UInt64) {
@@ -165,11 +170,17 @@ extension ShardCore {
     func sweepBackups() {
         for session in backups.keys.sorted() {
             if fullDisk != nil {
-                failBackup(session, "the disk is nearly full; take the backup from another node")
+                failBackup(
+                    session,
+                    "This node's disk is nearly full. Run the backup on another node."
+                )
             } else if let backup = backups[session],
                 time.now.since(backup.lastUse) > Self.backupWait
             {
-                failBackup(session, "nobody has read the backup for a minute; take it again")
+                failBackup(
+                    session,
+                    "The backup timed out because it was not read for a minute. Run it again."
+                )
             }
         }
     }

@@ -54,15 +54,16 @@ extension ShardCore {
         let name = groups[slot].configuration.name
         guard task.after < topic.importNext else {
             return
-                "messages up to \(task.after) of the backup come first; give `wiber restore` again"
+                "Messages up to sequence \(task.after) must be restored first. Run `wiber"
+                + " restore` again."
         }
         guard let end = task.end else { return nil }
         let (messages, bytes) = topic.importTotals
         guard end.totals != BackupTotals(messages: messages, bytes: bytes) else { return nil }
         return
-            "topic \(name) has \(messages) messages of \(bytes) bytes, and the backup"
-            + " \(end.totals.messages) of \(end.totals.bytes) bytes; delete the topic with `wiber topic"
-            + " delete`, and restore it again"
+            "Topic \(name) has \(messages) messages (\(bytes) bytes), but the backup has"
+            + " \(end.totals.messages) (\(end.totals.bytes) bytes). Delete the topic with"
+            + " `wiber topic rm`, then restore it again."
     }
 
     /// Whether a chunk of a restore may be put into the log now.

@@ -42,7 +42,7 @@ extension ShardCore {
         counters.catchUps += 1
         trace(
             .info,
-            "fetching what this replica lacks",
+            "replica catch-up started",
             [
                 ("topic", groups[slot].configuration.name), ("after", "\(offer.previous)"),
                 ("through", "\(offer.through)"), ("bytes", "\(offer.bytes)"),
@@ -177,7 +177,7 @@ extension ShardCore {
         let milliseconds = time.now.since(task.since).nanoseconds / 1_000_000
         trace(
             .info,
-            "done with fetching",
+            "replica catch-up ended",
             [
                 ("topic", slotOfGroup[group].map { groups[$0].configuration.name } ?? "\(group)"),
                 ("last", "\(store.lastIndex(group) ?? .zero)"), ("bytes", "\(task.fetchedBytes)"),

@@ -55,13 +55,22 @@ struct PublishHeaders {
         _ headers: UnsafeRawBufferPointer
     ) -> (code: LineErrorCode, text: String)? {
         if NATSHeaders.value(of: "Nats-Batch-Id", in: headers) != nil {
-            return (.batch, "atomic publish is disabled: topics take each message by itself")
+            return (
+                .batch,
+                "atomic publish is disabled: Wiber does not support the Nats-Batch-Id header."
+            )
         }
         if NATSHeaders.value(of: "Nats-Incr", in: headers) != nil {
-            return (.counter, "message counters is disabled: topics have none")
+            return (
+                .counter,
+                "message counters is disabled: Wiber does not support the Nats-Incr header."
+            )
         }
         guard NATSHeaders.value(of: "Nats-Schedule", in: headers) != nil else { return nil }
-        return (.schedule, "message schedules is disabled: topics have none")
+        return (
+            .schedule,
+            "message schedules is disabled: Wiber does not support the Nats-Schedule header."
+        )
     }
 
     private static func subject(

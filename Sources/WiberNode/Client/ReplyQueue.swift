@@ -157,7 +157,7 @@ struct ReplyQueue {
         case .sequences(let first):
             return (slot.before, [.stored(first: first, count: slot.count)])
         case .pending, .bytes, .taken:
-            return (slot.before, [.failed(.unknown, "no answer", count: slot.count)])
+            return (slot.before, [.failed(.unknown, "No reply was received.", count: slot.count)])
         }
     }
 

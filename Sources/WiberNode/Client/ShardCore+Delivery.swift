@@ -151,7 +151,7 @@ extension ShardCore {
             if chunk.header.count > 0 { _ = write(chunk, to: connection, slot, &next) }
         }
         guard next > before else {
-            return emit(.close(connection, reason: "a message could not be read from disk"))
+            return emit(.close(connection, reason: "cannot read a message from disk"))
         }
         sessions[connection]?.subscriptions[place].next = next
         putBehindOthers(place, of: connection)

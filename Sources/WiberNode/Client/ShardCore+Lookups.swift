@@ -40,7 +40,7 @@ extension ShardCore {
         lookups[id] = lookup
         guard lookups.count <= Self.lookupsMax else {
             let text =
-                "too much is being asked about topics that this node does not know; try again"
+                "Too many requests for unknown topics are in progress. Try again in a moment."
             return lookupFailed(id, text, isBusy: true)
         }
         requestRead(.meta, .lookup(id))
@@ -70,16 +70,17 @@ extension ShardCore {
     private func noTopicText(_ topic: [UInt8]) -> String {
         let name = String(decoding: topic, as: UTF8.self)
         let isMadeByUse = configuration.autoCreateTopics && TopicConfiguration.isValidName(topic)
-        let how = isMadeByUse ? "PUB \(name) <text>" : "`wiber topic create`"
-        return "there is no topic \(name): TOPICS lists them, \(how) makes one"
+        let how = isMadeByUse ? "PUB \(name) <text>" : "`wiber topic add`"
+        return "Topic '\(name)' does not exist. List the topics with TOPICS, or create it with"
+            + " \(how)."
     }
 
     /// No leader has confirmed it in time.
     func lookupFailed(_ id: UInt64) {
         lookupFailed(
             id,
-            "this node may not know all topics yet, and the meta group's leader does not answer; try again in"
-                + " a moment, or look at `wiber cluster status`",
+            "This node's topic list may be out of date, and the meta leader is not"
+                + " responding. Try again in a moment, or check `wiber cluster status`.",
             isBusy: false
         )
     }

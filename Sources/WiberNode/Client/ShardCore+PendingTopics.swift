@@ -32,7 +32,12 @@ extension ShardCore {
             return fail(connection, slot, .noTopic, unmadeText(name))
         }
         guard pendingTopics[name] != nil || pendingTopics.count < limits.pendingTopics else {
-            return fail(connection, slot, .overloaded, "too many topics are being created")
+            return fail(
+                connection,
+                slot,
+                .overloaded,
+                "Too many topics are being created. Try again in a moment."
+            )
         }
         // What waits is added to in place: a copy would be one of all that waits.
         if pendingTopics[name] == nil {
@@ -43,7 +48,12 @@ extension ShardCore {
             var bytes: [UInt8] = []
             body.encode(into: &bytes)
             guard (pendingTopics[name]?.byteCount ?? 0) + bytes.count <= limits.outboxBytes else {
-                return fail(connection, slot, .overloaded, "the topic is still being created")
+                return fail(
+                    connection,
+                    slot,
+                    .overloaded,
+                    "The topic is still being created. Try again in a moment."
+                )
             }
             pendingTopics[name]?.byteCount += bytes.count
             pendingTopics[name]?.requests.append((connection, slot, .publish(bytes)))
@@ -58,22 +68,23 @@ extension ShardCore {
         let text = String(decoding: name, as: UTF8.self)
         guard !TopicConfiguration.isValidName(name) else {
             return
-                "there is no topic \(text), and auto_create_topics is off: `wiber topic create \(text)`"
-                + " makes it"
+                "Topic '\(text)' does not exist, and auto_create_topics is off. Create it"
+                + " with `wiber topic add \(text)`."
         }
         return name.contains(UInt8(ascii: "."))
-            ? "no topic captures the subject \(text): `wiber topic create NAME --subject \(text)` makes one,"
-                + " and `wiber sub --core \(text)` listens without"
-            : "there is no topic \(text), and there can be none: a name is 1 to 255 of A-Z a-z 0-9 _ -"
+            ? "No topic captures the subject '\(text)'. Create one with `wiber topic add"
+                + " NAME --subject \(text)`, or subscribe without a topic using `wiber sub"
+                + " --core \(text)`."
+            : "Invalid topic name '\(text)': use 1 to 255 letters, digits, `_` or `-`."
     }
 
     private var topicLateText: String {
         let isLed = groups[ShardCore.metaSlot].leader != nil
-        return "the topic could not be created within 2 s, "
+        return "The topic could not be created within 2 s, so the message was not stored. "
             + (isLed
-                ? "because too few nodes that may hold it are up, or there is too much to do; not stored,"
-                    + " try again, or look at `wiber cluster status`"
-                : "because the meta group has no leader; not stored, try again when more nodes are up")
+                ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
+                    + " `wiber cluster status`, then try again."
+                : "The meta group has no leader. Try again when more nodes are up.")
     }
 
     /// Asks the meta leader for a topic; asked again until it exists, since that is idempotent.

@@ -69,13 +69,15 @@ extension ShardCore {
         guard let count = sessions[session]?.subscriptions.count,
             relays.count(of: session) + count < limits.subscriptionsPerConnection
         else {
-            let text = "too many requests of this connection are relayed"
+            let text =
+                "This connection has too many subscriptions and requests in progress. Wait"
+                + " for replies, or UNSUB a topic."
             return fail(session, replySlot, .limit, text)
         }
         guard sessions.count + relays.count < limits.connections else {
             let text =
-                "this node has too many connections to ask others: ask a node that has the topic, or"
-                + " raise `ulimit -n`"
+                "This node has too many connections to forward the request. Connect to a"
+                + " node that has a replica of the topic, or raise `ulimit -n`."
             return fail(session, replySlot, .limit, text)
         }
         let group = groups[slot]
@@ -101,7 +103,7 @@ extension ShardCore {
         guard sessions[session]?.isRelayed != true,
             sessions.count + relays.count < limits.connections
         else {
-            return emit(.close(session, reason: "the topic is read elsewhere"))
+            return emit(.close(session, reason: "the topic is served by another node"))
         }
         dial(
             Relay(
@@ -123,7 +125,7 @@ extension ShardCore {
             .sorted { $0.key.rawValue < $1.key.rawValue }
         for (connection, _) in ended {
             relays[connection] = nil
-            emit(.close(connection, reason: "the topic is gone"))
+            emit(.close(connection, reason: "the topic was deleted"))
         }
         let waiting = waitingRelays.filter { $0.group == group }
         waitingRelays.removeAll { $0.group == group }
@@ -138,7 +140,7 @@ extension ShardCore {
 
     private func dial(_ relay: Relay) {
         guard let slot = slotOfGroup[relay.group], !groups[slot].replicas.isEmpty else {
-            return fail(relay, "the topic has no replica; try again in a moment")
+            return fail(relay, "The topic has no replica. Try again in a moment.")
         }
         let replicas = groups[slot].replicas
         // A replica of this node that is being repaired is passed over.
@@ -188,8 +190,13 @@ extension ShardCore {
         // A whole HISTORY is one line of at most 8 MiB of messages, twice that escaped.
         guard relay.inbox.count <= 4 * limits.historyBytes else {
             relays[connection] = nil
-            emit(.close(connection, reason: "a relayed line is too long"))
-            return fail(relay.session, relay.replySlot, .storage, "the reply is too long to relay")
+            emit(.close(connection, reason: "a proxied line is too long"))
+            return fail(
+                relay.session,
+                relay.replySlot,
+                .storage,
+                "The reply from another node is too long to forward."
+            )
         }
         var start = 0
         while let end = relay.inbox[searched...].firstIndex(of: UInt8(ascii: "\n")) {
@@ -227,7 +234,7 @@ extension ShardCore {
         case .request:
             complete(relay.session, relay.replySlot, line)
             relays[connection] = nil
-            emit(.close(connection, reason: "the relayed request is answered"))
+            emit(.close(connection, reason: "the proxied request completed"))
         case .subscription(let group, nil):
             relay.purpose = .subscription(group, next: Self.end(line))
             ask(relay, connection)
@@ -256,7 +263,7 @@ extension ShardCore {
     /// A replica does not do what it is asked: the client hears why, unless it was told `OK` by another
     /// replica before, or there is time to ask one that can.
     private func refused(_ line: [UInt8], _ connection: ConnectionID) {
-        emit(.close(connection, reason: "the relayed request is refused"))
+        emit(.close(connection, reason: "the proxied request was refused"))
         // It may know a new topic later than this node.
         let mayChange = [LineErrorCode.noLeader, .noTopic].contains { code in
             line.starts(with: "ERR \(code.rawValue) ".utf8)
@@ -270,7 +277,7 @@ extension ShardCore {
         relays[connection] = nil
         // There is such a topic, or the relay would have ended.
         if line.starts(with: "ERR \(LineErrorCode.noTopic.rawValue) ".utf8) {
-            return fail(relay, "the topic's replicas have yet to hear of it; try again in a moment")
+            return fail(relay, "The topic's replicas are not ready yet. Try again in a moment.")
         }
         complete(relay.session, relay.replySlot, line)
     }
@@ -309,7 +316,7 @@ extension ShardCore {
                 relay.session,
                 relay.replySlot,
                 .noLeader,
-                "no node that has this topic answers; try again when more nodes are up"
+                "No replica of this topic is responding. Try again when more nodes are up."
             )
         }
         waitingRelays.append(relay)
@@ -334,7 +341,7 @@ extension ShardCore {
             // An archive may take long to answer a request.
             let mayBeBusy = relay.stage == .asked && !relay.isAnswered && isUp(relay.node)
             if time.now > relay.lastHeard + limits.leaderWait + .seconds(1), !mayBeBusy {
-                emit(.close(connection, reason: "the node that was asked says nothing"))
+                emit(.close(connection, reason: "the proxied request timed out"))
                 relayEnded(connection)
             } else if silence > .seconds(1), relay.isAnswered, !relay.isPinged {
                 relays[connection]?.isPinged = true
@@ -364,7 +371,7 @@ extension ShardCore {
         let ended = relays.connections(of: session).filter { relays[$0].map(isMeant) ?? false }
         for connection in ended {
             relays[connection] = nil
-            emit(.close(connection, reason: "the client needs it no more"))
+            emit(.close(connection, reason: "the client no longer needs the proxy connection"))
         }
         let waiting = waitingRelays.count
         waitingRelays.removeAll(where: isMeant)

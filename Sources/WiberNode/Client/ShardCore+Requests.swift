@@ -30,8 +30,8 @@ extension ShardCore {
             reply(
                 connection,
                 error: .unsupported,
-                "CONNECT is what a client of NATS sends first, on a connection of its own; "
-                    + "this one speaks lines: send HELP for its commands"
+                "CONNECT is only valid as the first command of a NATS connection. This"
+                    + " connection uses the text protocol. Send HELP to list its commands."
             )
         }
     }
@@ -50,8 +50,9 @@ extension ShardCore {
             return reply(
                 connection,
                 error: .noTopic,
-                "no topic captures the subject \(text(publish.topic)): create one whose subjects match it, or"
-                    + " reach those who listen now with `wiber pub --core`"
+                "No topic captures the subject '\(text(publish.topic))'. Create a topic"
+                    + " whose subjects match it, or publish to core subscribers with `wiber pub"
+                    + " --core`."
             )
         }
         hear(publish, connection)
@@ -108,7 +109,8 @@ extension ShardCore {
                 connection,
                 replySlot,
                 .limit,
-                "a connection may follow \(limits.subscriptionsPerConnection) topics: UNSUB one first"
+                "A connection can subscribe to at most \(limits.subscriptionsPerConnection)"
+                    + " topics. UNSUB one first."
             )
         }
         // Who follows a topic anew goes on from another place, wherever it was read before.
@@ -133,7 +135,7 @@ extension ShardCore {
             return reply(
                 connection,
                 error: .notSubscribed,
-                "this connection does not follow \(text(topic)): SUB it first"
+                "This connection is not subscribed to '\(text(topic))'."
             )
         }
         reply(connection, Array("OK\r\n".utf8))

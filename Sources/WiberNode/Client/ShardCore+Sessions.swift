@@ -275,17 +275,17 @@ extension ShardCore {
             if let since = session.unwritableSince, time.now.since(since) > limits.slowReader {
                 counters.slowReaders += 1
                 trace(.warning, "slow reader disconnected", [("client", session.address)])
-                emit(.close(connection, reason: "the client does not read"))
+                emit(.close(connection, reason: "the client is not reading"))
                 sessions[connection]?.unwritableSince = time.now
             }
             if !session.inbox.isEmpty, session.isReading,
                 time.now.since(session.lastHeard) > limits.halfLine
             {
-                trace(.info, "half a line timed out", [("client", session.address)])
+                trace(.info, "incomplete request line timed out", [("client", session.address)])
                 reply(
                     connection,
                     error: .lineTimeout,
-                    "the line did not end within 60 s; end each request with a newline"
+                    "The line was not completed within 60 s. End each request with a newline."
                 )
                 sessions[connection]?.inbox = []
                 sessions[connection]?.isQuitting = true

@@ -84,7 +84,7 @@ extension ShardCore {
         counters.erasures += UInt64(done.count)
         trace(
             .info,
-            "messages were erased from this node's disk",
+            "messages erased from disk",
             [
                 ("topic", groups[slot].configuration.name), ("runs", "\(done.count)"),
                 ("left", "\(groups[slot].erasures.count)"),

@@ -140,8 +140,9 @@ extension ShardCore {
     }
 
     static let outcomeUnknown =
-        "the leader changed before it answered: the message may or may not be stored; "
-        + "publish with PUBID to retry safely, or look with HISTORY"
+        "The leader changed before it replied, so the message may or may not be stored."
+        + " Retry with the same message ID (PUBID or Nats-Msg-Id), or check the topic's"
+        + " history."
 
     /// Tells every client of a batch the same failure.
     func fail(_ runs: [PublishBatch.Run], _ code: LineErrorCode, _ text: String) {

@@ -96,7 +96,7 @@ extension ShardCore {
     func noteRemoved(_ id: GroupID) {
         guard let departure = departures[id] else { return store.discard(id) }
         departures[id]?.filesGoAt = time.now + departure.delay
-        trace(.info, "a replica has left this node", [("group", "\(id)")])
+        trace(.info, "replica removed from this node", [("group", "\(id)")])
     }
 
     /// Lets a replica go that other nodes hold now; whoever reads it here goes on reading there.
@@ -115,7 +115,7 @@ extension ShardCore {
             relay(.request(line), slot, for: job.connection, at: job.slot)
         }
         handMessageReadsOver(slot)
-        endWaitingBackups(of: group.id, "the topic moved to other nodes; take the backup again")
+        endWaitingBackups(of: group.id, "The topic moved to other nodes. Run the backup again.")
         groups[slot].reads = [:]
         groups[slot].wasActivated = false
         retire(slot)

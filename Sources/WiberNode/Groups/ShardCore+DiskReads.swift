@@ -59,7 +59,7 @@ extension ShardCore {
                 if case .delivery(let connection, _) = purpose { deliveryReadEnded(connection) }
                 return
             }
-            trace(.error, "a read from disk failed", [("error", "\(error)")])
+            trace(.error, "disk read failed", [("error", "\(error)")])
             return readFailed(purpose)
         }
         switch purpose {
@@ -130,8 +130,8 @@ extension ShardCore {
 
     func readFailed(_ purpose: ReadPurpose) {
         let text =
-            "this node could not read its disk; run `wiber data check` on it, "
-            + "and ask another node meanwhile"
+            "This node could not read from its disk. Use another node, and run `wiber data"
+            + " check` on this one."
         switch purpose {
         case .replication(let group, let replication):
             finishReplicationRead(group, replication, [])
@@ -143,7 +143,7 @@ extension ShardCore {
             guard subscription(id, of: connection) != nil else {
                 return deliveryReadEnded(connection)
             }
-            emit(.close(connection, reason: "a message could not be read from disk"))
+            emit(.close(connection, reason: "cannot read a message from disk"))
         case .front(let group):
             if let slot = slotOfGroup[group] { groups[slot].frontReadToken = nil }
         case .index(let group):

@@ -28,7 +28,7 @@ extension ShardCore {
         let command = MetaCommand.expireTopic(groups[slot].id, ownClaim(slot))
         groups[slot].claimRound &+= 1
         groups[slot].claimedAt = time.now
-        trace(.info, "a topic that nobody uses ends", [("topic", groups[slot].configuration.name)])
+        trace(.info, "deleting idle topic", [("topic", groups[slot].configuration.name)])
         sendCommand(command.encoded, .meta)
     }
 
@@ -56,9 +56,9 @@ extension ShardCore {
 
     /// Why a topic takes nothing without a claim.
     func unclaimedText(_ slot: Int) -> String {
-        "topic \(groups[slot].configuration.name) has delete_after_idle, and its leader cannot reach a majority"
-            + " of the nodes that vote on topics, without which it could end meanwhile; not stored, try again when"
-            + " more nodes are up"
+        "Topic \(groups[slot].configuration.name) has delete_after_idle set, and its leader"
+            + " cannot reach a majority of the meta group to keep it from expiring. The message"
+            + " was not stored. Try again when more nodes are up."
     }
 
     private func ownClaim(_ slot: Int) -> TopicClaim {

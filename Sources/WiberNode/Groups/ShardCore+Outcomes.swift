@@ -74,12 +74,13 @@ extension ShardCore {
         case .duplicate: return .duplicate(first: outcome.first, count: count)
         case .dedupFull:
             let text =
-                "the memory for message ids (dedup_memory) is full: not stored; publish without an id, "
-                + "or wait for the dedup window to pass"
+                "The deduplication table (dedup_memory) is full. The message was not stored."
+                + " Publish without a message ID, or wait for the deduplication window to"
+                + " pass."
             return .failed(.dedupFull, text, count: count)
         case .tooLarge:
             let text =
-                "the message, its subject or its id is too long: not stored; use shorter ones"
+                "The payload, subject or message ID is too long. The message was not stored."
             return .failed(.tooLong, text, count: count)
         case .conflict:
             // The words are those that NATS clients know.
@@ -90,21 +91,24 @@ extension ShardCore {
             return .failed(.idConflict, text, count: count)
         case .subjectsFull:
             let text =
-                "the memory for subjects (subject_memory) is full: not stored; use subjects that there are,"
-                + " or purge some"
+                "The subject index (subject_memory) is full. The message was not stored."
+                + " Publish to an existing subject, or purge some subjects."
             return .failed(.limit, text, count: count)
         case .subjectsUnknown:
             let text =
-                "the subjects of topic \(name) are being read from disk: not stored; try again soon"
+                "The subject index of topic \(name) is still loading. The message was not"
+                + " stored. Try again in a moment."
             return .failed(.overloaded, text, count: count)
         case .lastIDUnknown:
             let text =
-                "the last message of topic \(name) is being read from disk: not stored; try again soon"
+                "The last message ID of topic \(name) is still loading. The message was not"
+                + " stored. Try again in a moment."
             return .failed(.overloaded, text, count: count)
         case .subjectInvalid:
             let text =
-                "Nats-Expected-Last-Subject-Sequence-Subject goes with Nats-Expected-Last-Subject-Sequence, and"
-                + " is one subject without wildcards: not stored"
+                "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without"
+                + " wildcards, and requires Nats-Expected-Last-Subject-Sequence. The message"
+                + " was not stored."
             return .failed(.badArguments, text, count: count)
         case .timeToLiveRefused: return .failed(.timeToLive, noLifeText(name), count: count)
         case .timeToLiveInvalid: return .failed(.timeToLiveInvalid, Self.badLifeText, count: count)
@@ -112,16 +116,19 @@ extension ShardCore {
         case .kept: return .failed(.kept, keptText(groups[slot].configuration), count: count)
         case .rollupRefused:
             let text =
-                "topic \(name) takes no Nats-Rollup but sub and all, and only if it allows them: not"
-                + " stored; `wiber topic update \(name) --rollup` allows them"
+                "Topic \(name) does not allow rollups, or Nats-Rollup is neither `sub` nor"
+                + " `all`. The message was not stored. To allow rollups, run `wiber topic edit"
+                + " \(name) --rollup`."
             return .failed(.rollup, text, count: count)
         case .wrongTopic:
-            let text = "the subject belongs to topic \(name), another one is expected: not stored"
+            let text =
+                "The subject belongs to topic \(name), which does not match"
+                + " Nats-Expected-Stream. The message was not stored."
             return .failed(.wrongTopic, text, count: count)
         case .restoring:
             let text =
-                "topic \(name) is being restored from a backup: not stored; publish when `wiber restore` is"
-                + " done, and give it again if it was interrupted"
+                "Topic \(name) is being restored from a backup. The message was not stored."
+                + " Wait for `wiber restore` to finish, or run it again if it was interrupted."
             return .failed(.restoring, text, count: count)
         case .quotaOfMessages, .quotaOfBytes:
             return .failed(.quota, quotaText(outcome.kind, slot), count: count)
@@ -135,27 +142,31 @@ extension ShardCore {
             kind == .quotaOfMessages ? ("messages", quota.messages) : ("bytes", quota.bytes)
         let limit = most.map { "at most \($0) \(what)" } ?? "no more \(what)"
         return
-            "maximum \(what) exceeded: topic \(name) may hold \(limit) (quota): not stored; purge some,"
-            + " or raise it with `wiber topic update \(name) --quota-\(what)`"
+            "maximum \(what) exceeded: the quota of topic \(name) allows \(limit). The"
+            + " message was not stored. Purge messages, or raise the quota with `wiber topic"
+            + " edit \(name) --quota-\(what)`."
     }
 }
 
 /// What publishers hear about how long messages stay.
 extension ShardCore {
     private static let badLifeText =
-        "a Nats-TTL is whole seconds, a duration such as 1h30m, or never, and a second at least: not stored"
+        "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
+        + " minimum is one second. The message was not stored."
 
     private static let livesFullText =
-        "the memory for times to live (ttl_memory) is full: not stored; publish without Nats-TTL, or when"
-        + " messages have gone"
+        "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
+        + " Nats-TTL, or wait for messages to expire."
 
     private func noLifeText(_ topic: String) -> String {
-        "topic \(topic) takes no Nats-TTL: not stored; `wiber topic update \(topic) --message-ttl` allows it"
+        "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
+            + " run `wiber topic edit \(topic) --message-ttl`."
     }
 
     private func keptText(_ topic: TopicConfiguration) -> String {
-        "topic \(topic.name) keeps its messages from \(topic.keepFrom ?? 0) on: nothing is rolled up, and this"
-            + " not stored; `wiber topic update \(topic.name) --keep-from none` lets them go"
+        "Cannot roll up: topic \(topic.name) has a retention hold from sequence"
+            + " \(topic.keepFrom ?? 0). The message was not stored. To release the hold, run"
+            + " `wiber topic edit \(topic.name) --keep-from none`."
     }
 }
 

@@ -17,8 +17,9 @@ extension ShardCore {
             return refuse(
                 connection,
                 .overloaded,
-                "topic \(groups[slot].configuration.name) has \(groups[slot].outboxBytes) bytes "
-                    + "waiting for its leader; publish more slowly and try again"
+                "Topic \(groups[slot].configuration.name) has \(groups[slot].outboxBytes)"
+                    + " bytes waiting for its leader. The message was not stored. Try again at a"
+                    + " lower rate."
             )
         }
         enqueue(slot, body, from: connection, length: length)
@@ -286,17 +287,17 @@ extension ShardCore {
     }
 
     private static let unsureText =
-        "this node has just started, and the meta group's leader does not say what has become of the topic;"
-        + " not stored, try again when more nodes are up"
+        "This node has just started, and the meta leader has not confirmed the topic's"
+        + " state. The message was not stored. Try again when more nodes are up."
 
     private func overloadedText(_ slot: Int) -> String {
-        "topic \(groups[slot].configuration.name) takes no more for now, because disks or followers "
-            + "do not keep up; not stored, try again more slowly"
+        "Topic \(groups[slot].configuration.name) is overloaded: its disks or followers"
+            + " cannot keep up. The message was not stored. Try again at a lower rate."
     }
 
     /// Why a publish or a command finds no leader, for people.
     func noLeaderText(_ slot: Int) -> String {
-        leaderlessText(slot) + "; not stored, try again when more of its nodes are up"
+        leaderlessText(slot) + " The request was not stored. Try again when more replicas are up."
     }
 
     /// Why a topic has no leader.
@@ -309,10 +310,10 @@ extension ShardCore {
         let names = down.map { name(of: $0) }.joined(separator: ", ")
         let why =
             switch down.count {
-            case 0: "an election is under way"
+            case 0: "an election is in progress"
             case 1: "replica \(names) is down"
             case _: "replicas \(names) are down"
             }
-        return "topic \(group.configuration.name) has no leader\(since): \(why)"
+        return "Topic \(group.configuration.name) has no leader\(since): \(why)."
     }
 }

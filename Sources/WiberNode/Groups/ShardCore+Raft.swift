@@ -180,7 +180,7 @@ extension ShardCore {
         if took > limits.slowFlush {
             counters.slowFlushes += 1
             let milliseconds = took.nanoseconds / 1_000_000
-            trace(.warning, "slow flush of the log", [("ms", "\(milliseconds)")])
+            trace(.warning, "slow log flush", [("ms", "\(milliseconds)")])
         }
         let completions = store.complete(job)
         // All of them first: taking meta into use opens topics.
@@ -219,7 +219,7 @@ extension ShardCore {
             var (message, chunks) = try? RaftMessageCodec.decode(members.message, group: group)
         else {
             counters.badFrames += 1
-            return trace(.warning, "a damaged message was dropped", [("node", name(of: node))])
+            return trace(.warning, "corrupt raft message dropped", [("node", name(of: node))])
         }
         // What was for, or is of, a member that this node or the other one was before is void.
         guard members.receiver == member else { return }
@@ -246,7 +246,7 @@ extension ShardCore {
             counters.badFrames += 1
             return trace(
                 .error,
-                "entries that do not continue the log were dropped",
+                "non-contiguous log entries dropped",
                 [("node", name(of: node)), ("topic", groups[slot].configuration.name)]
             )
         }

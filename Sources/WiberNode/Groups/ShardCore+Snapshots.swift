@@ -40,7 +40,7 @@ extension ShardCore {
         counters.snapshotsSent += 1
         trace(
             .info,
-            "a snapshot was sent",
+            "snapshot sent",
             [
                 ("topic", groups[slot].configuration.name), ("node", name(of: node)),
                 ("first", "\(snapshot.entry)"),
@@ -73,7 +73,7 @@ extension ShardCore {
         }
         guard let snapshot = LogSnapshot(message) else {
             counters.badFrames += 1
-            return trace(.warning, "a damaged snapshot was dropped", [("node", name(of: node))])
+            return trace(.warning, "corrupt snapshot dropped", [("node", name(of: node))])
         }
         let raft = groups[slot].raft
         if let raft {
@@ -98,7 +98,7 @@ extension ShardCore {
         let isNeeded = own != entry.term && snapshot.previous.index >= commit
         guard isNeeded || Mutant.snapshotTakenAnyway.isOn else { return }
         guard store.install(snapshot) else {
-            return trace(.error, "a snapshot was not taken", [("group", "\(groups[slot].id)")])
+            return trace(.error, "cannot install snapshot", [("group", "\(groups[slot].id)")])
         }
         retire(slot)
         noteInstalling(slot, snapshot)
@@ -128,7 +128,7 @@ extension ShardCore {
     private func noteInstalling(_ slot: Int, _ snapshot: LogSnapshot) {
         trace(
             .info,
-            "a log begins anew, with a snapshot",
+            "replacing log with snapshot",
             [("topic", groups[slot].configuration.name), ("first", "\(snapshot.entry)")]
         )
     }

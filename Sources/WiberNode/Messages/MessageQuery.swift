@@ -25,14 +25,14 @@ public enum MessageQuery: Equatable, Sendable {
     /// Why nobody can be asked for this.
     var refusal: String? {
         switch self {
-        case .at(.zero): return "there is no message 0: sequences begin with 1"
+        case .at(.zero): return "Invalid sequence 0: sequences start at 1."
         case .at, .since, .removed: return nil
         case .last(let subject), .next(let subject, _):
             var subject = subject
             let isLiteral = subject.withUTF8 { Subject.isLiteral(UnsafeRawBufferPointer($0)) }
             return isLiteral
                 ? nil
-                : "name exactly one subject, such as orders.eu.paid: wildcards are not looked up here"
+                : "Invalid subject: use one subject without wildcards, such as orders.eu.paid."
         }
     }
 }

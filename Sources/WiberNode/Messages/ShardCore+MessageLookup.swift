@@ -38,7 +38,7 @@ extension ShardCore {
         }
         if let found { return .at(found) }
         let name = groups[slot].configuration.name
-        return .nothing(.missing("topic \(name) has no such message of this subject"))
+        return .nothing(.missing("Topic \(name) has no matching message on this subject."))
     }
 
     /// How many runs of messages an answer names at most.
@@ -60,10 +60,11 @@ extension ShardCore {
         let next = groups[slot].topic.appliedNextSequence
         if sequence >= next {
             return
-                "message \(sequence) of topic \(name) is not there yet: the next one will be \(next)"
+                "Message \(sequence) of topic \(name) does not exist yet. The next sequence"
+                + " is \(next)."
         }
         return groups[slot].topic.isRemoved(sequence)
-            ? "message \(sequence) of topic \(name) is gone: a limit or a command has removed it"
+            ? "Message \(sequence) of topic \(name) has expired or was removed."
             : nil
     }
 
@@ -71,15 +72,16 @@ extension ShardCore {
     private func indexObstacle(_ slot: Int) -> FoundMessage? {
         guard !groups[slot].configuration.isRestoring else {
             let text =
-                "topic \(groups[slot].configuration.name) is being restored; ask by sequence, or by subject"
-                + " when that is done"
+                "Topic \(groups[slot].configuration.name) is being restored. Look up the"
+                + " message by sequence, or wait for the restore to finish."
             return .nothing(.refused(text))
         }
         if groups[slot].topic.isIndexComplete { return nil }
         guard !groups[slot].topic.isIndexTooLarge else {
             let text =
-                "the subjects of the topic's messages need more than the \(subjectBudget.limit) bytes that a"
-                + " node has for them; ask by sequence"
+                "The topic's subject index exceeds the node's limit of"
+                + " \(subjectBudget.limit) bytes (subject_memory). Look up the message by"
+                + " sequence instead."
             return .nothing(.refused(text))
         }
         groups[slot].topic.askForIndex()

@@ -14,14 +14,14 @@ extension ShardCore {
 
     func beginMessageRead(_ token: UInt64, _ name: String, _ query: MessageQuery) {
         guard let slot = slotOfName[Array(name.utf8)] else {
-            let text = "there is no topic of this name; `wiber topics` lists them"
+            let text = "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."
             return emit(.adminDone(token, .missing(text)))
         }
         if let text = query.refusal { return refuse(token, text) }
         guard messageReads.count < Self.messageReadsMax else {
             let text =
-                "\(messageReads.count) messages are being looked for at this node; try again in a moment,"
-                + " or ask another one"
+                "This node already has \(messageReads.count) message lookups in progress."
+                + " Try again in a moment, or use another node."
             return emit(.adminDone(token, .busy(text)))
         }
         guard !groups[slot].relaysReads else {
@@ -134,11 +134,11 @@ extension ShardCore {
         if read.reading != nil { return Self.messageUnread }
         guard let slot = slot(for: read) else {
             return
-                "this node's copy of the topic is behind or being repaired; ask another node meanwhile"
+                "This node's replica of the topic is behind or being repaired. Use another node."
         }
         return
-            "the subjects of topic \(groups[slot].configuration.name) are still being read from disk; try"
-            + " again in a moment"
+            "The subject index of topic \(groups[slot].configuration.name) is still loading."
+            + " Try again in a moment."
     }
 
     /// This node holds the topic no more.
@@ -149,10 +149,10 @@ extension ShardCore {
 
     /// Why a read finds no leader, for people.
     func unreadableText(_ slot: Int) -> String {
-        leaderlessText(slot) + "; try again when more of its nodes are up"
+        leaderlessText(slot) + " Try again when more replicas are up."
     }
 
     static let messageUnread =
-        "this node could not read the message from its disk, or could not repair it in time; run `wiber data"
-        + " check` on it, and ask another node meanwhile"
+        "This node could not read the message from disk or repair it in time. Use another"
+        + " node, and run `wiber data check` on this one."
 }

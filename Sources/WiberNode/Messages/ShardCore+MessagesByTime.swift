@@ -20,7 +20,7 @@ extension ShardCore {
             case .gap(let next): messageReads[id]?.next = next
             case .end:
                 let name = groups[slot].configuration.name
-                let text = "topic \(name) has no message of \(start.rfc3339) or later"
+                let text = "Topic \(name) has no message at or after \(start.rfc3339)."
                 return endMessageRead(id, .missing(text))
             }
         }

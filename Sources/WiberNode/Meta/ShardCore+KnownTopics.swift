@@ -95,8 +95,8 @@ extension ShardCore {
         trace(
             .warning,
             """
-            a topic of the configuration was deleted once, and is not made by itself; make it with \
-            `wiber topic create` and its settings
+            configured topic was deleted and is not recreated automatically; recreate it with \
+            `wiber topic add`
             """,
             [("topic", topic)]
         )
@@ -121,8 +121,8 @@ extension ShardCore {
             trace(
                 .warning,
                 """
-                a topic is not as the configuration says, which only counts when it is made; change it \
-                with `wiber topic update`
+                topic differs from the configuration, which applies only at creation; change it \
+                with `wiber topic edit`
                 """,
                 [("topic", asked.name)]
             )

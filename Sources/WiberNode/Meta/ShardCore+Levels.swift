@@ -21,7 +21,7 @@ extension ShardCore {
         for place in peers.indices where peers[place].isPresent && peers[place].id != selfID {
             if let levels = peers[place].levels, levels.max < level { endLanes(place) }
         }
-        trace(.info, "the feature level has risen", [("level", "\(level)")])
+        trace(.info, "feature level raised", [("level", "\(level)")])
     }
 
     /// Why this node cannot work in a cluster at a level; `nil` if it can.
@@ -113,16 +113,16 @@ extension ShardCore {
             if node.isLeaving {
                 // It still follows, unless it is gone for good.
                 guard isDown || levels.map({ $0.max >= level }) ?? false else {
-                    return "\(node.name) is on its way out of the cluster and does not know it"
+                    return "\(node.name) is being removed and does not support that level"
                 }
                 continue
             }
-            if isDown { return "\(node.name) is not up" }
+            if isDown { return "\(node.name) is down" }
             guard let levels, let told = node.levels else {
-                return "\(node.name) has not said which it knows"
+                return "\(node.name) has not reported its supported levels"
             }
             guard levels.max >= level, told.max >= level else {
-                return "\(node.name) knows \(levels)"
+                return "\(node.name) supports only \(levels)"
             }
         }
         return nil
@@ -134,10 +134,10 @@ extension ShardCore {
         let figures: [(String, String, FeatureLevel)] = [
             (
                 "wiber_feature_level",
-                "What all nodes of the cluster understand, as far as this one knows.", level
+                "Feature level of the cluster, as known to this node.", level
             ),
             (
-                "wiber_feature_level_max", "The highest level at which this node can work.",
+                "wiber_feature_level_max", "Highest feature level that this node supports.",
                 configuration.levels.max
             ),
         ]

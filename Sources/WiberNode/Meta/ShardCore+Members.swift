@@ -102,7 +102,7 @@ extension ShardCore {
         guard let node = meta.node(id) else { return }
         trace(
             .info,
-            node.isLeaving ? "a node leaves the cluster" : "a node belongs to the cluster",
+            node.isLeaving ? "node leaving cluster" : "node added to cluster",
             [("node", node.name), ("number", "\(id)"), ("address", "\(node.host):\(node.rpcPort)")]
         )
     }
@@ -111,7 +111,7 @@ extension ShardCore {
         nodesChanged()
         trace(
             .info,
-            "a node has left the cluster",
+            "node removed from cluster",
             [("node", record.name), ("number", "\(record.id)")]
         )
     }

@@ -43,7 +43,7 @@ extension ShardCore {
             return
         }
         guard command.level <= meta.level else {
-            return trace(.error, "a command is above the cluster's feature level")
+            return trace(.error, "command needs a higher feature level")
         }
         var bytes: [UInt8] = []
         command.encode(into: &bytes)
@@ -131,7 +131,7 @@ extension ShardCore {
         if replicas.count < topic.replicas {
             trace(
                 .warning,
-                "a topic gets fewer replicas than it should; `wiber topic replicas` adds some later",
+                "topic has fewer replicas than configured; add more with `wiber topic replicas`",
                 [("topic", topic.name), ("replicas", "\(replicas.count) of \(topic.replicas)")]
             )
         }
@@ -150,7 +150,10 @@ extension ShardCore {
             command = .createTopic(topic, replicas: replicas)
             trace(
                 .warning,
-                "a topic is made without archive or compression: the feature level is too low; update it later",
+                """
+                feature level too low: topic created without archive or compression; enable them \
+                later with `wiber topic edit`
+                """,
                 [("topic", topic.name), ("waits_for", levelWaits ?? "")]
             )
         }
@@ -219,7 +222,7 @@ extension ShardCore {
 
     func receiveCreateTopicReply(_ reply: CreateTopicReply) {
         guard !reply.text.isEmpty else { return }
-        trace(.warning, "a topic was refused", [("why", reply.text)])
+        trace(.warning, "topic creation refused", [("why", reply.text)])
     }
 
     // MARK: Applying
@@ -232,9 +235,9 @@ extension ShardCore {
             // Without it this node's nodes and topics would differ from those of the others.
             return emit(
                 .fatal(
-                    "entry \(index) of the meta log says something that this binary (wiber"
-                        + " \(configuration.version)) does not know: start node"
-                        + " \(configuration.nodeName) with the release that the other nodes run"
+                    "This version (wiber \(configuration.version)) cannot decode entry"
+                        + " \(index) of the meta log. Start node \(configuration.nodeName) with"
+                        + " the same release as the other nodes."
                 )
             )
         }
@@ -281,7 +284,7 @@ extension ShardCore {
             wakeAll()
             trace(
                 .info,
-                "a node's drain was changed",
+                "node drain state changed",
                 [
                     ("node", name(of: node)),
                     ("drained", "\(meta.node(node)?.isDrained ?? false)"),

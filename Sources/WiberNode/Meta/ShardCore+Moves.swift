@@ -28,7 +28,7 @@ extension ShardCore {
         let nodes = (record.move?.target ?? record.replicas).map { name(of: $0) }.sorted()
         trace(
             .info,
-            record.move == nil ? "a topic's move is over" : "a topic moves",
+            record.move == nil ? "topic move ended" : "topic move started",
             [("topic", record.configuration.name), ("to", nodes.joined(separator: ","))]
         )
         let isNews = store.placement(of: id) <= index || Mutant.oldDecisionCarriedOut.isOn

@@ -31,7 +31,7 @@ extension ShardCore {
         guard let node = meta.node(id) else { return }
         trace(
             .info,
-            "a node's tags were changed",
+            "node tags changed",
             [("node", node.name), ("tags", node.tags.joined(separator: " "))]
         )
     }
@@ -96,13 +96,14 @@ extension ShardCore {
     /// one of them were lost for good they never would.
     func refusal(ofNew topic: TopicConfiguration, on nodes: [NodeID]) -> String? {
         guard !nodes.isEmpty, topic.placement.isAnywhere || nodes.count == topic.replicas else {
-            return meta.refusal(of: .createTopic(topic, replicas: [])) ?? "no node can hold it"
+            return meta.refusal(of: .createTopic(topic, replicas: []))
+                ?? "Cannot place the topic: no node is available."
         }
         let down = nodes.filter { !isUp($0) }
         guard down.count * 2 >= nodes.count else { return nil }
         return
-            "it would be on \(nodes.count) nodes, and too few of them are up: start"
-            + " \(down.map { name(of: $0) }.joined(separator: ", ")), or replace or add nodes"
+            "Cannot create the topic: too few of its \(nodes.count) nodes are up. Start"
+            + " \(down.map { name(of: $0) }.joined(separator: ", ")), or replace or add nodes."
     }
 
     /// A topic waits for nodes; said once, unless it has been made meanwhile.
@@ -112,7 +113,7 @@ extension ShardCore {
         else { return }
         trace(
             .warning,
-            "a topic waits for nodes that it may be on",
+            "topic waiting for eligible nodes",
             [("topic", topic.name), ("why", why)]
         )
     }

@@ -31,7 +31,7 @@ extension ShardCore {
             deletedByCommand.insert(name)
         }
         guard let slot = slotOfGroup[id] else { return }
-        let text = "topic \(name) was deleted; TOPICS lists those there are"
+        let text = "Topic '\(name)' was deleted. List the topics with TOPICS."
         retire(slot)
         refuseOutbox(slot, text)
         failForwards(of: id, exceptTo: .zero)

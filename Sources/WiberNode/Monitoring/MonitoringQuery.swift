@@ -54,7 +54,7 @@ public struct MonitoringQuery: Sendable {
             case "test": test = Array(value.utf8)
             case "state":
                 guard let found = State(rawValue: value.lowercased()) else {
-                    throw Problem(description: "state is open, closed or any")
+                    throw Problem(description: "Invalid state: use open, closed or any.")
                 }
                 state = found
             case "sort":
@@ -66,7 +66,7 @@ public struct MonitoringQuery: Sendable {
             }
         }
         if (order == .stop || order == .reason) && state != .closed {
-            throw Problem(description: "sort by \(order.rawValue) goes with state=closed only")
+            throw Problem(description: "Sorting by \(order.rawValue) requires state=closed.")
         }
     }
 
@@ -78,8 +78,8 @@ public struct MonitoringQuery: Sendable {
     private static func number(_ name: String, _ value: String) throws(Problem) -> Int {
         guard let number = Int(value), number >= 0 else {
             throw Problem(
-                description: "Error decoding int for '\(name)': '\(shown(value))' is no whole "
-                    + "number from 0 on"
+                description: "Error decoding int for '\(name)': '\(shown(value))' is not a"
+                    + " non-negative integer"
             )
         }
         return number

@@ -218,7 +218,11 @@ extension ShardCore {
         guard !client.isClosing else { return }
         client.isClosing = true
         client.closeReason = reason
-        trace(.debug, "nats client ended", [("client", client.label), ("reason", reason.rawValue)])
+        trace(
+            .debug,
+            "nats client disconnected",
+            [("client", client.label), ("reason", reason.rawValue)]
+        )
         removeSubscriptions(client)
         client.inbox = []
         client.output.drain(to: client.connection, emit)

@@ -31,7 +31,7 @@ extension ShardCore {
         if body.headers?.count ?? 0 > NATSHeaders.lengthMax {
             refuse(client.connection, .tooLong, "header size exceeds maximum allowed of 64k")
         } else if body.id?.count ?? 0 > LineLimits.idLengthMax {
-            let text = "a Nats-Msg-Id holds at most \(LineLimits.idLengthMax) bytes"
+            let text = "Nats-Msg-Id is too long: use at most \(LineLimits.idLengthMax) bytes."
             refuse(client.connection, .tooLong, text)
         } else if let missing = body.headers.flatMap(PublishHeaders.unsupported) {
             refuse(client.connection, missing.code, missing.text)
@@ -76,7 +76,7 @@ extension ShardCore {
             let number = first + Int(place)
             guard number < client.acknowledgements.count,
                 let acknowledgement = client.acknowledgements[number]
-            else { return invariant(false, "an answer to a publish that was not made") }
+            else { return invariant(false, "reply to an unknown publish") }
             client.acknowledgements[number] = nil
             guard let target = acknowledgement.reply else { continue }
             client.replyBytes -= target.count

@@ -145,7 +145,7 @@ extension ShardCore {
             if case .greeting(let connection, let since) = peers[place].lane,
                 time.now.since(since) > limit
             {
-                emit(.close(connection, reason: "no answer to HELLO"))
+                emit(.close(connection, reason: "no reply to HELLO"))
             }
         }
         for connection in incoming.keys.sorted(by: { $0.rawValue < $1.rawValue }) {

@@ -31,7 +31,7 @@ extension ShardCore {
             if own != .zero, hello.cluster != .zero, hello.cluster != own { noteForeign(hello) }
             if refusal.code == .level { noteConflict(with: hello.level) }
             let level = TraceEvent.Level(refusal.code)
-            trace(level, "node refused", [("node", hello.node), ("why", refusal.text)])
+            trace(level, "peer handshake rejected", [("node", hello.node), ("why", refusal.text)])
             return emit(.close(connection, reason: refusal.text))
         }
         guard let place else { return }
@@ -39,7 +39,7 @@ extension ShardCore {
             incoming[old] = nil
             failForwards(to: peers[place].id)
             forgetInterest(of: peers[place].id)
-            emit(.close(old, reason: "the node connected again"))
+            emit(.close(old, reason: "the node reconnected"))
         }
         foreignGreeters.remove(hello.node)
         peers[place].incoming = connection
@@ -57,7 +57,7 @@ extension ShardCore {
         heard(peers[place].id)
         // A node that came back is worth a call at once, also if one hangs that found nobody.
         if case .dialing(let old) = peers[place].lane, peers[place].failedDials > 0 {
-            emit(.close(old, reason: "the node has come by itself"))
+            emit(.close(old, reason: "the node connected first"))
             forgetLane(old, place)
         }
         if peers[place].lane == .idle { planDial(place, after: .milliseconds(0)) }
@@ -78,9 +78,9 @@ extension ShardCore {
         guard foreignGreeters.count > others.count / 2 else { return }
         emit(
             .fatal(
-                "the data directory of \(configuration.nodeName) belongs to cluster"
-                    + " \(store.superblock.clusterID), and the nodes of its configuration to cluster"
-                    + " \(hello.cluster): give it the right directory, or the right configuration"
+                "The data directory of \(configuration.nodeName) belongs to cluster"
+                    + " \(store.superblock.clusterID), but the configured nodes belong to cluster"
+                    + " \(hello.cluster). Check the data directory and the configuration."
             )
         )
     }
@@ -145,36 +145,39 @@ extension ShardCore {
         if isGone || meta.formerStores.contains(hello.store) {
             return (
                 .removed,
-                "node \(hello.node) was removed from the cluster; its data directory is of no more"
-                    + " use: delete it, and add the node anew if it shall come back"
+                "Node \(hello.node) was removed from the cluster, and its data directory"
+                    + " cannot be reused. To rejoin, delete the directory and add the node again."
             )
         }
         // Who replaces a node has its name, and perhaps its address; the lane is not for that one.
         if own != .zero, own == hello.cluster, hello.receiver != .zero, hello.receiver != selfID {
-            return (.otherReceiver, "this is node \(selfID), and not \(hello.receiver)")
+            return (
+                .otherReceiver,
+                "The handshake was meant for node \(hello.receiver), but reached node \(selfID)."
+            )
         }
         guard let place else {
             return (
                 .unknownNode,
                 own == .zero || meta.nodes.isEmpty
-                    ? "node \(hello.node) is not one of the nodes of this cluster; "
-                        + "add it under nodes: on every node"
-                    : "node \(hello.node) does not belong to the cluster yet: `wiber cluster add-node"
-                        + " \(hello.node)` at one of its nodes"
+                    ? "Node \(hello.node) is not in this cluster's configuration. Add it"
+                        + " to `nodes` on every node."
+                    : "Node \(hello.node) is not a member of the cluster yet. Run `wiber"
+                        + " cluster add-node \(hello.node)` against an existing member."
             )
         }
         if own != .zero, hello.cluster != .zero, own != hello.cluster {
             return (
                 .otherCluster,
-                "the data of \(hello.node) belongs to cluster \(hello.cluster), "
-                    + "this is cluster \(own): give \(hello.node) its own data directory"
+                "The data directory of \(hello.node) belongs to cluster \(hello.cluster),"
+                    + " not to cluster \(own). Start \(hello.node) with its own data directory."
             )
         }
         if own == .zero, hello.cluster == .zero, hello.listHash != configuration.listHash {
             return (
                 .otherNodes,
-                "cluster: or nodes: of \(hello.node) and \(configuration.nodeName) differ: "
-                    + "give both the same configuration"
+                "The `cluster` or `nodes` settings of \(hello.node) and"
+                    + " \(configuration.nodeName) differ. Use the same configuration on both."
             )
         }
         if let text = levelRefusal(of: hello) { return (.level, text) }
@@ -187,9 +190,9 @@ extension ShardCore {
         {
             return (
                 .otherStore,
-                "node \(hello.node) is known with another data directory (store \(bound)): "
-                    + "put that directory back, or replace the node "
-                    + "with `wiber cluster replace-node \(hello.node)`"
+                "Node \(hello.node) is registered with a different data directory (store"
+                    + " \(bound)). Restore that directory, or replace the node with `wiber cluster"
+                    + " replace-node \(hello.node)`."
             )
         }
         return nil
@@ -210,19 +213,19 @@ extension ShardCore {
             return
         }
         guard !peers[place].isGuess else {
-            return emit(.close(connection, reason: "it has said what it knows"))
+            return emit(.close(connection, reason: "cluster discovery finished"))
         }
         guard reply.node == peers[place].address.name else {
             return drop(
                 connection,
-                "\(reply.node) answers where \(peers[place].address.name) should"
+                "expected node \(peers[place].address.name), but \(reply.node) replied"
             )
         }
         if let bound = knownNodes.first(where: { $0.id == node })?.storeID, bound != .zero,
             bound != reply.store, !Mutant.otherStoreAccepted.isOn
         {
-            trace(.warning, "another data directory answers", [("node", reply.node)])
-            return emit(.close(connection, reason: "another data directory answers"))
+            trace(.warning, "peer has an unexpected data directory", [("node", reply.node)])
+            return emit(.close(connection, reason: "peer has an unexpected data directory"))
         }
         let isSame = peers[place].incarnation == reply.incarnation
         if !isSame, let old = peers[place].incoming {
@@ -231,7 +234,7 @@ extension ShardCore {
             peers[place].incoming = nil
             failForwards(to: node)
             forgetInterest(of: node)
-            emit(.close(old, reason: "another process runs on the node"))
+            emit(.close(old, reason: "the node restarted"))
         }
         peers[place].incarnation = reply.incarnation
         peers[place].storeID = reply.store
@@ -252,7 +255,7 @@ extension ShardCore {
         counters.lanesOpened += 1
         trace(
             .info,
-            "lane opened",
+            "peer connection opened",
             [("node", peers[place].address.name), ("same_incarnation", "\(isSame)")]
         )
         heard(node)
@@ -289,7 +292,7 @@ extension ShardCore {
         }
         trace(
             TraceEvent.Level(refusal),
-            "this node was refused",
+            "handshake rejected by peer",
             [("by", peers[place].address.name), ("why", text)]
         )
         emit(.close(connection, reason: "refused"))

@@ -56,7 +56,7 @@ extension ShardCore {
 
     func laneConnected(_ connection: ConnectionID) {
         guard let place = lanePlace(connection) else {
-            return emit(.close(connection, reason: "the node is dialled no more"))
+            return emit(.close(connection, reason: "the connection is no longer needed"))
         }
         peers[place].lane = .greeting(connection, since: time.now)
         peers[place].out.removeAll(keepingCapacity: true)
@@ -80,7 +80,7 @@ extension ShardCore {
         if peers[place].failedDials == 1 {
             trace(
                 .info,
-                "node not reachable",
+                "node unreachable",
                 [("node", peers[place].address.name), ("reason", reason)]
             )
         }
@@ -158,7 +158,7 @@ extension ShardCore {
         }
         trace(
             .info,
-            "lane ended",
+            "peer connection closed",
             [
                 ("node", peers[place].address.name), ("reset", "\(wasReset)"),
                 ("goodbye", "\(peers[place].saidGoodbye)"),
@@ -199,16 +199,16 @@ extension ShardCore {
         // A long frame on a slow line: its sender is there.
         if frames.isEmpty, let node = lane.node, incoming[connection] === lane { heard(node) }
         if let foreignVersion { return refuseVersion(foreignVersion, connection) }
-        if let damage { drop(connection, "a frame is damaged: \(damage)") }
+        if let damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
     /// Who greets in a version from before versions could be agreed on is told so in that version.
     private func refuseVersion(_ version: UInt8, _ connection: ConnectionID) {
         let own = configuration.wire
         let text =
-            "node \(configuration.nodeName) (wiber \(configuration.version)) speaks version \(own) of"
-            + " the protocol between nodes, and this one version \(version): stop all nodes, and start"
-            + " them with the same release"
+            "Node \(configuration.nodeName) (wiber \(configuration.version)) uses peer"
+            + " protocol version \(own), but this node uses version \(version). Stop all nodes"
+            + " and start them with the same release."
         if version == 4 {
             let refusal = HelloReply(
                 refusal: .version,
@@ -224,9 +224,9 @@ extension ShardCore {
         }
         drop(
             connection,
-            "\(incoming[connection]?.address ?? "a node") speaks version \(version) of the protocol"
-                + " between nodes, and this one version \(own): stop all nodes, and start them with"
-                + " the same release"
+            "\(incoming[connection]?.address ?? "A peer") uses peer protocol version"
+                + " \(version), but this node uses version \(own). Stop all nodes and start them"
+                + " with the same release."
         )
     }
 
@@ -242,7 +242,7 @@ extension ShardCore {
         for frame in frames {
             if case .helloReply(let reply) = frame { receiveHelloReply(reply, connection) }
         }
-        if let damage = reader.damage { drop(connection, "a frame is damaged: \(damage)") }
+        if let damage = reader.damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
     func drop(_ connection: ConnectionID, _ reason: String) {

@@ -121,7 +121,7 @@ extension ShardCore {
 
     /// Ends what there is between this node and another one.
     func endLanes(_ place: Int) {
-        let reason = "the cluster has changed"
+        let reason = "cluster membership changed"
         if let connection = peers[place].laneConnection {
             emit(.close(connection, reason: reason))
             forgetLane(connection, place)
@@ -146,8 +146,11 @@ extension ShardCore {
         for node in configuration.nodes where meta.node(named: node.name) == nil {
             trace(
                 .warning,
-                "a node of the configuration does not belong to the cluster",
-                [("node", node.name), ("what_to_do", "wiber cluster add-node, or take it out")]
+                "configured node is not a cluster member",
+                [
+                    ("node", node.name),
+                    ("what_to_do", "run wiber cluster add-node, or remove it from nodes"),
+                ]
             )
         }
     }
@@ -198,8 +201,9 @@ extension ShardCore {
         } else if own.id != selfID {
             emit(
                 .fatal(
-                    "\(own.name) is node \(own.id) of the cluster, and by its configuration"
-                        + " \(selfID): put nodes: back as it was when the cluster began"
+                    "Node \(own.name) is number \(own.id) in the cluster, but number"
+                        + " \(selfID) in its configuration. Restore the `nodes` list that the"
+                        + " cluster was created with."
                 )
             )
         }
@@ -216,8 +220,8 @@ extension ShardCore {
         guard store.lastIndex(.meta) ?? .zero == .zero else {
             emit(
                 .fatal(
-                    "the data directory of \(own.name) has a part of another cluster: give it an"
-                        + " empty one"
+                    "The data directory of \(own.name) contains data from another cluster."
+                        + " Start the node with an empty data directory."
                 )
             )
             return
@@ -238,7 +242,7 @@ extension ShardCore {
         selfID = id
         nodesChanged()
         recoveredGroups[.meta] = store.describe(.meta)
-        trace(.info, "this node joins a cluster", [("cluster_id", "\(cluster)"), ("as", "\(id)")])
+        trace(.info, "joining cluster", [("cluster_id", "\(cluster)"), ("as", "\(id)")])
         activate(ShardCore.metaSlot)
     }
 

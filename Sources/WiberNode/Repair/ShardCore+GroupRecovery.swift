@@ -38,7 +38,7 @@ extension ShardCore {
     private func healed(_ group: GroupID, _ outcome: GroupRecovery.Outcome) {
         guard let summary = store.heal(group, outcome) else {
             if store.recovery(of: group) == nil { return }  // The end of its log comes next.
-            return stuck(group, "its segments do not fit its write-ahead log")
+            return stuck(group, "its segments do not match its write-ahead log")
         }
         counters.groupsHealed += 1
         trace(.info, "group repaired", [("group", "\(group)"), ("last", "\(summary.last)")])
@@ -47,7 +47,7 @@ extension ShardCore {
     }
 
     private func stuck(_ group: GroupID, _ why: String) {
-        trace(.error, "a group cannot be repaired", [("group", "\(group)"), ("why", why)])
+        trace(.error, "cannot repair group", [("group", "\(group)"), ("why", why)])
         groupsToRecover.insert(group)
         nextRecovery = max(nextRecovery, time.now + limits.repairWait)
     }
@@ -78,7 +78,9 @@ extension ShardCore {
                 && !store.isRemoved(group.id)
         }
         guard let id = store.impairedGroups.first ?? waiting?.id else { return nil }
-        if store.isInstalling(id) { return "group \(id) takes a snapshot from another node" }
-        return "group \(id) is damaged on this disk and waits for entries from other nodes"
+        if store.isInstalling(id) {
+            return "group \(id) is installing a snapshot from another node"
+        }
+        return "group \(id) is corrupt on this disk and is waiting for repair from other nodes"
     }
 }

@@ -52,7 +52,7 @@ extension ShardCore {
         let id = token()
         repairs[id] = task
         counters.damageFound += 1
-        trace(.warning, "damage found", [("place", "\(task.damage)")])
+        trace(.warning, "corruption found", [("place", "\(task.damage)")])
         begin(id)
         return true
     }
@@ -163,7 +163,7 @@ extension ShardCore {
         }
         guard let chunks = Self.chunks(in: reply.chunks) else {
             counters.badFrames += 1
-            trace(.warning, "a damaged repair was dropped", [("node", name(of: node))])
+            trace(.warning, "corrupt repair reply dropped", [("node", name(of: node))])
             return askAnother(reply.request)
         }
         guard !write(chunks, for: reply.request), !skip(task, reply.request, to: chunks.first)
@@ -187,7 +187,7 @@ extension ShardCore {
         nextRecovery = time.now
         trace(
             .warning,
-            "damage that has left the topic is passed over",
+            "corruption in expired data skipped",
             [("place", "\(task.damage)"), ("log_start", "\(start.header.index)")]
         )
         for read in task.waiters { readFailed(read.purpose) }
@@ -241,13 +241,13 @@ extension ShardCore {
             }
             return trace(
                 .error,
-                "a group waits for an entry that no node that is up has",
+                "group waiting for an entry that no live node has",
                 [("group", "\(task.group)"), ("place", "\(task.damage)")]
             )
         }
         guard let task = repairs.removeValue(forKey: id) else { return }
         counters.repairsFailed += 1
-        trace(.error, "damage not repaired", [("place", "\(task.damage)")])
+        trace(.error, "corruption not repaired", [("place", "\(task.damage)")])
         for read in task.waiters { readFailed(read.purpose) }
     }
 
@@ -256,7 +256,7 @@ extension ShardCore {
         for id in tokens {
             guard let task = repairs.removeValue(forKey: id) else { continue }
             counters.repairs += 1
-            trace(.info, "damage repaired", [("place", "\(task.damage)")])
+            trace(.info, "corruption repaired", [("place", "\(task.damage)")])
             for read in task.waiters { rerun(read) }
             if task.isForRecovery { startRecovery(task.group, span: task.span * 2) }
         }

@@ -59,7 +59,7 @@ extension ShardCore {
     private func reportWound(_ group: GroupID) {
         wounds[group]?.since = time.now
         let facts = [("group", "\(group)"), ("lost", "\(store.lostEntries(group, max: 8).count)")]
-        trace(.error, "a group waits for entries that no node that is up has", facts)
+        trace(.error, "group waiting for entries that no live node has", facts)
     }
 
     /// Does the next thing for a group, unless an answer is due.
@@ -159,7 +159,7 @@ extension ShardCore {
             wounds[group]?.nextAsk = time.now
             trace(
                 .warning,
-                "the end of a log is fetched anew",
+                "refetching log tail",
                 [("group", "\(group)"), ("through", "\(index)")]
             )
         }

@@ -272,7 +272,7 @@ extension ShardCore {
         rewriting.task = nil
         trace(
             .info,
-            "a segment was written anew",
+            "segment rewritten",
             [
                 ("path", task.segment.path), ("erased", "\(task.erased)"),
                 ("compressed", "\(task.isCompressed)"),

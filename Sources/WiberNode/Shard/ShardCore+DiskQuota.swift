@@ -50,8 +50,9 @@ extension ShardCore {
 
     /// What clients are told.
     var quotaText: String {
-        "node \(configuration.nodeName) holds nearly \(configuration.diskQuota ?? 0) bytes (disk_quota) and"
-            + " no other node can take over: not stored; delete or purge topics there, or raise it:"
-            + " publishing then goes on by itself"
+        "Node \(configuration.nodeName) has nearly reached its disk_quota of"
+            + " \(configuration.diskQuota ?? 0) bytes, and no other node can take over. The"
+            + " message was not stored. To resume publishing, delete or purge topics on that node,"
+            + " or raise the quota."
     }
 }

@@ -35,9 +35,9 @@ extension ShardCore {
         fullDisk = FullDisk(path: path, since: time.now, waiting: [job])
         let text: StaticString =
             switch job {
-            case .reserve: "the disk is nearly full: publishes are refused until there is room"
-            case .quota: "the disk quota is used up: publishes are refused until there is room"
-            case .log, .flush: "the disk is full: publishes are refused until there is room"
+            case .reserve: "disk nearly full; refusing publishes"
+            case .quota: "disk quota reached; refusing publishes"
+            case .log, .flush: "disk full; refusing publishes"
             }
         trace(.error, text, [("file", path)])
         nextBeat = time.now  // The others shall not hand leadership over to this node.
@@ -79,7 +79,7 @@ extension ShardCore {
         markDirty(ShardCore.metaSlot)
         guard fullDisk == nil else { return }
         let seconds = time.now.since(disk.since).nanoseconds / 1_000_000_000
-        trace(.info, "the disk has room again", [("after_seconds", "\(seconds)")])
+        trace(.info, "disk space available again", [("after_seconds", "\(seconds)")])
         nextBeat = time.now
         for slot in groups.indices { markDirty(slot) }
     }
@@ -122,12 +122,13 @@ extension ShardCore {
     var diskFullText: String {
         if let disk = fullDisk, disk.isQuota { return quotaText }
         if let disk = fullDisk, disk.isOnlyLow {
-            return "less than \(diskReserve) bytes (disk_reserve) are free on node"
-                + " \(configuration.nodeName) and no other node can take over: not stored; free space there,"
-                + " publishing then goes on by itself"
+            return "Node \(configuration.nodeName) has less than \(diskReserve) bytes free"
+                + " (disk_reserve), and no other node can take over. The message was not"
+                + " stored. To resume publishing, free disk space on that node."
         }
         return
-            "the disk of node \(configuration.nodeName) is full and no other node can take over: not"
-            + " stored; free space there, publishing then goes on by itself"
+            "The disk of node \(configuration.nodeName) is full, and no other node can take"
+            + " over. The message was not stored. To resume publishing, free disk space on"
+            + " that node."
     }
 }

@@ -27,7 +27,7 @@ extension ShardCore {
         )
         trace(
             .info,
-            "lame duck mode: clients are asked to move to other nodes",
+            "lame duck mode: asking clients to move to other nodes",
             [
                 ("clients", "\(sessions.count)"),
                 ("seconds", "\(duration.nanoseconds / 1_000_000_000)"),

@@ -262,10 +262,10 @@ extension ShardCore {
             ("topics being looked up", lookups.count, Self.lookupsMax),
             ("commands", adminTasks.count, Self.adminTasksMax),
             ("backups", backups.count, Self.backupsMax),
-            ("messages being looked for", messageReads.count, Self.messageReadsMax),
+            ("message lookups", messageReads.count, Self.messageReadsMax),
             ("topics being fetched", pulls.count, PullTask.countMax),
-            ("reads for repairs of others", repairsServing, limits.repairReads),
+            ("repair reads for other nodes", repairsServing, limits.repairReads),
         ]
-        return counts.first { $0.1 > $0.2 }.map { "there are \($0.1) \($0.0), and \($0.2) at most" }
+        return counts.first { $0.1 > $0.2 }.map { "\($0.0): \($0.1) exceeds the limit of \($0.2)" }
     }
 }

@@ -12,60 +12,70 @@ extension ShardCore {
         return [
             metric(
                 "wiber_log_flushes_total",
-                "Batches of the write-ahead log, each made durable with one fdatasync.",
+                "Write-ahead log batches flushed, each with one fdatasync.",
                 .counter,
                 Double(log.jobs)
             ),
             metric(
                 "wiber_log_flush_seconds_total",
-                "Time in which a flush of the log was under way.",
+                "Time spent flushing the write-ahead log, in seconds.",
                 .counter,
                 Double(counters.flushNanoseconds) / 1e9
             ),
             metric(
                 "wiber_log_slow_flushes_total",
-                "Flushes of the log over 200 ms.",
+                "Write-ahead log flushes that took more than 200 ms.",
                 .counter,
                 Double(counters.slowFlushes)
             ),
             metric(
                 "wiber_appends_emptied_total",
-                "Appends of leaders whose entries were left for later, since segments are not written.",
+                "Leader appends whose entries were deferred because segment writes are behind.",
                 .counter,
                 Double(counters.appendsEmptied)
             ),
             metric(
                 "wiber_disk_full",
-                "1 while the disk is full or nearly so, so that publishes are refused.",
+                "1 while publishes are refused because the disk is full or nearly full.",
                 .gauge,
                 fullDisk == nil ? 0 : 1
             ),
             metric(
                 "wiber_disk_free_bytes",
-                "What is free on the file system of the data directory.",
+                "Free space on the file system of the data directory, in bytes.",
                 .gauge,
                 Double(diskSpace?.free ?? 0)
             ),
             metric(
                 "wiber_disk_reserve_bytes",
-                "What must be free, or publishes are refused.",
+                "Free space below which publishes are refused, in bytes.",
                 .gauge,
                 Double(diskReserve)
             ),
             metric(
                 "wiber_disk_quota_bytes",
-                "The most bytes that the data directory may hold; 0: as many as there are.",
+                "Maximum size of the data directory, in bytes. 0 means no limit.",
                 .gauge,
                 Double(configuration.diskQuota ?? 0)
             ),
             metric(
                 "wiber_data_bytes",
-                "What the files of write-ahead log and segments hold, those about to go included.",
+                "Size of write-ahead log and segment files, including files awaiting deletion.",
                 .gauge,
                 Double(log.fileBytes)
             ),
-            metric("wiber_log_entries_total", "Entries written.", .counter, Double(log.entries)),
-            metric("wiber_log_bytes_total", "Bytes written.", .counter, Double(log.bytes)),
+            metric(
+                "wiber_log_entries_total",
+                "Entries written to the write-ahead log.",
+                .counter,
+                Double(log.entries)
+            ),
+            metric(
+                "wiber_log_bytes_total",
+                "Bytes written to the write-ahead log.",
+                .counter,
+                Double(log.bytes)
+            ),
         ]
     }
 
@@ -74,43 +84,43 @@ extension ShardCore {
         return [
             metric(
                 "wiber_segment_rewrites_total",
-                "Segments that were written anew, without what is gone or compressed.",
+                "Segments rewritten to drop deleted messages or to compress them.",
                 .counter,
                 Double(log.rewrites)
             ),
             metric(
                 "wiber_segment_rewrites_given_up_total",
-                "Segments that could not be written anew; they are tried again.",
+                "Segment rewrites that were abandoned. Each is retried.",
                 .counter,
                 Double(counters.rewritesGivenUp)
             ),
             metric(
                 "wiber_segment_rewritten_bytes_total",
-                "Bytes of segments that were written anew.",
+                "Bytes of segments that were rewritten.",
                 .counter,
                 Double(log.rewrittenBytes)
             ),
             metric(
                 "wiber_segment_freed_bytes_total",
-                "Bytes that writing segments anew has given back.",
+                "Bytes freed by segment rewrites.",
                 .counter,
                 Double(log.freedBytes)
             ),
             metric(
                 "wiber_segment_compressed_files",
-                "Segment files that are compressed.",
+                "Compressed segment files.",
                 .gauge,
                 Double(log.compressedSegments)
             ),
             metric(
                 "wiber_segment_compressed_bytes",
-                "Bytes of segment files that are compressed.",
+                "Size of compressed segment files on disk, in bytes.",
                 .gauge,
                 Double(log.compressedBytes)
             ),
             metric(
                 "wiber_segment_expanded_bytes",
-                "Bytes that compressed segment files would have if they were not.",
+                "Uncompressed size of compressed segment files, in bytes.",
                 .gauge,
                 Double(log.expandedBytes)
             ),
@@ -122,25 +132,25 @@ extension ShardCore {
         return [
             metric(
                 "wiber_erasures_pending",
-                "Messages in a row that are to be erased from this node's disk, and are not yet.",
+                "Message ranges waiting to be erased from this node's disk.",
                 .gauge,
                 Double(erasuresPending)
             ),
             metric(
                 "wiber_erasures_total",
-                "Messages in a row that were erased from this node's disk.",
+                "Message ranges erased from this node's disk.",
                 .counter,
                 Double(counters.erasures)
             ),
             metric(
                 "wiber_overwritten_bytes_total",
-                "Bytes that were overwritten with zeros, so that what was erased is gone.",
+                "Bytes overwritten with zeros to erase messages.",
                 .counter,
                 Double(log.overwrittenBytes)
             ),
             metric(
                 "wiber_overwrite_files_pending",
-                "Files that wait to be overwritten with zeros.",
+                "Files waiting to be overwritten with zeros.",
                 .gauge,
                 Double(log.filesToOverwrite)
             ),
@@ -152,49 +162,49 @@ extension ShardCore {
         return [
             metric(
                 "wiber_segment_flushes_total",
-                "Times that committed entries moved to segments.",
+                "Flushes of committed entries to segments.",
                 .counter,
                 Double(log.flushes)
             ),
             metric(
                 "wiber_segment_bytes_total",
-                "Bytes moved to segments.",
+                "Bytes flushed to segments.",
                 .counter,
                 Double(log.flushedBytes)
             ),
-            metric("wiber_log_syncs_total", "Files made durable.", .counter, Double(log.syncs)),
+            metric("wiber_log_syncs_total", "File syncs.", .counter, Double(log.syncs)),
             metric(
                 "wiber_log_queue_entries",
-                "Entries that wait for the next batch.",
+                "Entries queued for the next write-ahead log batch.",
                 .gauge,
                 Double(log.queuedEntries)
             ),
             metric(
                 "wiber_log_queue_bytes",
-                "Bytes that wait for the next batch.",
+                "Bytes queued for the next write-ahead log batch.",
                 .gauge,
                 Double(log.queuedBytes)
             ),
             metric(
                 "wiber_memtable_bytes",
-                "Bytes of entries that are in no segment yet.",
+                "Bytes of entries not yet flushed to a segment.",
                 .gauge,
                 Double(log.memtableBytes)
             ),
             metric(
                 "wiber_retained_bytes",
-                "Bytes of entries kept in memory for readers.",
+                "Bytes of entries cached in memory for readers.",
                 .gauge,
                 Double(log.retainedBytes)
             ),
             metric(
                 "wiber_wal_files",
-                "Files of the write-ahead log.",
+                "Write-ahead log files.",
                 .gauge,
                 Double(log.walFiles)
             ),
             metric("wiber_segments", "Segment files.", .gauge, Double(log.segments)),
-            metric("wiber_log_groups", "Groups in the log.", .gauge, Double(log.groups)),
+            metric("wiber_log_groups", "Raft groups in the log.", .gauge, Double(log.groups)),
         ]
     }
 
@@ -202,43 +212,43 @@ extension ShardCore {
         [
             metric(
                 "wiber_catch_up_offers_total",
-                "Times that a follower was told to fetch closed segments.",
+                "Catch-up offers that told a follower to fetch closed segments.",
                 .counter,
                 Double(counters.catchUpOffers)
             ),
             metric(
                 "wiber_catch_up_paced_offers_total",
-                "Those of them that were for a small part, because others publish.",
+                "Catch-up offers that were throttled because clients were publishing.",
                 .counter,
                 Double(counters.catchUpPacedOffers)
             ),
             metric(
                 "wiber_catch_up_pace_ratio",
-                "How much is offered so, by how commits feel it: 0.2 to 16 times 512 KiB in 20 ms.",
+                "Throttled catch-up rate, 0.2 to 16, in units of 512 KiB per 20 ms.",
                 .gauge,
                 Double(catchUpPace.percent) / 100
             ),
             metric(
                 "wiber_catch_ups_total",
-                "Times that this node began to fetch closed segments of a topic.",
+                "Catch-ups from closed segments that this node started.",
                 .counter,
                 Double(counters.catchUps)
             ),
             metric(
                 "wiber_catch_up_bytes_total",
-                "Bytes of entries that this node fetched, because it lacked closed segments.",
+                "Bytes that this node fetched during catch-up.",
                 .counter,
                 Double(counters.catchUpBytes)
             ),
             metric(
                 "wiber_catch_ups",
-                "Topics of which this node fetches closed segments.",
+                "Topics that are catching up on this node.",
                 .gauge,
                 Double(pulls.count)
             ),
             metric(
                 "wiber_catch_up_bytes_left",
-                "About how many bytes of closed segments this node still has to fetch.",
+                "Estimated bytes that this node still has to fetch to catch up.",
                 .gauge,
                 Double(pulls.values.reduce(0) { $0 &+ $1.bytesLeft })
             ),
@@ -249,56 +259,56 @@ extension ShardCore {
         [
             metric(
                 "wiber_scrubbed_bytes_total",
-                "Bytes in segments that were verified in the background.",
+                "Segment bytes verified by the background scrub.",
                 .counter,
                 Double(counters.scrubbedBytes)
             ),
             metric(
                 "wiber_scrub_passes_total",
-                "Times that all segments were verified in the background.",
+                "Completed background scrubs of all segments.",
                 .counter,
                 Double(counters.scrubPasses)
             ),
             metric(
                 "wiber_damage_found_total",
-                "Places on disk that were not as they were written.",
+                "Corrupt disk regions found.",
                 .counter,
                 Double(counters.damageFound)
             ),
             metric(
                 "wiber_repairs_total",
-                "Damaged places that were repaired.",
+                "Corrupt disk regions repaired.",
                 .counter,
                 Double(counters.repairs)
             ),
             metric(
                 "wiber_repairs_failed_total",
-                "Damaged places that no other node could help with in time.",
+                "Corrupt disk regions that could not be repaired from another node in time.",
                 .counter,
                 Double(counters.repairsFailed)
             ),
             metric(
                 "wiber_repairs_served_total",
-                "Answers with entries that another node's disk had lost.",
+                "Repair replies that sent entries to another node.",
                 .counter,
                 Double(counters.repairsServed)
             ),
             metric(
                 "wiber_groups_repaired_total",
-                "Groups that were damaged at the start and are in use again.",
+                "Raft groups that were corrupt at start-up and have been repaired.",
                 .counter,
                 Double(counters.groupsHealed)
             ),
             metric(
                 "wiber_groups_impaired",
-                "Groups that are damaged and not in use.",
+                "Raft groups that are unavailable because of corruption.",
                 .gauge,
                 Double(store.impairedGroups.count)
             ),
-            metric("wiber_repairs", "Repairs under way.", .gauge, Double(repairs.count)),
+            metric("wiber_repairs", "Repairs in progress.", .gauge, Double(repairs.count)),
             metric(
                 "wiber_repair_reads",
-                "Reads under way for repairs of other nodes.",
+                "Reads in progress to repair other nodes.",
                 .gauge,
                 Double(repairsServing)
             ),

@@ -31,33 +31,37 @@ extension ShardCore {
 
     private func clientMetrics() -> [Metric] {
         [
-            gauge("wiber_client_connections", "Clients connected now.", sessions.count),
+            gauge("wiber_client_connections", "Open client connections.", sessions.count),
             counter(
                 "wiber_client_connections_total",
-                "Clients so far.",
+                "Client connections accepted.",
                 counters.connectionsOpened
             ),
             counter(
                 "wiber_client_bytes_received_total",
-                "Bytes from clients.",
+                "Bytes received from clients.",
                 counters.clientBytesReceived
             ),
-            counter("wiber_client_bytes_sent_total", "Bytes to clients.", counters.clientBytesSent),
-            counter("wiber_requests_total", "Requests of clients.", counters.requests),
-            counter("wiber_bad_requests_total", "Lines that are no request.", counters.badRequests),
+            counter(
+                "wiber_client_bytes_sent_total",
+                "Bytes sent to clients.",
+                counters.clientBytesSent
+            ),
+            counter("wiber_requests_total", "Client requests received.", counters.requests),
+            counter("wiber_bad_requests_total", "Malformed request lines.", counters.badRequests),
             counter(
                 "wiber_slow_consumers_total",
-                "Clients disconnected because they did not read.",
+                "Clients disconnected for reading too slowly.",
                 counters.slowReaders
             ),
             counter(
                 "wiber_stale_connections_total",
-                "Clients disconnected because they did not answer PING.",
+                "Clients disconnected for not answering PING.",
                 counters.staleConnections
             ),
             counter(
                 "wiber_reading_pauses_total",
-                "Times that a client was not read from, because too much was under way.",
+                "Times that reading from a client was paused for backpressure.",
                 counters.readingPauses
             ),
         ]
@@ -65,42 +69,50 @@ extension ShardCore {
 
     private func natsMetrics() -> [Metric] {
         [
-            gauge("wiber_nats_connections", "Clients that speak NATS.", nats.clients.count),
+            gauge("wiber_nats_connections", "Open NATS client connections.", nats.clients.count),
             gauge(
                 "wiber_nats_subscriptions",
-                "Subscriptions of clients that speak NATS, and of other nodes for theirs.",
+                "NATS subscriptions, including those registered by other nodes.",
                 nats.listenerCount
             ),
             counter(
                 "wiber_nats_messages_received_total",
-                "Messages from clients that speak NATS.",
+                "Messages received from NATS clients.",
                 counters.natsMessagesIn
             ),
-            counter("wiber_nats_bytes_received_total", "Their bytes.", counters.natsBytesIn),
+            counter(
+                "wiber_nats_bytes_received_total",
+                "Message bytes received from NATS clients.",
+                counters.natsBytesIn
+            ),
             counter(
                 "wiber_nats_messages_sent_total",
-                "Messages to clients that speak NATS.",
+                "Messages sent to NATS clients.",
                 counters.natsMessagesOut
             ),
-            counter("wiber_nats_bytes_sent_total", "Their bytes.", counters.natsBytesOut),
+            counter(
+                "wiber_nats_bytes_sent_total",
+                "Message bytes sent to NATS clients.",
+                counters.natsBytesOut
+            ),
             counter(
                 "wiber_nats_messages_routed_total",
-                "Messages to other nodes, for their clients.",
+                "Core NATS messages routed to other nodes.",
                 counters.natsRouted
             ),
             counter(
                 "wiber_nats_messages_unrouted_total",
-                "Messages for another node that could not be reached; nobody there gets them.",
+                "Core NATS messages dropped because the destination node was unreachable.",
                 counters.natsRoutedLost
             ),
             counter(
                 "wiber_nats_match_hits_total",
-                "Subjects whose subscriptions were known from lately.",
+                "Subject match cache hits.",
                 nats.table.cacheHits
             ),
             counter(
                 "wiber_nats_match_misses_total",
-                "Subjects whose subscriptions had to be looked up.",
+                "Subject match cache misses.",
                 nats.table.cacheMisses
             ),
         ]
@@ -110,17 +122,17 @@ extension ShardCore {
         [
             counter(
                 "wiber_publishes_total",
-                "Publishes that reached this node.",
+                "Publishes received by this node.",
                 counters.publishes
             ),
             counter(
                 "wiber_dedup_hits_total",
-                "Publishes that were stored before.",
+                "Publishes recognized as duplicates.",
                 counters.duplicates
             ),
             counter(
                 "wiber_forwarded_total",
-                "Publishes sent on to the leader of their topic.",
+                "Publishes forwarded to the topic leader.",
                 counters.forwarded
             ),
             counter(
@@ -135,7 +147,7 @@ extension ShardCore {
             ),
             counter(
                 "wiber_unknown_outcomes_total",
-                "Publishes whose outcome the client was not told.",
+                "Publishes whose outcome was reported to the client as unknown.",
                 counters.unknownOutcomes
             ),
             counter(
@@ -143,25 +155,37 @@ extension ShardCore {
                 "Messages committed and applied on this node.",
                 counters.messagesApplied
             ),
-            counter("wiber_chunks_applied_total", "Entries applied.", counters.chunksApplied),
-            counter("wiber_chunks_appended_total", "Entries appended.", counters.chunksAppended),
-            counter("wiber_delivered_total", "MSG lines sent.", counters.delivered),
+            counter("wiber_chunks_applied_total", "Log entries applied.", counters.chunksApplied),
+            counter(
+                "wiber_chunks_appended_total",
+                "Log entries appended.",
+                counters.chunksAppended
+            ),
+            counter(
+                "wiber_delivered_total",
+                "Messages sent to text protocol subscribers.",
+                counters.delivered
+            ),
             counter("wiber_histories_total", "HISTORY requests.", counters.histories),
             counter(
                 "wiber_message_reads_total",
-                "Single messages that were asked for by sequence or subject.",
+                "Single-message lookups.",
                 counters.messageReads
             ),
-            gauge("wiber_message_reads_open", "Those without an answer.", messageReads.count),
-            counter("wiber_trims_total", "Expiries that this node proposed.", counters.trims),
+            gauge(
+                "wiber_message_reads_open",
+                "Single-message lookups in progress.",
+                messageReads.count
+            ),
+            counter("wiber_trims_total", "Retention trims proposed by this node.", counters.trims),
             counter(
                 "wiber_snapshots_sent_total",
-                "Times that a follower got the start of a log, because its own ended before.",
+                "Snapshots sent to followers that were behind the start of the log.",
                 counters.snapshotsSent
             ),
             counter(
                 "wiber_snapshots_installed_total",
-                "Times that a leader's log took the place of this node's.",
+                "Snapshots installed from a leader.",
                 counters.snapshotsInstalled
             ),
         ]
@@ -169,11 +193,11 @@ extension ShardCore {
 
     private func backupMetrics() -> [Metric] {
         [
-            counter("wiber_backups_total", "Backups that began here.", counters.backups),
-            gauge("wiber_backups_open", "Those that are being read.", backups.count),
+            counter("wiber_backups_total", "Backups started on this node.", counters.backups),
+            gauge("wiber_backups_open", "Backups in progress.", backups.count),
             counter(
                 "wiber_restored_blocks_total",
-                "Blocks of backups that topics led by this node have taken.",
+                "Backup blocks restored into topics led by this node.",
                 counters.importedBlocks
             ),
         ]
@@ -184,32 +208,44 @@ extension ShardCore {
         [
             gauge(
                 "wiber_removals_waiting",
-                "Messages that shall go from the middle of topics, and are not in the log yet.",
+                "Message deletions inside topics that are not yet written to the log.",
                 groups.reduce(0) { $0 + $1.topic.removalQueueCount }
             ),
             gauge(
                 "wiber_removals_bytes",
-                "Memory that knows which messages are gone.",
+                "Memory used to track deleted messages, in bytes.",
                 groups.reduce(0) { $0 + $1.topic.removalByteCount }
             ),
             gauge(
                 "wiber_subjects_bytes",
-                "Memory that knows which messages have which subject.",
+                "Memory used by subject indexes, in bytes.",
                 subjectBudget.used
             ),
-            gauge("wiber_subjects_bytes_limit", "Its limit.", subjectBudget.limit),
+            gauge(
+                "wiber_subjects_bytes_limit",
+                "Maximum memory for subject indexes, in bytes.",
+                subjectBudget.limit
+            ),
             counter(
                 "wiber_messages_expired_total",
-                "Messages that this node has let go, as a leader, because their time to live was over.",
+                "Messages whose TTL this node expired as leader.",
                 counters.messagesExpired
             ),
             gauge(
                 "wiber_ttl_messages",
-                "Messages of which this node knows when their time to live is over.",
+                "Messages with a TTL tracked by this node.",
                 groups.reduce(0) { $0 + $1.topic.deadlineCount }
             ),
-            gauge("wiber_ttl_bytes", "Memory that knows that.", deadlineBudget.used),
-            gauge("wiber_ttl_bytes_limit", "Its limit.", deadlineBudget.limit),
+            gauge(
+                "wiber_ttl_bytes",
+                "Memory used by the TTL table, in bytes.",
+                deadlineBudget.used
+            ),
+            gauge(
+                "wiber_ttl_bytes_limit",
+                "Maximum size of the TTL table, in bytes.",
+                deadlineBudget.limit
+            ),
         ]
     }
 
@@ -217,52 +253,76 @@ extension ShardCore {
         [
             counter(
                 "wiber_admin_commands_total",
-                "Commands of people who run the cluster, given to this node.",
+                "Admin commands received by this node.",
                 counters.adminCommands
             ),
             gauge(
                 "wiber_admin_commands_under_way",
-                "Those that are not done.",
+                "Admin commands in progress.",
                 adminTasks.count
             ),
-            counter("wiber_topics_deleted_total", "Topics that ended.", counters.topicsDeleted),
+            counter("wiber_topics_deleted_total", "Topics deleted.", counters.topicsDeleted),
             counter(
                 "wiber_purges_total",
-                "Purges of topics that this node leads.",
+                "Purges of topics led by this node.",
                 counters.purges
             ),
             counter(
                 "wiber_publishes_refused_total",
-                "Publishes that a topic's leader here did not store, for what they are or ask.",
+                "Publishes that this node rejected as leader for their content or conditions.",
                 counters.refusedPublishes
             ),
             counter(
                 "wiber_replicas_removed_total",
-                "Replicas that have left this node.",
+                "Replicas removed from this node.",
                 store.counters.removals
             ),
             gauge(
                 "wiber_replicas_leaving",
-                "Replicas that leave this node, their files included.",
+                "Replicas being removed from this node, until their files are deleted.",
                 departures.count
             ),
             counter(
                 "wiber_raft_elections_total",
-                "Times that this node became a leader.",
+                "Elections won by this node.",
                 counters.elections
             ),
-            counter("wiber_raft_role_changes_total", "Changes of role.", counters.roleChanges),
+            counter("wiber_raft_role_changes_total", "Raft role changes.", counters.roleChanges),
             counter(
                 "wiber_raft_truncations_total",
-                "Times that entries which were not committed were replaced.",
+                "Log truncations that replaced uncommitted entries.",
                 counters.truncations
             ),
-            counter("wiber_raft_appends_sent_total", "Appends sent.", counters.appendsSent),
-            counter("wiber_peer_frames_sent_total", "Frames to other nodes.", counters.framesSent),
-            counter("wiber_peer_bytes_sent_total", "Bytes to other nodes.", counters.peerBytesSent),
-            counter("wiber_peer_bad_frames_total", "Frames that were dropped.", counters.badFrames),
-            counter("wiber_peer_beats_received_total", "Beats heard.", counters.beatsReceived),
-            counter("wiber_peer_lanes_opened_total", "Lanes opened.", counters.lanesOpened),
+            counter(
+                "wiber_raft_appends_sent_total",
+                "Raft append requests sent.",
+                counters.appendsSent
+            ),
+            counter(
+                "wiber_peer_frames_sent_total",
+                "Frames sent to other nodes.",
+                counters.framesSent
+            ),
+            counter(
+                "wiber_peer_bytes_sent_total",
+                "Bytes sent to other nodes.",
+                counters.peerBytesSent
+            ),
+            counter(
+                "wiber_peer_bad_frames_total",
+                "Invalid peer frames dropped.",
+                counters.badFrames
+            ),
+            counter(
+                "wiber_peer_beats_received_total",
+                "Heartbeats received.",
+                counters.beatsReceived
+            ),
+            counter(
+                "wiber_peer_lanes_opened_total",
+                "Peer connections opened.",
+                counters.lanesOpened
+            ),
         ]
     }
 
@@ -273,33 +333,45 @@ extension ShardCore {
         let waiters = groups.reduce(0) { $0 + $1.waiters.count }
         let pendingReads = groups.reduce(0) { $0 + $1.reads.count }
         return [
-            gauge("wiber_replies_waiting", "Requests without a reply yet.", waiting),
-            gauge("wiber_inbox_bytes", "Bytes of clients that are not parsed yet.", inboxes),
+            gauge("wiber_replies_waiting", "Requests waiting for a reply.", waiting),
+            gauge("wiber_inbox_bytes", "Client bytes received but not yet parsed.", inboxes),
             gauge("wiber_outbox_bytes", "Bytes of publishes waiting for a leader.", outbox),
-            gauge("wiber_commit_waiters", "Answers that wait for a commit.", waiters),
+            gauge("wiber_commit_waiters", "Replies waiting for a commit.", waiters),
             gauge(
                 "wiber_forwards_outstanding",
-                "Batches that a leader has not answered.",
+                "Forwarded batches waiting for the leader's reply.",
                 forwards.count
             ),
-            gauge("wiber_read_index_waiting", "Reads that wait for the leader.", pendingReads),
-            gauge("wiber_disk_reads_outstanding", "Reads from disk under way.", reads.count),
-            gauge("wiber_relays", "Requests that another node answers.", relays.count),
+            gauge(
+                "wiber_read_index_waiting",
+                "Reads waiting for the leader's confirmation.",
+                pendingReads
+            ),
+            gauge("wiber_disk_reads_outstanding", "Disk reads in progress.", reads.count),
+            gauge(
+                "wiber_relays",
+                "Requests and subscriptions proxied to another node.",
+                relays.count
+            ),
             gauge("wiber_topics_pending", "Topics being created.", pendingTopics.count),
             gauge(
                 "wiber_topic_lookups",
-                "Requests for topics that this node does not know.",
+                "Pending requests for topics unknown to this node.",
                 lookups.count
             ),
-            gauge("wiber_topics_wanted", "Topics that meta is to make.", wantedTopics.count),
+            gauge(
+                "wiber_topics_wanted",
+                "Topics queued for creation by the meta leader.",
+                wantedTopics.count
+            ),
             gauge(
                 "wiber_topics_misplaced",
-                "Topics on nodes where their placement does not have them, and that do not move yet.",
+                "Topics that violate their placement rules and are not yet being moved.",
                 meta.misplacedCount
             ),
             counter(
                 "wiber_refused_quota_total",
-                "Publishes that a topic's leader here did not store because of the topic's quota.",
+                "Publishes that this node rejected as leader because of a topic quota.",
                 counters.refusedQuota
             ),
         ]
@@ -312,14 +384,21 @@ extension ShardCore {
             let name = group.id == .meta ? "$meta" : group.configuration.name
             let labels = [("topic", name)]
             let term = Int(clamping: group.raft?.currentTerm.rawValue ?? 0)
-            metrics.append(gauge("wiber_raft_term", "The group's term.", term, labels))
             metrics.append(
-                gauge("wiber_raft_is_leader", "1 on the leader.", group.isLeader ? 1 : 0, labels)
+                gauge("wiber_raft_term", "Current Raft term of the group.", term, labels)
+            )
+            metrics.append(
+                gauge(
+                    "wiber_raft_is_leader",
+                    "1 if this node leads the group, otherwise 0.",
+                    group.isLeader ? 1 : 0,
+                    labels
+                )
             )
             metrics.append(
                 gauge(
                     "wiber_raft_commit_index",
-                    "The last committed entry.",
+                    "Index of the last committed entry.",
                     Int(clamping: group.applied.rawValue),
                     labels
                 )
@@ -344,7 +423,7 @@ extension ShardCore {
             metrics.append(
                 gauge(
                     "wiber_topic_subscribers",
-                    "Connections of this node that follow the topic.",
+                    "Connections on this node that are subscribed to the topic.",
                     group.subscribers.count,
                     labels
                 )

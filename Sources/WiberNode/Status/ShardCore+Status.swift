@@ -10,20 +10,22 @@ extension ShardCore {
     /// `nil` once the node serves; else the reason for which it does not.
     public func readiness() -> String? {
         guard shutdown == nil else { return "shutting down" }
-        guard lameDuck == nil else { return "lame duck mode: clients are asked to move" }
+        guard lameDuck == nil else {
+            return "lame duck mode: asking clients to move to other nodes"
+        }
         if let disk = fullDisk, disk.isQuota {
-            return "the disk quota is used up: reading goes on, publishing when there is room"
+            return "the disk quota is reached: reads work, but publishes are refused"
         }
         if let disk = fullDisk {
             let what = disk.isOnlyLow ? "nearly full" : "full"
             return
-                "the disk is \(what) (\(disk.path)): reading goes on, publishing when there is room"
+                "the disk is \(what) (\(disk.path)): reads work, but publishes are refused"
         }
         if let versionRefusal { return versionRefusal }
-        guard joining == nil else { return "this node joins the cluster" }
+        guard joining == nil else { return "this node is joining the cluster" }
         guard store.superblock.clusterID != .zero else {
             if let joinRefusal { return joinRefusal }
-            if configuration.onlyJoins { return "no cluster was found to join yet" }
+            if configuration.onlyJoins { return "no cluster to join has been found yet" }
             return "the cluster is not formed yet: a majority of its nodes must be up"
         }
         if let reason = recoveryReadiness { return reason }
@@ -31,10 +33,10 @@ extension ShardCore {
             return "the meta group has no leader"
         }
         guard meta.node(selfID) != nil else {
-            return "this node joins the cluster: it waits for the cluster's log"
+            return "this node is joining the cluster and waiting for the meta log"
         }
         guard areTopicsKnown else {
-            return "this node has just started, and may not know all topics"
+            return "this node has just started and is still syncing the topic list"
         }
         let waiting = groups.first { $0.raft != nil && $0.leader == nil }
         return waiting.map { "topic \($0.configuration.name) has no leader" }

@@ -42,9 +42,9 @@ extension EndToEnd {
                 #expect(try cluster.leader(of: "notes").id == id)
             }
             for (topic, node, words) in [
-                ("nothing", "n1", "there is no topic of this name"),
-                ("notes", "n7", "the nodes are n1, n2, n3"),
-                ("a/b?c", "n1", "there is"),
+                ("nothing", "n1", "Topic 'nothing' does not exist"),
+                ("notes", "n7", "The nodes are n1, n2, n3"),
+                ("a/b?c", "n1", "does not exist"),
             ] {
                 let command = try Command.wiber(
                     ["cluster", "transfer", topic, node] + servers[0]

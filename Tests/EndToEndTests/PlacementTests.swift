@@ -79,7 +79,7 @@ extension EndToEnd {
             for number in 1...3 { #expect(try client.request("PUB orders x") == "OK \(number)") }
             let reply = try client.request("PUB orders x")
             #expect(
-                reply.hasPrefix("ERR QUOTA maximum messages exceeded: topic orders"),
+                reply.hasPrefix("ERR QUOTA maximum messages exceeded: the quota of topic orders"),
                 "\(reply)"
             )
             let socket = try NATSSocket(cluster.nodes[2])
@@ -97,7 +97,10 @@ extension EndToEnd {
             #expect(raised.isSuccess, "\(raised.errors)")
             #expect(try client.request("PUB orders x") == "OK 4")
             let large = try client.request("PUB orders a text of more than is left")
-            #expect(large.hasPrefix("ERR QUOTA maximum bytes exceeded: topic orders"), "\(large)")
+            #expect(
+                large.hasPrefix("ERR QUOTA maximum bytes exceeded: the quota of topic orders"),
+                "\(large)"
+            )
             let text = try HTTP.get("/api/topics/orders", port: cluster.nodes[0].httpPort).text
             #expect(text.contains(#""quota":{"bytes":20,"messages":null}"#), "\(text)")
         }
@@ -120,7 +123,9 @@ extension EndToEnd {
             let client = try node.client()
             let reply = try client.request("PUB load x")
             #expect(
-                reply.hasPrefix("ERR DISK_FULL node n1 holds nearly \(quota) bytes (disk_quota)"),
+                reply.hasPrefix(
+                    "ERR DISK_FULL Node n1 has nearly reached its disk_quota of \(quota)"
+                ),
                 "\(reply) \(load)"
             )
             let held = try size(of: node.data)

@@ -37,10 +37,10 @@ extension EndToEnd {
                 ("topic create o3 --replicas 5", "5 replicas need as many nodes"),
                 ("topic create o4 --max-age 7", "max_age must be a time with its unit"),
                 ("topic delete orders", "add --yes"),
-                ("topic delete nothing --yes", "there is no topic of this name"),
-                ("topic move orders n1 n9", "there is no node n9"),
-                ("topic replicas orders 4", "1 to 3 replicas"),
-                ("cluster drain n9", "there is no node n9"),
+                ("topic delete nothing --yes", "Topic 'nothing' does not exist"),
+                ("topic move orders n1 n9", "Node 'n9' does not exist"),
+                ("topic replicas orders 4", "replica count: use 1 to 3."),
+                ("cluster drain n9", "Node 'n9' does not exist"),
             ] {
                 let refused = try wiber(words, at: cluster.nodes[0])
                 #expect(!refused.isSuccess && refused.errors.contains(text), "\(words): \(refused)")
@@ -97,10 +97,13 @@ extension EndToEnd {
             #expect(try cluster.nodes[0].topic("settings").messages == 4)
             #expect(try wiber("topic removed settings", at: cluster.nodes[1]).output == "9\n")
             for (words, text) in [
-                ("topic remove settings 9 --yes", "there is no message 9"),
+                ("topic remove settings 9 --yes", "Message 9 is not in topic"),
                 ("topic remove settings 8", "add --yes"),
                 ("topic remove settings x --yes", "is invalid"),
-                ("topic purge settings --subject settings..k1 --yes", "this is no subject"),
+                (
+                    "topic purge settings --subject settings..k1 --yes",
+                    "Invalid subject: use tokens"
+                ),
                 ("topic create s2 --max-per-subject 0", "max_per_subject"),
             ] {
                 let refused = try wiber(words, at: cluster.nodes[0])
@@ -132,9 +135,9 @@ extension EndToEnd {
             let kept = try wiber("topic update sessions --keep-from 4", at: cluster.nodes[0])
             #expect(kept.isSuccess, "\(kept.errors)")
             for (words, text) in [
-                ("topic purge sessions --yes", "keeps its messages from 4 on"),
-                ("topic remove sessions 4 --yes", "keeps its messages from 4 on"),
-                ("pub sessions.a x -H Nats-TTL:soon", "a Nats-TTL is whole seconds"),
+                ("topic purge sessions --yes", "retention hold from sequence 4."),
+                ("topic remove sessions 4 --yes", "retention hold from sequence 4."),
+                ("pub sessions.a x -H Nats-TTL:soon", "Invalid Nats-TTL: use whole seconds"),
                 ("pub sessions.a x -H Nats-Expected-Last-Msg-Id:z", "wrong last msg ID"),
                 ("topic create s2 --default-ttl 10ms", "less than a second"),
                 ("topic create s2 --keep-from 0", "keep_from"),
@@ -180,15 +183,18 @@ extension EndToEnd {
                 #expect(first.output.hasPrefix("sequence  1\n"), "\(first)")
             }
             for (words, text) in [
-                ("topic get orders 6", "message 6 of topic orders is gone"),
-                ("topic get orders 7", "message 7 of topic orders is not there yet"),
-                ("topic get orders --last orders.k9", "no such message of this subject"),
-                ("topic get orders --last orders.*", "name exactly one subject"),
-                ("topic get nothing 1", "there is no topic of this name"),
+                ("topic get orders 6", "Message 6 of topic orders has expired or was removed"),
+                ("topic get orders 7", "Message 7 of topic orders does not exist yet"),
+                ("topic get orders --last orders.k9", "no matching message on this subject"),
+                ("topic get orders --last orders.*", "use one subject without wildcards"),
+                ("topic get nothing 1", "Topic 'nothing' does not exist"),
                 ("topic get orders", "one of them"),
                 ("topic get orders 1 --from 2", "--from goes with --next"),
                 ("topic get orders --since yesterday", "--since takes a time such as"),
-                ("topic get orders --since 2200-01-01T00:00:00Z", "has no message of 2200-01-01"),
+                (
+                    "topic get orders --since 2200-01-01T00:00:00Z",
+                    "no message at or after 2200-01-01"
+                ),
             ] {
                 let refused = try wiber(words, at: cluster.nodes[0])
                 #expect(!refused.isSuccess && refused.errors.contains(text), "\(words): \(refused)")
@@ -217,7 +223,7 @@ extension EndToEnd {
             try eventually("publishes are refused") {
                 let reply = try node.client().request("PUB notes hello")
                 return reply.hasPrefix(
-                    "ERR DISK_FULL less than 107374182400000 bytes (disk_reserve)"
+                    "ERR DISK_FULL Node n1 has less than 107374182400000 bytes free"
                 )
             }
         }

@@ -241,20 +241,22 @@ struct ExpiryTests {
             changes.maxPerSubject = .some(1)
         }
         expectThere(lab, [4, 5, 6])
-        #expect(refusal(lab, .purge(topic: "news", before: Sequence(6))).contains("from 4 on"))
+        #expect(
+            refusal(lab, .purge(topic: "news", before: Sequence(6))).contains("from sequence 4.")
+        )
         #expect(refusal(lab, .keep(topic: "news", newest: 1)).contains("--keep-from none"))
-        #expect(refusal(lab, .remove(topic: "news", Sequence(5))).contains("from 4 on"))
+        #expect(refusal(lab, .remove(topic: "news", Sequence(5))).contains("from sequence 4."))
         let subject = AdminCommand.purgeSubject(
             topic: "news",
             subject: "news.*",
             before: nil,
             keep: 0
         )
-        #expect(refusal(lab, subject).contains("from 4 on"))
+        #expect(refusal(lab, subject).contains("from sequence 4."))
         #expect(lab.administer(at: 0, .purge(topic: "news", before: Sequence(4))) == .done)
         let client = lab.natsClient(0)
         let rolled = lab.publish(client, "news.b", "Nats-Rollup: all")
-        #expect(rolled.contains("\"err_code\":10111") && rolled.contains("from 4 on"))
+        #expect(rolled.contains("\"err_code\":10111") && rolled.contains("from sequence 4."))
         expectThere(lab, [4, 5, 6])
         for place in 0..<3 { lab.cutPower(place) }
         for place in 0..<3 { lab.start(place) }
@@ -283,7 +285,7 @@ struct ExpiryTests {
             Issue.record("\(lab.machines[leader].outcomes)")
             return
         }
-        #expect(text.contains("from 3 on"))
+        #expect(text.contains("from sequence 3."))
     }
 
     // MARK: What publishers expect

@@ -42,7 +42,7 @@ struct FullDiskTests {
         let replies = lab.answers(client)
         #expect(replies.count == 3)
         for reply in replies.prefix(2) {
-            #expect(reply.hasPrefix("ERR DISK_FULL the disk of node n1 is full"))
+            #expect(reply.hasPrefix("ERR DISK_FULL The disk of node n1 is full"))
         }
         #expect(replies.last?.contains("\"first\"") == true)
         #expect(metric(lab, 0) == 1)
@@ -54,7 +54,7 @@ struct FullDiskTests {
         #expect(metric(lab, 0) == 0)
         #expect(lab.machines[0].core?.readiness() == nil)
         #expect(!lab.messages("news", 0).contains { $0.text == "no" })
-        for line in ["publishes are refused until there is room", "the disk has room again"] {
+        for line in ["refusing publishes", "disk space available again"] {
             #expect(lab.story.filter { $0.contains(line) }.count == 1)
         }
     }
@@ -88,7 +88,7 @@ struct FullDiskTests {
         for place in 0..<3 {
             let replies = lab.ask(node: place, "PUB news no")
             #expect(
-                replies.first?.hasPrefix("ERR DISK_FULL the disk of node n\(leader + 1)") == true
+                replies.first?.hasPrefix("ERR DISK_FULL The disk of node n\(leader + 1)") == true
             )
         }
         #expect(lab.ask(node: leader, "HISTORY news 1 1").first?.contains("\"first\"") == true)
@@ -130,8 +130,8 @@ struct FullDiskTests {
         let leader = try #require(lab.leader("news"))
         for place in 0..<3 {
             let reply = lab.ask(node: place, "PUB news no").first
-            let text = "ERR DISK_FULL less than \(reserve) bytes (disk_reserve) are free on node"
-            #expect(reply?.hasPrefix("\(text) n\(leader + 1)") == true)
+            let text = "has less than \(reserve) bytes free (disk_reserve)"
+            #expect(reply?.hasPrefix("ERR DISK_FULL Node n\(leader + 1) \(text)") == true)
         }
         #expect(lab.ask(node: leader, "HISTORY news 1 1").first?.contains("\"first\"") == true)
         #expect(lab.administer(at: 0, .purge(topic: "news", before: Sequence(3))) == .done)

@@ -66,7 +66,7 @@ struct LevelTests {
             lab.run(for: .seconds(3))
             #expect(levels(lab) == [1, 1, 1])
         }
-        #expect(cluster(lab, 1).contains(#""feature_level_waits_for":"n1 knows 1""#))
+        #expect(cluster(lab, 1).contains(#""feature_level_waits_for":"n1 supports only level 1""#))
         #expect(cluster(lab, 1).contains(#""version":"0.1","feature_level_min":1"#))
         change(lab, 0, to: .new)
         #expect(lab.run { levels(lab) == [2, 2, 2] })
@@ -112,7 +112,7 @@ struct LevelTests {
         for place in 0...2 { change(lab, place, to: .new) }
         lab.run(for: .seconds(6))
         #expect(levels(lab) == [1, 1, 1])
-        #expect(cluster(lab, 0).contains(#""feature_level_waits_for":"n4 is not up""#))
+        #expect(cluster(lab, 0).contains(#""feature_level_waits_for":"n4 is down""#))
         #expect(lab.administer(at: 0, .removeNode("n4")) == .done)
         #expect(lab.run { levels(lab) == [2, 2, 2] })
     }
@@ -140,7 +140,9 @@ struct LevelTests {
         let core = try #require(lab.machines[2].core)
         let words = "the cluster is at feature level 2, and node n3 (wiber 0.1) knows 1"
         #expect(core.readiness()?.contains(words) == true, "\(core.readiness() ?? "")")
-        #expect(lab.story.contains { $0.contains("n1: node refused") && $0.contains(words) })
+        #expect(
+            lab.story.contains { $0.contains("n1: peer handshake rejected") && $0.contains(words) }
+        )
         #expect(lab.publish(node: 1, "news", "c") != nil)
         #expect(lab.machines[0].core?.meta.node(named: "n3")?.storeID == .zero, "it is not let in")
         change(lab, 2, to: .new)
@@ -197,8 +199,10 @@ struct LevelTests {
         change(lab, 0, to: next)
         lab.run(for: .seconds(5))
         let words = "node n1 speaks version 6 of the protocol between nodes, and node n3 version 5"
-        #expect(lab.story.contains { $0.contains("n3: node refused") && $0.contains(words) })
-        #expect(lab.story.contains { $0.contains("n1: this node was refused") })
+        #expect(
+            lab.story.contains { $0.contains("n3: peer handshake rejected") && $0.contains(words) }
+        )
+        #expect(lab.story.contains { $0.contains("n1: handshake rejected by peer") })
         #expect(lab.run { lab.publish(node: 1, "news", "c") != nil })
     }
 
@@ -223,8 +227,8 @@ struct LevelTests {
         #expect(answer[4...5] == [2, 4], "an answer to a greeting, in version 4")
         #expect(answer[20] == HelloRefusal.version.rawValue)
         let text = String(decoding: answer, as: UTF8.self)
-        #expect(text.contains("speaks version 5 of the protocol"), "\(text)")
-        #expect(reason.contains("10.0.0.9:1 speaks version 4"), "\(reason)")
+        #expect(text.contains("uses peer protocol version 5"), "\(text)")
+        #expect(reason.contains("10.0.0.9:1 uses peer protocol version 4"), "\(reason)")
     }
 
     @Test func `a command of the meta log that nobody knows stops the node that reads it`() throws {
@@ -240,6 +244,6 @@ struct LevelTests {
         )
         core.propose(0, chunk)
         #expect(lab.run { lab.machines[0].failure != nil })
-        #expect(lab.machines[0].failure?.contains("start node n1 with the release") == true)
+        #expect(lab.machines[0].failure?.contains("Start node n1 with the same release") == true)
     }
 }

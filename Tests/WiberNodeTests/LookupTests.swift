@@ -42,7 +42,7 @@ struct LookupTests {
         )
         #expect(replies.count == 4 && replies[1] == "PONG", "\(replies)")
         for (place, name) in [(0, "nothing"), (2, "nothing"), (3, "a.b")] {
-            #expect(replies[place].hasPrefix("ERR NO_TOPIC there is no topic \(name):"))
+            #expect(replies[place].hasPrefix("ERR NO_TOPIC Topic '\(name)' does not exist."))
         }
         #expect(lab.machines[2].core?.lookups.isEmpty == true)
     }
@@ -53,11 +53,14 @@ struct LookupTests {
         lab.kill(1)
         restart(lab)
         let reply = lab.ask(node: 2, "HISTORY news 1").first ?? ""
-        #expect(reply.hasPrefix("ERR NO_LEADER this node may not know all topics yet"), "\(reply)")
+        #expect(
+            reply.hasPrefix("ERR NO_LEADER This node's topic list may be out of date"),
+            "\(reply)"
+        )
         guard case .late(let text)? = lab.administer(at: 2, .deleteTopic(name: "news")) else {
             Issue.record("it cannot know")
             return
         }
-        #expect(text.hasPrefix("this node may not know all topics yet"), "\(text)")
+        #expect(text.hasPrefix("This node's topic list may be out of date"), "\(text)")
     }
 }

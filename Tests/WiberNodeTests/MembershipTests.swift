@@ -105,7 +105,7 @@ struct MembershipTests {
         #expect(lab.run(within: .seconds(30)) { isHeld(lab, by: [0, 1, 2]) })
         #expect(lab.messages("news", lost).map(\.text) == (1...30).map { "a\($0)" })
         // Both have the same address, and only one of them is called there.
-        let opened = lab.story.count { $0.contains("lane opened node=\(name) ") }
+        let opened = lab.story.count { $0.contains("peer connection opened node=\(name) ") }
         #expect(opened < 10, "\(opened) lanes to \(name) were opened by the other two")
         #expect(lab.machines[lost].core?.selfID == NodeID(4))
         // Whatever the file says of it, it is who it was.
@@ -145,7 +145,7 @@ struct MembershipTests {
         #expect(lab.run { new.allSatisfy { lab.machines[$0].core?.isFormed == true } })
         lab.start(0)
         #expect(lab.run { lab.machines[0].failure != nil })
-        #expect(lab.machines[0].failure?.contains("the nodes of its configuration") == true)
+        #expect(lab.machines[0].failure?.contains("the configured nodes belong to") == true)
         #expect(lab.publish(node: 1, "news", "b") == 1)
     }
 
@@ -240,10 +240,14 @@ struct MembershipTests {
         other.name = "a.b"
         #expect(refusal(.addNode(other)).contains("1 to 63 of A-Z"))
         #expect(refusal(.removeNode("n3")).contains("wiber topic replicas news 2"))
-        #expect(refusal(.removeNode("n7")).contains("the nodes are n1, n2, n3"))
-        #expect(refusal(.replaceNode("n7", by: nil)).contains("there is no node n7"))
+        #expect(refusal(.removeNode("n7")).contains("The nodes are n1, n2, n3"))
+        #expect(refusal(.replaceNode("n7", by: nil)).contains("Node 'n7' does not exist"))
         for name in ["n2", "n3"] {
-            #expect(refusal(.replaceNode(name, by: nil)).contains("\(name) is up: stop it first"))
+            #expect(
+                refusal(.replaceNode(name, by: nil)).contains(
+                    "\(name) while it is running. Stop it"
+                )
+            )
         }
         lab.kill(2)
         lab.run(for: .milliseconds(100))

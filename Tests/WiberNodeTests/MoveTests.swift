@@ -398,14 +398,14 @@ struct MoveTests {
     @Test func `what cannot be is refused, and says what to do`() {
         let lab = lab(nodes: 3)
         for (command, words) in [
-            (AdminCommand.deleteTopic(name: "nothing"), "there is no topic of this name"),
-            (.moveTopic(name: "news", nodes: ["n9"]), "the nodes are n1, n2, n3"),
+            (AdminCommand.deleteTopic(name: "nothing"), "Topic 'nothing' does not exist"),
+            (.moveTopic(name: "news", nodes: ["n9"]), "The nodes are n1, n2, n3"),
             (.moveTopic(name: "news", nodes: []), "1 to 15 nodes"),
             (.moveTopic(name: "news", nodes: ["n1", "n1"]), "named once"),
-            (.setReplicas(name: "news", 4), "1 to 3 replicas"),
+            (.setReplicas(name: "news", 4), "replica count: use 1 to 3."),
             (.createTopic(TopicConfiguration(name: "news", replicas: 3)), "a topic of this name"),
             (.createTopic(TopicConfiguration(name: "more", replicas: 5)), "5 replicas need"),
-            (.drain(node: "n7", true), "there is no node n7"),
+            (.drain(node: "n7", true), "Node 'n7' does not exist"),
         ] {
             guard case .refused(let text)? = lab.administer(at: 1, command) else {
                 Issue.record("\(command)")

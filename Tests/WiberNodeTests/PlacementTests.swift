@@ -201,7 +201,7 @@ struct PlacementTests {
         lab.run(for: .seconds(1))
         var topic = TopicConfiguration(name: "other", replicas: 3)
         topic.placement.tags = ["ssd"]
-        let words = "too few of them are up: start n1, n3, or replace or add nodes"
+        let words = "nodes are up. Start n1, n3, or replace or add nodes"
         let text = refusal(lab.administer(at: 1, .createTopic(topic)))
         #expect(text.contains(words), "\(text)")
         lab.start(0)
@@ -215,6 +215,6 @@ struct PlacementTests {
         let last = lab.machines[0].core?.groups[0].raft?.commitIndex
         lab.run(for: .seconds(5))
         #expect(lab.machines[0].core?.groups[0].raft?.commitIndex == last)
-        #expect(!lab.story.contains { $0.contains("tags were changed") })
+        #expect(!lab.story.contains { $0.contains("node tags changed") })
     }
 }

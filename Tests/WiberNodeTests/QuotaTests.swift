@@ -18,7 +18,8 @@ struct QuotaTests {
             let reply = lab.ask(node: place, "PUB news more").first ?? ""
             #expect(
                 reply.hasPrefix(
-                    "ERR QUOTA maximum messages exceeded: topic news may hold at most 3 messages"
+                    "ERR QUOTA maximum messages exceeded: the quota of topic news allows"
+                        + " at most 3 messages"
                 ),
                 "\(reply)"
             )
@@ -32,7 +33,8 @@ struct QuotaTests {
         changes.quotaBytes = 20
         #expect(lab.administer(at: 2, .updateTopic(name: "news", changes)) == .done)
         let reply = lab.ask(node: 1, "PUB news and this is too much").first ?? ""
-        let words = "ERR QUOTA maximum bytes exceeded: topic news may hold at most 20 bytes (quota)"
+        let words =
+            "ERR QUOTA maximum bytes exceeded: the quota of topic news allows at most 20 bytes"
         #expect(reply.hasPrefix(words), "\(reply)")
         #expect(lab.publish(node: 1, "news", "c") == 5)
     }
@@ -121,11 +123,11 @@ struct QuotaTests {
         let lab = lab(nodes: 1, quota: quota)
         #expect(metric(lab, 0, "wiber_disk_quota_bytes") == quota)
         let reply = fillUp(lab, at: 0)
-        let words = "ERR DISK_FULL node n1 holds nearly \(quota) bytes (disk_quota)"
+        let words = "ERR DISK_FULL Node n1 has nearly reached its disk_quota of \(quota) bytes"
         #expect(reply.hasPrefix(words), "\(reply)")
         lab.run(for: .seconds(5))
         #expect(fileBytes(lab, 0) > quota / 2 && fileBytes(lab, 0) <= quota)
-        #expect(lab.machines[0].core?.readiness()?.contains("the disk quota is used up") == true)
+        #expect(lab.machines[0].core?.readiness()?.contains("the disk quota is reached") == true)
         #expect(lab.ask(node: 0, "HISTORY news 1 1").first?.contains("xxx") == true)
         #expect(lab.administer(at: 0, .keep(topic: "news", newest: 20)) == .done)
         #expect(lab.run { lab.machines[0].core?.fullDisk == nil })
@@ -165,7 +167,10 @@ struct QuotaTests {
         #expect(lab.run { lab.leader("news").map { $0 != holder } ?? false })
         #expect(lab.publish(node: holder, "news", "x") != nil)
         let reply = lab.ask(node: holder, "PUB own more").first ?? ""
-        #expect(reply.contains("(disk_quota) and no other node can take over"), "\(reply)")
+        #expect(
+            reply.contains("disk_quota of 1048576 bytes, and no other node can take over"),
+            "\(reply)"
+        )
     }
 
     @Test func `a node remembers no more subjects than it may`() {
@@ -179,7 +184,7 @@ struct QuotaTests {
         #expect(lab.run { lab.leader("keys") != nil })
         let replies = (0..<400).lazy.map { lab.ask(node: 0, "PUB keys.\($0) x").first ?? "" }
         let refusal = replies.first { $0.hasPrefix("ERR") } ?? ""
-        #expect(refusal.contains("the memory for subjects (subject_memory) is full"), "\(refusal)")
+        #expect(refusal.contains("The subject index (subject_memory) is full"), "\(refusal)")
         #expect(lab.ask(node: 0, "PUB keys.0 again").first?.hasPrefix("OK") == true)
     }
 }

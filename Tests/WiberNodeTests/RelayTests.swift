@@ -79,7 +79,7 @@ struct RelayTests {
         let (lab, place) = try lab()
         let replies = lab.ask(node: place, "RELAYED", "HISTORY news", "STATS news", "SUB news")
         #expect(replies.first == "OK" && replies.count == 4)
-        #expect(replies.dropFirst().allSatisfy { $0.hasPrefix("ERR NO_LEADER topic news ") })
+        #expect(replies.dropFirst().allSatisfy { $0.hasPrefix("ERR NO_LEADER Topic news ") })
         #expect(current(lab, place) == nil)
     }
 }

@@ -92,7 +92,7 @@ struct RemovalTests {
                 Issue.record("\(sequence): \(String(describing: outcome))")
                 continue
             }
-            #expect(text.contains("there is no message \(sequence)"))
+            #expect(text.contains("Message \(sequence) is not in topic"))
         }
         #expect(lab.publish(node: 2, "news", "next") == 901)
     }
@@ -146,7 +146,7 @@ struct RemovalTests {
             Issue.record("a subject that is none was taken")
             return
         }
-        #expect(text.contains("this is no subject"))
+        #expect(text.contains("Invalid subject: use tokens"))
     }
 
     @Test func `the first purge of subjects ends, also if no message has one of them`() {

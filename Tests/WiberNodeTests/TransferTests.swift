@@ -61,14 +61,14 @@ struct TransferTests {
             Issue.record("a node without a replica cannot lead")
             return
         }
-        #expect(text.contains("has no replica of the topic; "))
+        #expect(text.contains("has no replica of the topic. Choose one of "))
     }
 
     @Test func `what cannot be is refused, and says what to do`() {
         let lab = lab()
         for (topic, node, words) in [
-            ("nothing", "n1", "there is no topic of this name"),
-            ("news", "n9", "the nodes are n1, n2, n3"),
+            ("nothing", "n1", "Topic 'nothing' does not exist"),
+            ("news", "n9", "The nodes are n1, n2, n3"),
         ] {
             guard case .refused(let text)? = transfer(lab, at: 1, topic, to: node) else {
                 Issue.record("\(topic) to \(node)")

@@ -122,7 +122,7 @@ extension ShardCore {
                 return "\(node.name) has not reported its supported levels"
             }
             guard levels.max >= level, told.max >= level else {
-                return "\(node.name) supports only \(levels)"
+                return "\(node.name) supports only level \(levels)"
             }
         }
         return nil

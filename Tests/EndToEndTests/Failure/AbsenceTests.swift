@@ -44,7 +44,7 @@ extension EndToEnd {
             let theirs = try leader.client().history("moving", from: last - 50)
             #expect(own.messages.map(\.data) == theirs.messages.map(\.data))
             #expect(own.messages.last?.sequence == last)
-            #expect(away.log.contains("a log begins anew, with a snapshot"), "\(away.logTail)")
+            #expect(away.log.contains("replacing log with snapshot"), "\(away.logTail)")
             // What it has is its own.
             try away.kill()
             try away.startAndWait()

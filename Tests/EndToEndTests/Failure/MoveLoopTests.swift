@@ -42,7 +42,7 @@ extension EndToEnd {
                 ["topic", "move", Load.topic] + nodes + ["--no-wait", "--server", server]
             )
             // The leader of meta may have been the one that was killed.
-            let isLate = begun.errors.contains("may or may not be carried out")
+            let isLate = begun.errors.contains("may or may not take effect")
             #expect(begun.isSuccess || isLate, "\(begun.errors)")
             guard round % 2 == 0 else { return }
             try eventually("move \(round) is over", within: .seconds(60)) {

@@ -104,7 +104,7 @@ extension EndToEnd {
             let removed = try wiber(node, "cluster", "remove-node", "n2")
             #expect(!removed.isSuccess && removed.errors.contains("wiber topic replicas orders 2"))
             let unknown = try wiber(node, "cluster", "remove-node", "n7")
-            #expect(unknown.errors.contains("the nodes are n1, n2, n3"), "\(unknown.errors)")
+            #expect(unknown.errors.contains("The nodes are n1, n2, n3"), "\(unknown.errors)")
             let nowhere = try wiber(node, "cluster", "add-node", "n4")
             #expect(nowhere.errors.contains("--host and --port"), "\(nowhere.errors)")
             let half = try wiber(node, "cluster", "replace-node", "n2", "--port", "4000")

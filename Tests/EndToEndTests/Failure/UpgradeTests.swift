@@ -78,10 +78,13 @@ extension EndToEnd {
                 }
                 let node = cluster.nodes[0]
                 try eventually("n3 is waited for") {
-                    try report(node).featureLevelWaitsFor == "n3 knows 1"
+                    try report(node).featureLevelWaitsFor == "n3 supports only level 1"
                 }
                 let status = try wiber(node, "cluster", "status").output
-                #expect(status.contains("the next feature level waits: n3 knows 1"), "\(status)")
+                #expect(
+                    status.contains("the next feature level waits: n3 supports only level 1"),
+                    "\(status)"
+                )
                 try load.waitForMore(200)
                 #expect(try report(node).nodes.map(\.featureLevelMax) == [5, 5, 1])
                 try cluster.configure(held)
@@ -120,7 +123,7 @@ extension EndToEnd {
                     && health.text.contains("the cluster is at feature level 5, and node n2")
             }
             try eventually("others say that they refused it") {
-                cluster.nodes.contains { $0.log.contains("node refused") }
+                cluster.nodes.contains { $0.log.contains("peer handshake rejected") }
             }
             try node.terminate()
             try cluster.configure("")

@@ -21,7 +21,7 @@ extension EndToEnd {
         private func lanes(of cluster: Cluster) -> String {
             cluster.nodes.map { node in
                 let lines = node.log.split(separator: "\n").filter {
-                    $0.contains("lane") || $0.contains("node ") || $0.contains("dropped")
+                    $0.contains("peer ") || $0.contains("node ") || $0.contains("dropped")
                 }
                 return "\(node.id):\n" + lines.joined(separator: "\n")
             }.joined(separator: "\n")

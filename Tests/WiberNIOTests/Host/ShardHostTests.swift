@@ -131,7 +131,7 @@ struct ShardHostTests {
         #expect(try client.line() == "OK 1")
         test.disk.fail(with: ENOSPC)
         try client.send("PUB notes b\n")
-        let full = await test.event { "\($0)".contains("the disk is full") }
+        let full = await test.event { "\($0)".contains("disk full;") }
         #expect(full != nil)
         let other = try test.client()
         try other.send("PUB notes c\n")

@@ -68,7 +68,7 @@ struct ArchiveTests {
         lab.archive.isHung = true
         publish(lab, 100)
         let reply = lab.ask(node: 1, "HISTORY news 1 10").first ?? ""
-        #expect(reply.hasPrefix("ERR STORAGE the archive does not answer"), "\(reply)")
+        #expect(reply.hasPrefix("ERR STORAGE The archive is not responding"), "\(reply)")
         #expect(lab.history(1, from: 300, limit: 3) == [300, 301, 302])
         #expect(lab.firstSequence("news", 0) == 251)
         lab.archive.isHung = false
@@ -146,8 +146,8 @@ struct ArchiveTests {
         let whole = try #require(lab.archive.objects[folder]?[name])
         lab.archive.objects[folder]?[name]?[whole.count / 2] ^= 1
         let reply = lab.ask(node: 0, "HISTORY news 1 10").first ?? ""
-        #expect(reply.hasPrefix("ERR STORAGE the archive's object"), "\(reply)")
-        #expect(lab.message(.at(Sequence(3)), at: 1).contains("is damaged"))
+        #expect(reply.hasPrefix("ERR STORAGE Archive object"), "\(reply)")
+        #expect(lab.message(.at(Sequence(3)), at: 1).contains("is corrupt"))
         #expect(lab.history(0, from: 151, limit: 2) == [151, 152])
         lab.archive.objects[folder] = [:]
         #expect(lab.history(0, from: 1, limit: 2) == [151, 152])

@@ -89,7 +89,7 @@ struct BackupTests {
             Issue.record("the backup should have ended")
             return
         }
-        #expect(text.contains("begin another one"))
+        #expect(text.contains("Start a new one"))
         #expect(lab.administer(at: 0, .endBackup(session)) == .done)
     }
 
@@ -114,7 +114,7 @@ struct BackupTests {
             Issue.record("there is no such topic")
             return
         }
-        #expect(none.contains("no topic of this name"))
+        #expect(none.contains("Topic 'nothing' does not exist"))
         let place = replicas[0]
         for _ in 0..<ShardCore.backupsMax { #expect(lab.beginBackup("news", at: place) != nil) }
         guard case .refused(let many)? = lab.administer(at: place, .beginBackup(topic: "news"))
@@ -122,7 +122,7 @@ struct BackupTests {
             Issue.record("too many backups")
             return
         }
-        #expect(many.contains("try again when one is done"))
+        #expect(many.contains("Try again when one has finished"))
         #expect(lab.administer(at: 0, .deleteTopic(name: "news")) == .done)
     }
 }

@@ -156,7 +156,7 @@ struct RestoreTests {
         lab.run(for: .seconds(60))
         for place in 0..<3 {
             let reply = lab.ask(node: place, "PUB copy no", "PUBID copy x no")
-            #expect(reply.allSatisfy { $0.hasPrefix("ERR RESTORING topic copy is being restored") })
+            #expect(reply.allSatisfy { $0.hasPrefix("ERR RESTORING Topic copy is being restored") })
             #expect(lab.firstSequence("copy", place) == 41)
         }
         for command in [
@@ -167,13 +167,13 @@ struct RestoreTests {
                 Issue.record("nothing may leave")
                 return
             }
-            #expect(text.contains("is being restored; let `wiber restore` end"))
+            #expect(text.contains("is being restored. Wait for `wiber restore` to finish"))
         }
         guard case .refused(let text)? = lab.administer(at: 2, .beginBackup(topic: "copy")) else {
             Issue.record("it is not whole")
             return
         }
-        #expect(text.contains("is being restored; back it up when that is done"))
+        #expect(text.contains("is being restored. Back it up after the restore"))
         for block in blocks.suffix(2) { #expect(lab.give(block, to: "copy", at: 1) == .done) }
         #expect(lab.administer(at: 0, .finishRestore(topic: "copy")) == .done)
         #expect(lab.run { (0..<3).allSatisfy { lab.firstSequence("copy", $0) == 362 } })
@@ -237,7 +237,7 @@ struct RestoreTests {
             .contains("is being restored")
         )
         for block in [blocks[2], blocks[4], blocks.last ?? []] {
-            #expect(refusal(lab.give(block, to: "copy", at: 1)).contains("come first"))
+            #expect(refusal(lab.give(block, to: "copy", at: 1)).contains("must be restored first"))
         }
         #expect(refusal(lab.give(blocks[0], to: "copy", at: 1)).contains("damaged"))
         for place in [0, 5, 9, 13, 30, blocks[1].count - 1] {
@@ -260,7 +260,7 @@ struct RestoreTests {
         )
         var writer = BlockWriter()
         let wrong = writer.block(.end, end.payload)
-        #expect(refusal(lab.give(wrong, to: "copy", at: 0)).contains("delete the topic"))
+        #expect(refusal(lab.give(wrong, to: "copy", at: 0)).contains("Delete the topic"))
         #expect(lab.administer(at: 0, .deleteTopic(name: "copy")) == .done)
         try lab.restore(blocks, as: "copy", at: 0)
         try expectSame(lab, "copy")

@@ -110,7 +110,7 @@ struct EraseTests {
             Issue.record("message 9 was erased")
             return
         }
-        #expect(text == "there was never a message 9 in topic news")
+        #expect(text == "Message 9 never existed in topic news.")
     }
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
@@ -169,7 +169,7 @@ struct EraseTests {
             Issue.record("it was erased")
             return
         }
-        #expect(text.contains("erasing needs feature level 3, and the cluster is at 2"))
+        #expect(text.contains("Erasing needs feature level 3, but the cluster is at level 2"))
         #expect(lab.messages("news", 0).count == 1)
     }
 

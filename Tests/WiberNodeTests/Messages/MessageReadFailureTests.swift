@@ -40,7 +40,7 @@ struct MessageReadFailureTests {
         let lab = coldLab()
         lab.isolate(2)
         let text = lab.message(first, at: 2)
-        #expect(text.hasPrefix("late: topic news has no leader"), "\(text)")
+        #expect(text.hasPrefix("late: Topic news has no leader"), "\(text)")
         #expect(!text.contains("not stored"))
         #expect(lab.machines[2].core?.messageReads.isEmpty == true)
         lab.heal()
@@ -87,7 +87,7 @@ struct MessageReadFailureTests {
         #expect(lab.counters(1).repairs == 1)
         for place in 0..<3 { lab.flip(lab.segments("news", place)[0], bit: 500 * 8, on: place) }
         let text = lab.message(first, at: 2)
-        #expect(text.hasPrefix("late: this node could not read the message"), "\(text)")
+        #expect(text.hasPrefix("late: This node could not read the message"), "\(text)")
         #expect(lab.message(.next(subject: "news", from: Sequence(900)), at: 2).hasPrefix("late: "))
         #expect(lab.machines[2].core?.messageReads.isEmpty == true)
     }

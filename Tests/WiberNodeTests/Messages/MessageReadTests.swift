@@ -46,14 +46,14 @@ struct MessageReadTests {
         remove([4], lab)
         for place in 0..<3 {
             for sequence in [1, 2, 4] as [UInt64] {
-                let gone = "missing: message \(sequence) of topic news is gone: "
+                let gone = "missing: Message \(sequence) of topic news has expired or was removed"
                 #expect(lab.message(at(sequence), at: place).hasPrefix(gone))
             }
             for sequence in [7, 8, .max] as [UInt64] {
-                let text = "missing: message \(sequence) of topic news is not there yet: "
+                let text = "missing: Message \(sequence) of topic news does not exist yet. "
                 #expect(lab.message(at(sequence), at: place).hasPrefix(text))
             }
-            #expect(lab.message(at(0), at: place).hasPrefix("refused: there is no message 0"))
+            #expect(lab.message(at(0), at: place).hasPrefix("refused: Invalid sequence 0"))
             #expect(lab.sequence(at(3), at: place) == 3 && lab.sequence(at(5), at: place) == 5)
         }
     }
@@ -70,7 +70,7 @@ struct MessageReadTests {
             #expect(lab.sequence(.last(subject: "news.b"), at: place) == 910)
             #expect(lab.sequence(.last(subject: "news"), at: place) == 900)
             let none = lab.message(.last(subject: "news.c"), at: place)
-            #expect(none == "missing: topic news has no such message of this subject")
+            #expect(none == "missing: Topic news has no matching message on this subject.")
         }
         remove([901, 903, 905], lab)
         #expect(lab.message(.last(subject: "news.a"), at: 2).hasPrefix("missing: "))
@@ -103,19 +103,19 @@ struct MessageReadTests {
         let lab = NodeLab.news()
         for subject in ["", "news.*", ">", "news..a", "news.>.a", "a b", "news.\n"] {
             let text = lab.message(.last(subject: subject), at: 1)
-            #expect(text.hasPrefix("refused: name exactly one subject"), "\(subject)")
+            #expect(text.hasPrefix("refused: Invalid subject: use one subject"), "\(subject)")
         }
     }
 
     @Test func `an empty topic and a topic that there is not have no messages`() {
         let lab = NodeLab.news()
-        #expect(lab.message(at(1), at: 0).hasPrefix("missing: message 1 of topic news is not"))
+        #expect(lab.message(at(1), at: 0).hasPrefix("missing: Message 1 of topic news does not"))
         #expect(lab.message(.last(subject: "news"), at: 0).hasPrefix("missing: "))
         guard case .missing(let text)? = lab.read(at(1), at: 0, topic: "nothing") else {
             Issue.record("there is no such topic")
             return
         }
-        #expect(text.contains("there is no topic of this name"))
+        #expect(text.contains("Topic 'nothing' does not exist"))
     }
 
     @Test func `a node without a replica names one that has it, also after a move`() throws {
@@ -163,7 +163,7 @@ struct MessageReadTests {
         }
         #expect(lab.sequence(.since(.zero), at: place) == 1)
         #expect(
-            lab.message(.since(Timestamp(.max)), at: place).hasPrefix("missing: topic news has")
+            lab.message(.since(Timestamp(.max)), at: place).hasPrefix("missing: Topic news has")
         )
         #expect(lab.machines[place].core?.messageReads.isEmpty == true)
     }

@@ -145,7 +145,7 @@ struct DamagedStartTests {
         lab.run(for: .seconds(15))
         #expect(lab.leader("news") == nil, "one vote of three is not enough")
         let reason = try #require(lab.machines[2].core?.readiness())
-        #expect(reason.contains("damaged") || reason.contains("leader"), "\(reason)")
+        #expect(reason.contains("corrupt") || reason.contains("leader"), "\(reason)")
         lab.heal()
         lab.start(0)
         expectWhole(lab, log, "after all are back")

@@ -66,16 +66,11 @@ extension ShardCore {
             ),
             metric(
                 "wiber_log_entries_total",
-                "Entries written to the write-ahead log.",
+                "WAL entries written.",
                 .counter,
                 Double(log.entries)
             ),
-            metric(
-                "wiber_log_bytes_total",
-                "Bytes written to the write-ahead log.",
-                .counter,
-                Double(log.bytes)
-            ),
+            metric("wiber_log_bytes_total", "WAL bytes written.", .counter, Double(log.bytes)),
         ]
     }
 

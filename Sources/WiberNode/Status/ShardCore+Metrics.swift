@@ -161,11 +161,7 @@ extension ShardCore {
                 "Log entries appended.",
                 counters.chunksAppended
             ),
-            counter(
-                "wiber_delivered_total",
-                "Messages sent to text protocol subscribers.",
-                counters.delivered
-            ),
+            counter("wiber_delivered_total", "Text protocol MSG lines sent.", counters.delivered),
             counter("wiber_histories_total", "HISTORY requests.", counters.histories),
             counter(
                 "wiber_message_reads_total",
@@ -293,16 +289,8 @@ extension ShardCore {
                 "Log truncations that replaced uncommitted entries.",
                 counters.truncations
             ),
-            counter(
-                "wiber_raft_appends_sent_total",
-                "Raft append requests sent.",
-                counters.appendsSent
-            ),
-            counter(
-                "wiber_peer_frames_sent_total",
-                "Frames sent to other nodes.",
-                counters.framesSent
-            ),
+            counter("wiber_raft_appends_sent_total", "Raft appends sent.", counters.appendsSent),
+            counter("wiber_peer_frames_sent_total", "Frames sent to peers.", counters.framesSent),
             counter(
                 "wiber_peer_bytes_sent_total",
                 "Bytes sent to other nodes.",

@@ -73,12 +73,12 @@ public struct ClusterConfiguration: Sendable {
             let file = try FileHandle(forReadingFrom: URL(filePath: path))
             data = try file.read(upToCount: YAMLGuard.lengthMax + 1) ?? Data()
         } catch {
-            var reason = "the file cannot be read"
-            if !FileManager.default.fileExists(atPath: path) { reason = "there is no such file" }
+            var reason = "The file cannot be read"
+            if !FileManager.default.fileExists(atPath: path) { reason = "The file does not exist" }
             let problem = ConfigurationProblem(
                 line: 0,
                 column: 0,
-                text: "\(reason): name a readable YAML file, such as examples/cluster.yaml"
+                text: "\(reason). Specify a readable YAML file, such as examples/cluster.yaml."
             )
             throw ConfigurationError(path: path, problems: [problem])
         }
@@ -90,8 +90,15 @@ public struct ClusterConfiguration: Sendable {
         _ data: Data,
         path: String
     ) throws(ConfigurationError) -> ClusterConfiguration {
-        let root = try root(of: data, path: path)
         var parser = ConfigurationParser()
+        let root: Node
+        do throws(ConfigurationError) {
+            root = try Self.root(of: data, path: path)
+        } catch {
+            guard let recovered = DuplicateKeys.recover(data) else { throw error }
+            root = recovered.root
+            parser.reader = ConfigurationReader(duplicates: recovered.problems)
+        }
         let configuration = parser.parse(root, path: path)
         guard parser.reader.errors.isEmpty else {
             throw ConfigurationError(path: path, problems: parser.reader.sortedErrors)
@@ -108,14 +115,14 @@ public struct ClusterConfiguration: Sendable {
             )
         }
         guard data.count <= YAMLGuard.lengthMax, let text = String(data: data, encoding: .utf8)
-        else { throw failure(1, 1, "a configuration is UTF-8 text of at most 1 MiB") }
+        else { throw failure(1, 1, "The configuration must be UTF-8 text of at most 1 MiB.") }
         if let problem = YAMLGuard.refusal(of: text) {
             throw ConfigurationError(path: path, problems: [problem])
         }
         let root: Node
         do {
             guard let composed = try Yams.compose(yaml: text) else {
-                throw failure(1, 1, "the file is empty: it needs at least nodes:")
+                throw failure(1, 1, "The file is empty. It needs at least a `nodes` list.")
             }
             root = composed
         } catch let error as ConfigurationError {
@@ -129,7 +136,7 @@ public struct ClusterConfiguration: Sendable {
 
     private static func place(of error: any Error) -> (mark: Mark?, problem: String) {
         func text(_ problem: String) -> String {
-            "this is not YAML (\(problem)): check the indentation, the quotes and the brackets"
+            "Invalid YAML (\(problem)). Check the indentation, quotes and brackets."
         }
         return switch error as? YamlError {
         case .scanner(_, let problem, let mark, _), .parser(_, let problem, let mark, _),
@@ -138,9 +145,9 @@ public struct ClusterConfiguration: Sendable {
         case .duplicatedKeysInMapping(let duplicates, let context):
             (
                 context.mark,
-                "given twice: "
+                "Duplicate key '"
                     + duplicates.map { ConfigurationReader.shown("\($0)") }.sorted()
-                    .joined(separator: ", ") + "; keep one"
+                    .joined(separator: "', '") + "'. Keep only one."
             )
         case let other: (nil, text(other.map { "\($0)" } ?? "unreadable"))
         }
@@ -184,7 +191,7 @@ public struct UnknownNode: Error, CustomStringConvertible {
     public var known: [String]
     /// What is wrong, and what to do.
     public var description: String {
-        "the configuration has no node '\(name)'\(Suggestion.text(for: name, among: known))"
+        "The configuration has no node '\(name)'\(Suggestion.text(for: name, among: known))"
     }
 }
 

@@ -12,8 +12,7 @@ extension ConfigurationParser {
         if quota < Self.diskQuotaMin {
             reader.error(
                 node,
-                "disk_quota is less than 512MiB, which is little more than the log's own files: give"
-                    + " more"
+                "`disk_quota` must be at least 512MiB, to leave space beside the write-ahead log."
             )
         }
         return quota
@@ -30,7 +29,7 @@ extension ConfigurationParser {
         for (key, part) in parts {
             guard let size = reader.bytes(fields[key], key) else { continue }
             if size < Self.memoryMin {
-                reader.error(fields[key], "\(key) is less than 1MiB: give more, such as 256MiB")
+                reader.error(fields[key], "`\(key)` must be at least 1MiB.")
             }
             memory[keyPath: part] = Int(clamping: size)
         }
@@ -40,10 +39,19 @@ extension ConfigurationParser {
     /// The tags of a node, or those that a topic asks for; sorted.
     mutating func parseTags(_ node: Node?) -> [String]? {
         guard let list = reader.list(node, "tags") else { return nil }
-        let tags = list.compactMap { reader.text($0, "a tag") }
-        if let refusal = NodeTag.refusal(of: tags) {
-            reader.error(node, refusal)
-            return nil
+        if list.count > NodeTag.countMax {
+            reader.error(node, "Too many tags (\(list.count)): use at most \(NodeTag.countMax).")
+        }
+        var tags: [String] = []
+        for entry in list {
+            guard let tag = reader.text(entry, "tag") else { continue }
+            // Check the tag alone, then against each earlier tag, so that every bad one is reported.
+            let groups: [[String]] = [[tag]] + tags.prefix(NodeTag.countMax).map { [$0, tag] }
+            if let refusal = groups.compactMap({ NodeTag.refusal(of: $0) }).first {
+                reader.error(entry, refusal)
+            } else {
+                tags.append(tag)
+            }
         }
         return tags.sorted()
     }
@@ -63,8 +71,8 @@ extension ConfigurationParser {
         guard NodeTag.isValidKey(key) else {
             reader.error(
                 node,
-                "'\(ConfigurationReader.shown(key))' is not what a tag begins with: give zone for tags"
-                    + " such as zone:a"
+                "Invalid tag key '\(ConfigurationReader.shown(key))': use the part of a tag"
+                    + " before the colon, such as zone for zone:a."
             )
             return nil
         }

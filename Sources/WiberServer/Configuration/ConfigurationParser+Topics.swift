@@ -12,16 +12,19 @@ extension ConfigurationParser {
         var subjects = SubjectOverlap()
         for entry in list {
             guard let topic = parseTopic(entry, nodes: nodes) else { continue }
-            guard names.insert(topic.name).inserted else {
-                reader.error(entry, "the topic '\(topic.name)' is given twice: keep one")
-                continue
+            if !topic.name.isEmpty, !names.insert(topic.name).inserted {
+                reader.error(entry, "Duplicate topic '\(topic.name)'. Keep only one.")
+                // Its default subjects were already checked for the first topic of this name.
+                if entry.mapping?["subjects"] == nil { continue }
             }
+            let position = "line \(entry.mark?.line ?? 1), column \(entry.mark?.column ?? 1)"
+            let label = topic.name.isEmpty ? "the topic at \(position)" : "topic \(topic.name)"
             for subject in topic.subjects {
-                guard let taken = subjects.add(subject, of: topic.name) else { continue }
+                guard let taken = subjects.add(subject, of: label) else { continue }
                 reader.error(
                     entry,
-                    "the subject '\(subject)' of topic \(topic.name) overlaps '\(taken.text)' of "
-                        + "topic \(taken.topic): a subject belongs to one topic; change one"
+                    "Subject '\(subject)' of \(label) overlaps '\(taken.text)' of \(taken.topic)."
+                        + " A subject can belong to only one topic."
                 )
             }
             topics.append(topic)
@@ -29,6 +32,7 @@ extension ConfigurationParser {
         return topics
     }
 
+    /// Checks every field of a topic, whose name is empty if it is missing or invalid.
     mutating func parseTopic(_ node: Node, nodes: Int) -> TopicConfiguration? {
         let known = [
             "name", "description", "subjects", "replicas", "retention", "dedup",
@@ -36,29 +40,11 @@ extension ConfigurationParser {
             "placement", "quota", "compression", "archive",
         ]
         guard let fields = reader.fields(node, "a topic", known: known) else { return nil }
-        guard let name = reader.text(fields["name"], "name") else {
-            if fields["name"] == nil { reader.error(node, "a topic needs a name") }
-            return nil
-        }
-        guard TopicConfiguration.isValidName(Array(name.utf8)) else {
-            let shown = ConfigurationReader.shown(name)
-            reader.error(
-                fields["name"],
-                "'\(shown)' is no name of a topic: it has 1 to 255 of A-Z a-z 0-9 _ -"
-            )
-            return nil
-        }
-        var topic = TopicConfiguration(name: name, replicas: nodes >= 3 ? 3 : 1)
+        let name = parseName(fields["name"], of: node)
+        var topic = TopicConfiguration(name: name ?? "", replicas: nodes >= 3 ? 3 : 1)
+        if name == nil { topic.subjects = [] }
         topic.description = reader.text(fields["description"], "description", limit: 1_024) ?? ""
-        if let count = reader.integer(fields["replicas"], "replicas", in: 1...max(1, nodes)) {
-            topic.replicas = count
-            if count.isMultiple(of: 2) {
-                reader.warn(
-                    fields["replicas"],
-                    "\(count) replicas survive no more failures than \(count - 1): use an odd number"
-                )
-            }
-        }
+        topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
         parseSubjects(fields["subjects"], &topic)
         parseRetention(fields["retention"], &topic)
         parseDedup(fields["dedup"], &topic)
@@ -74,6 +60,37 @@ extension ConfigurationParser {
         return topic
     }
 
+    private mutating func parseName(_ node: Node?, of topic: Node) -> String? {
+        if node == nil { reader.error(topic, "The topic has no `name`.") }
+        guard let name = reader.text(node, "name") else { return nil }
+        guard TopicConfiguration.isValidName(Array(name.utf8)) else {
+            let shown = ConfigurationReader.shown(name)
+            reader.error(
+                node,
+                "Invalid topic name '\(shown)': use 1 to 255 letters, digits, `_` or `-`."
+            )
+            return nil
+        }
+        return name
+    }
+
+    private mutating func parseReplicas(_ node: Node?, nodes: Int) -> Int? {
+        guard let count = reader.integer(node, "replicas", in: 1...15) else { return nil }
+        if count > nodes {
+            let listed = Plural.of(nodes, "node")
+            reader.error(
+                node,
+                "Cannot place \(count) replicas: the configuration has only \(listed)."
+            )
+        } else if count.isMultiple(of: 2) {
+            reader.warn(
+                node,
+                "\(count) replicas tolerate no more failures than \(count - 1). Use an odd number."
+            )
+        }
+        return count
+    }
+
     /// What is to change about a topic; `null` lifts a limit.
     mutating func parseChanges(_ node: Node) -> TopicChanges? {
         let known = [
@@ -81,12 +98,12 @@ extension ConfigurationParser {
             "message_ttl", "default_ttl", "keep_from", "placement", "quota", "compression",
             "archive",
         ]
-        guard let fields = reader.fields(node, "a change of a topic", known: known) else {
+        guard let fields = reader.fields(node, "a topic update", known: known) else {
             return nil
         }
         var changes = TopicChanges()
         if let description = fields["description"], description.isNull {
-            reader.error(description, "description cannot be null: leave it out, or say what it is")
+            reader.error(description, "`description` cannot be null. Omit it or provide text.")
         }
         changes.description = reader.text(fields["description"], "description", limit: 1_024)
         if let subjects = fields["subjects"] {
@@ -126,7 +143,7 @@ extension ConfigurationParser {
     private static func timeToLive(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
         guard let life = reader.duration(node, "default_ttl") else { return nil }
         guard life >= 1_000_000_000 else {
-            reader.error(node, "default_ttl is less than a second: give 1s or more")
+            reader.error(node, "`default_ttl` must be at least 1s.")
             return nil
         }
         return life
@@ -155,23 +172,26 @@ extension ConfigurationParser {
     }
 
     private mutating func parseSubjects(_ node: Node?, _ topic: inout TopicConfiguration) {
-        guard let node, let list = reader.list(node, "subjects") else { return }
+        guard let node else { return }
+        // The default subjects do not apply, so an invalid list must not leave them to overlap.
+        topic.subjects = []
+        guard let list = reader.list(node, "subjects") else { return }
         guard node.sequence != nil else {
-            let text = "subjects says nothing: leave it out, or give [] to capture nothing"
+            let text = "`subjects` has no value. Omit it, or use [] to capture no subjects."
             return reader.error(node, text)
         }
-        guard list.count <= 64 else {
-            reader.error(node, "subjects has \(list.count) entries: give 64 at most")
-            return
+        if list.count > 64 {
+            reader.error(node, "`subjects` has \(list.count) entries. The limit is 64.")
         }
         var subjects: [String] = []
         for entry in list {
-            guard let subject = reader.text(entry, "a subject") else { continue }
+            guard let subject = reader.text(entry, "subject") else { continue }
             guard Self.isValidPattern(subject) else {
                 reader.error(
                     entry,
-                    "'\(ConfigurationReader.shown(subject))' is no subject: words with dots between them, "
-                        + "* for one word, > at the end for the rest"
+                    "Invalid subject '\(ConfigurationReader.shown(subject))': use tokens"
+                        + " separated by dots. `*` matches one token, and a final `>` matches the"
+                        + " rest."
                 )
                 continue
             }

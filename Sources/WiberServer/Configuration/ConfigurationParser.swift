@@ -37,8 +37,10 @@ struct ConfigurationParser {
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
         configuration.nodes = parseNodes(fields["nodes"], root)
         configuration.tags = tags
-        let count = fields["nodes"]?.sequence?.count ?? 1
-        configuration.topics = parseTopics(fields["topics"], nodes: min(count, 15))
+        // Without a usable list of nodes, replica counts are checked only against the upper limit.
+        let count = fields["nodes"]?.sequence?.count ?? 0
+        let nodeCount = count == 0 ? 15 : min(count, 15)
+        configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
         configuration.warnings = reader.warnings.map {
             "\(path):\($0.line):\($0.column): warning: \($0.text)"
         }
@@ -60,13 +62,14 @@ struct ConfigurationParser {
             if fields["directory"] == nil {
                 reader.error(
                     node,
-                    "archive needs a directory that all nodes share: { directory: /mnt/share/wiber }"
+                    "`archive` needs a directory that all nodes share, such as { directory:"
+                        + " /mnt/share/wiber }."
                 )
             }
             return nil
         }
         if path.isEmpty {
-            reader.error(fields["directory"], "archive.directory is empty: name a directory")
+            reader.error(fields["directory"], "`archive.directory` is empty. Specify a directory.")
         }
         return path
     }
@@ -76,13 +79,12 @@ struct ConfigurationParser {
         if mode == "interval" {
             reader.error(
                 fields["durability"],
-                "durability: interval is not in this version, because its recovery rule has not "
-                    + "been model-checked yet: use fsync"
+                "`durability: interval` is not supported in this version. Use fsync."
             )
         }
         _ = reader.duration(fields["sync_interval"], "sync_interval")
-        if let node = fields["sync_interval"], mode != "interval" {
-            reader.error(node, "sync_interval only goes with durability: interval; remove it")
+        if let node = fields["sync_interval"], mode == "fsync" || fields["durability"] == nil {
+            reader.error(node, "`sync_interval` requires `durability: interval`. Remove it.")
         }
     }
 
@@ -96,28 +98,28 @@ struct ConfigurationParser {
             among: ["observe", "protect", "strict"]
         )
         _ = reader.duration(fields["assumed_error"], "clock.assumed_error")
-        reader.warn(node, "clock has no effect in this version")
+        reader.warn(node, "`clock` has no effect in this version.")
     }
 
     private mutating func parseLameDuck(_ node: Node?) -> LameDuckConfiguration {
         var lameDuck = LameDuckConfiguration()
         guard let node, let fields = reader.fields(node, "lame_duck", known: ["duration", "grace"])
         else { return lameDuck }
-        if let time = reader.duration(fields["duration"], "lame_duck.duration") {
-            lameDuck.duration = Instant.Span(nanoseconds: time)
-        }
-        if let time = reader.duration(fields["grace"], "lame_duck.grace") {
-            lameDuck.grace = Instant.Span(nanoseconds: time)
-        }
-        if lameDuck.grace > lameDuck.duration {
+        let duration = reader.duration(fields["duration"], "lame_duck.duration")
+        let grace = reader.duration(fields["grace"], "lame_duck.grace")
+        if let duration { lameDuck.duration = Instant.Span(nanoseconds: duration) }
+        if let grace { lameDuck.grace = Instant.Span(nanoseconds: grace) }
+        // Comparing with the default of an invalid value would report an error that does not exist.
+        let isDurationKnown = duration != nil || fields["duration"] == nil
+        let isGraceKnown = grace != nil || fields["grace"] == nil
+        if isDurationKnown, isGraceKnown, lameDuck.grace > lameDuck.duration {
             reader.error(
                 node,
-                "lame_duck.grace is longer than lame_duck.duration, which it is a part of: "
-                    + "make it shorter"
+                "`lame_duck.grace` must not be longer than `lame_duck.duration`."
             )
         }
         if lameDuck.duration > .seconds(86_400) {
-            reader.error(node, "lame_duck.duration is more than a day: give at most 24h")
+            reader.error(node, "`lame_duck.duration` must be at most 24h.")
         }
         return lameDuck
     }
@@ -128,66 +130,85 @@ struct ConfigurationParser {
         guard let node else {
             reader.error(
                 root,
-                "nodes is missing: list at least one, as - { id: n1, host: 127.0.0.1, port: 9101 }"
+                "`nodes` is missing. List at least one node, such as { id: n1, host:"
+                    + " 127.0.0.1, port: 9101 }."
             )
             return []
         }
         guard let list = reader.list(node, "nodes") else { return [] }
-        guard !list.isEmpty, list.count <= 15 else {
-            reader.error(node, "nodes has \(list.count) entries: give 1 to 15, best 3 or 5")
-            return []
+        if list.isEmpty || list.count > 15 {
+            reader.error(
+                node,
+                "`nodes` has \(list.count) entries. List 1 to 15 nodes, usually 3 or 5."
+            )
         }
-        var parsed: [(node: Node, address: NodeAddress)] = []
+        var claims = NodeClaims()
+        var addresses: [NodeAddress] = []
         for entry in list {
-            if let address = parseNode(entry) { parsed.append((entry, address)) }
+            if let address = parseNode(entry, &claims) { addresses.append(address) }
         }
-        checkCollisions(parsed)
         if list.count < 3 {
             reader.warn(
                 node,
-                "with \(Plural.of(list.count, "node")) no failure is survived: three nodes survive one"
+                "A cluster of \(Plural.of(list.count, "node")) cannot tolerate a node"
+                    + " failure. Use three nodes to tolerate one."
             )
         } else if list.count.isMultiple(of: 2) {
             reader.warn(
                 node,
-                "\(list.count) nodes survive no more failures than \(list.count - 1): "
-                    + "use an odd number"
+                "\(list.count) nodes tolerate no more failures than \(list.count - 1). Use"
+                    + " an odd number."
             )
         }
-        return parsed.map(\.address).sorted { $0.name < $1.name }
+        return addresses.sorted { $0.name < $1.name }
     }
 
-    private mutating func parseNode(_ node: Node) -> NodeAddress? {
+    private mutating func parseNode(_ node: Node, _ claims: inout NodeClaims) -> NodeAddress? {
         let known = ["id", "host", "port", "rpc_port", "http_port", "listen", "tags"]
         guard let fields = reader.fields(node, "a node", known: known) else { return nil }
         for key in ["id", "host", "port"] where fields[key] == nil {
-            reader.error(node, "a node needs \(key): as { id: n1, host: 127.0.0.1, port: 9101 }")
+            reader.error(
+                node,
+                "The node has no `\(key)`. Example: { id: n1, host: 127.0.0.1, port: 9101 }"
+            )
         }
         let name = reader.text(fields["id"], "id")
         if let name, name.utf8.count > 63 || !TopicConfiguration.isValidName(Array(name.utf8)) {
-            reader.error(fields["id"], "an id has 1 to 63 of A-Z a-z 0-9 _ -")
+            reader.error(fields["id"], "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`.")
         }
         let host = reader.host(fields["host"], "host")
         if let host, ["0.0.0.0", "::"].contains(host) {
             reader.error(
                 fields["host"],
-                "nobody can dial \(host): host is what others dial; give that, and listen: \(host)"
+                "Other nodes cannot connect to \(host). Set `host` to a reachable address,"
+                    + " and use `listen: \(host)` to listen on all interfaces."
             )
         }
         let port = reader.integer(fields["port"], "port", in: 1...65_535)
         let rpc = reader.integer(fields["rpc_port"], "rpc_port", in: 1...65_535)
         let http = reader.integer(fields["http_port"], "http_port", in: 1...65_535)
         let listen = reader.host(fields["listen"], "listen")
-        if let name, let given = parseTags(fields["tags"]) { tags[name] = given }
-        guard let name, let host, let port else { return nil }
-        for (key, given, distance) in [("rpc_port", rpc, 1_000), ("http_port", http, 4_000)]
-        where given == nil && fields[key] == nil && port + distance > 65_535 {
-            reader.error(
-                fields["port"],
-                "\(key) would be port + \(distance) = \(port + distance), which is no port: "
-                    + "give \(key), or a lower port"
-            )
+        if let given = parseTags(fields["tags"]), let name { tags[name] = given }
+        var ports: [NodeClaims.Port] = []
+        if let port { ports.append(NodeClaims.Port(key: "port", number: port)) }
+        for (key, given, distance) in [("rpc_port", rpc, 1_000), ("http_port", http, 4_000)] {
+            if let given { ports.append(NodeClaims.Port(key: key, number: given)) }
+            guard fields[key] == nil, let port else { continue }
+            let number = port + distance
+            if number <= 65_535 {
+                ports.append(NodeClaims.Port(key: key, number: number, isDefault: true))
+            } else {
+                reader.error(
+                    fields["port"],
+                    "The default \(key) (port + \(distance) = \(number)) exceeds 65535. Set"
+                        + " \(key), or use a lower port."
+                )
+            }
         }
+        for conflict in claims.add(id: name, host: host, ports: ports) {
+            reader.error(node, conflict)
+        }
+        guard let name, let host, let port else { return nil }
         return NodeAddress(
             name: name,
             host: host,
@@ -196,33 +217,5 @@ struct ConfigurationParser {
             httpPort: http ?? port + 4_000,
             listen: listen ?? host
         )
-    }
-
-    private mutating func checkCollisions(_ nodes: [(node: Node, address: NodeAddress)]) {
-        var ids: Set<String> = []
-        var users: [String: String] = [:]
-        for (node, address) in nodes {
-            if !ids.insert(address.name).inserted {
-                reader.error(
-                    node,
-                    "the id '\(address.name)' is given twice: each node needs its own"
-                )
-            }
-            let ports = [
-                ("port", address.port), ("rpc_port", address.rpcPort ?? 0),
-                ("http_port", address.httpPort),
-            ]
-            for (key, port) in ports {
-                let user = "\(key) of \(address.name)"
-                let host = address.host.lowercased() == "localhost" ? "127.0.0.1" : address.host
-                if let other = users.updateValue(user, forKey: "\(host.lowercased()) \(port)") {
-                    reader.error(
-                        node,
-                        "port \(port) is \(other) and \(user): choose others, or give "
-                            + "rpc_port and http_port"
-                    )
-                }
-            }
-        }
     }
 }

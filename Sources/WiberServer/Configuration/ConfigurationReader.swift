@@ -3,18 +3,25 @@ import Yams
 
 /// Takes values out of YAML and remembers everything that is wrong, with its place.
 struct ConfigurationReader {
-    /// How many errors are kept: nobody reads more.
-    static let errorsMax = 100
+    /// The number of errors that are kept, which bounds the memory that a hostile file can use.
+    static let errorsMax = 1_000
 
     private(set) var errors: [ConfigurationProblem] = []
     private(set) var warnings: [ConfigurationProblem] = []
-    private var isFull = false
+    private var omittedCount = 0
+    /// Keys that are already reported as duplicates, and that ``fields(_:_:known:)`` skips.
+    private let duplicates: [ConfigurationProblem]
 
-    /// The errors in the order of the file; the last says so if there are more.
+    init(duplicates: [ConfigurationProblem] = []) {
+        self.duplicates = duplicates
+        errors = duplicates
+    }
+
+    /// The errors in file order, followed by the number of omitted errors if there are any.
     var sortedErrors: [ConfigurationProblem] {
         var sorted = errors.sorted { ($0.line, $0.column) < ($1.line, $1.column) }
-        if isFull, let last = sorted.last {
-            let text = "and more: mend these \(Self.errorsMax) first"
+        if omittedCount > 0, let last = sorted.last {
+            let text = "Too many errors: \(omittedCount) more not shown. Fix these first."
             sorted.append(ConfigurationProblem(line: last.line, column: last.column, text: text))
         }
         return sorted
@@ -32,7 +39,7 @@ struct ConfigurationReader {
 
     mutating func error(_ node: Node?, _ text: String) {
         guard errors.count < Self.errorsMax else {
-            isFull = true
+            omittedCount += 1
             return
         }
         let mark = node?.mark
@@ -51,31 +58,39 @@ struct ConfigurationReader {
     /// The fields of a mapping; unknown and repeated keys are errors.
     mutating func fields(_ node: Node, _ what: String, known: [String]) -> [String: Node]? {
         guard let mapping = node.mapping else {
-            error(node, "\(what) must be a mapping with the keys \(known.joined(separator: ", "))")
+            error(
+                node,
+                "Expected \(what) to be a mapping with the keys \(known.joined(separator: ", "))."
+            )
             return nil
         }
         var fields: [String: Node] = [:]
-        for (key, value) in mapping {
+        for (key, value) in mapping where !isDuplicate(key) {
             let name = key.string ?? ""
             if !known.contains(name) {
                 let hint = Suggestion.text(for: name, among: known)
-                error(key, "unknown key '\(Self.shown(name))' in \(what)\(hint)")
+                error(key, "Unknown key '\(Self.shown(name))' in \(what)\(hint)")
             } else if fields.updateValue(value, forKey: name) != nil {
-                error(key, "the key '\(name)' is given twice in \(what): keep one")
+                error(key, "Duplicate key '\(name)' in \(what). Keep only one.")
             }
         }
         return fields
+    }
+
+    private func isDuplicate(_ key: Node) -> Bool {
+        guard let mark = key.mark else { return false }
+        return duplicates.contains { $0.line == mark.line && $0.column == mark.column }
     }
 
     /// Text of one line and at most `limit` bytes.
     mutating func text(_ node: Node?, _ what: String, limit: Int = 255) -> String? {
         guard let node else { return nil }
         guard let text = node.scalar?.string, !text.isEmpty else {
-            error(node, "\(what) must be text")
+            error(node, "Invalid \(what): expected non-empty text.")
             return nil
         }
         guard text.utf8.count <= limit, text.utf8.allSatisfy({ $0 >= 32 && $0 != 127 }) else {
-            error(node, "\(what) must be one line of at most \(limit) bytes")
+            error(node, "Invalid \(what): expected one line of at most \(limit) bytes.")
             return nil
         }
         return text
@@ -87,8 +102,8 @@ struct ConfigurationReader {
         guard HostName.isValid(text) else {
             error(
                 node,
-                "\(what) '\(Self.shown(text))' is no host: give a name or an address alone, "
-                    + "such as 127.0.0.1; the port has its own key"
+                "Invalid \(what) '\(Self.shown(text))': expected a host name or IP address"
+                    + " without a scheme or port, such as 127.0.0.1."
             )
             return nil
         }
@@ -104,11 +119,14 @@ struct ConfigurationReader {
             return []
         }
         guard let sequence = node.sequence else {
-            error(node, "\(what) must be a list: one '- …' a line, or […]")
+            error(
+                node,
+                "Invalid \(what): expected a list, such as [a, b] or one '- item' per line."
+            )
             return nil
         }
         guard sequence.count <= 10_000 else {
-            error(node, "\(what) has \(sequence.count) entries; at most 10000 are allowed")
+            error(node, "`\(what)` has \(sequence.count) entries. The limit is 10000.")
             return nil
         }
         return Array(sequence)
@@ -120,7 +138,7 @@ struct ConfigurationReader {
         case "true", "yes", "on": return true
         case "false", "no", "off": return false
         case _:
-            error(node, "\(what) must be true or false")
+            error(node, "Invalid \(what): expected true or false.")
             return nil
         }
     }
@@ -130,7 +148,8 @@ struct ConfigurationReader {
         guard let text = node.scalar?.string, let value = Int(text), range.contains(value) else {
             error(
                 node,
-                "\(what) must be a whole number from \(range.lowerBound) to \(range.upperBound)"
+                "Invalid \(what): expected a whole number from \(range.lowerBound) to"
+                    + " \(range.upperBound)."
             )
             return nil
         }
@@ -140,9 +159,9 @@ struct ConfigurationReader {
     mutating func choice(_ node: Node?, _ what: String, among known: [String]) -> String? {
         guard let node else { return nil }
         guard let text = node.scalar?.string, known.contains(text) else {
-            let given = node.scalar?.string ?? "that"
+            let given = node.scalar?.string ?? "(not text)"
             let hint = Suggestion.text(for: given, among: known)
-            error(node, "\(what) cannot be '\(Self.shown(given))'\(hint)")
+            error(node, "Invalid \(what) '\(Self.shown(given))'\(hint)")
             return nil
         }
         return text
@@ -151,7 +170,7 @@ struct ConfigurationReader {
     mutating func bytes(_ node: Node?, _ what: String) -> UInt64? {
         guard let node else { return nil }
         guard let value = node.scalar.flatMap({ Quantities.bytes($0.string) }), value > 0 else {
-            error(node, "\(what) must be a size such as 500MB or 1GiB")
+            error(node, "Invalid \(what): expected a size such as 500MB or 1GiB.")
             return nil
         }
         return value
@@ -161,7 +180,10 @@ struct ConfigurationReader {
         guard let node else { return nil }
         guard let value = node.scalar.flatMap({ Quantities.nanoseconds($0.string) }), value > 0
         else {
-            error(node, "\(what) must be a time with its unit, such as 100ms, 2m or 24h")
+            error(
+                node,
+                "Invalid \(what): expected a duration with a unit, such as 100ms, 2m or 24h."
+            )
             return nil
         }
         return value

@@ -1,11 +1,11 @@
 /// Finds what somebody may have meant.
 enum Suggestion {
-    /// `; did you mean 'x'?`, or which ones there are.
+    /// The end of an error message: the closest known word, or a list of all of them.
     static func text(for word: String, among known: [String]) -> String {
         let best = known.map { ($0, distance(word.lowercased(), $0.lowercased())) }
             .min { $0.1 < $1.1 }
-        if let best, best.1 <= max(1, word.count / 3) { return "; did you mean '\(best.0)'?" }
-        return "; known are " + known.joined(separator: ", ")
+        if let best, best.1 <= max(1, word.count / 3) { return ". Did you mean '\(best.0)'?" }
+        return ". Expected one of: \(known.joined(separator: ", "))."
     }
 
     /// How many letters must be added, removed, replaced or swapped with their neighbour

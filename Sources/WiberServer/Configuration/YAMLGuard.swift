@@ -31,16 +31,15 @@ enum YAMLGuard {
                 return ConfigurationProblem(
                     line: place + 1,
                     column: 1,
-                    text: "the YAML nests too deep for a configuration: check the brackets and "
-                        + "the indentation"
+                    text: "The YAML is nested too deeply. Check the brackets and the indentation."
                 )
             }
             if aliases > aliasesMax {
                 return ConfigurationProblem(
                     line: place + 1,
                     column: 1,
-                    text: "the YAML has more than \(aliasesMax) aliases (*name): write the values "
-                        + "out instead"
+                    text: "The YAML has more than \(aliasesMax) aliases (*name). Write the"
+                        + " values out instead."
                 )
             }
         }

@@ -32,14 +32,16 @@ struct ConfigurationErrorTests {
         )
         #expect(
             lines == [
-                "c.yaml:1:1: unknown key 'clusterr' in the configuration; did you mean 'cluster'?",
-                "c.yaml:3:38: port must be a whole number from 1 to 65535",
-                "c.yaml:4:5: a node needs port: as { id: n1, host: 127.0.0.1, port: 9101 }",
-                "c.yaml:5:44: unknown key 'prot' in a node; did you mean 'port'?",
-                "c.yaml:6:13: durability: interval is not in this version, because its recovery "
-                    + "rule has not been model-checked yet: use fsync",
-                "c.yaml:8:11: 'a b' is no name of a topic: it has 1 to 255 of A-Z a-z 0-9 _ -",
-                "c.yaml:10:27: max_age must be a time with its unit, such as 100ms, 2m or 24h",
+                "c.yaml:1:1: Unknown key 'clusterr' in the configuration. Did you mean 'cluster'?",
+                "c.yaml:3:38: Invalid port: expected a whole number from 1 to 65535.",
+                "c.yaml:4:5: The node has no `port`. Example: { id: n1, host: 127.0.0.1,"
+                    + " port: 9101 }",
+                "c.yaml:5:5: Duplicate node ID 'n1'. Each node needs its own ID.",
+                "c.yaml:5:44: Unknown key 'prot' in a node. Did you mean 'port'?",
+                "c.yaml:6:13: `durability: interval` is not supported in this version. Use fsync.",
+                "c.yaml:8:11: Invalid topic name 'a b': use 1 to 255 letters, digits, `_` or `-`.",
+                "c.yaml:10:27: Invalid max_age: expected a duration with a unit, such as"
+                    + " 100ms, 2m or 24h.",
             ]
         )
     }
@@ -47,47 +49,56 @@ struct ConfigurationErrorTests {
     @Test(arguments: [
         (
             "nodes: [{id: a, host: h, port: 1}, {id: a, host: i, port: 1}]",
-            "the id 'a' is given twice"
+            "Duplicate node ID 'a'"
         ),
-        ("nodes: [{id: a, host: h, port: 1}, {id: b, host: h, port: 1}]", "port 1 is port of a"),
-        ("nodes: [{id: a, host: h, port: 1, tags: [a b]}]", "a tag has 1 to 63 of A-Z"),
-        ("nodes: [{id: a, host: h, port: 1, tags: [z:a, z:b]}]", "z is given twice"),
-        ("nodes: [{id: a, host: h, port: 1, tags: ssd}]", "tags must be a list"),
-        ("ttl_memory: 1KiB\nnodes: [{id: a, host: h, port: 1}]", "ttl_memory is less than 1MiB"),
-        ("disk_quota: 1MiB\nnodes: [{id: a, host: h, port: 1}]", "disk_quota is less than 512MiB"),
+        (
+            "nodes: [{id: a, host: h, port: 1}, {id: b, host: h, port: 1}]",
+            "Port 1 is both the port of a"
+        ),
+        ("nodes: [{id: a, host: h, port: 1, tags: [a b]}]", "Invalid tag: use 1 to 63"),
+        ("nodes: [{id: a, host: h, port: 1, tags: [z:a, z:b]}]", "Duplicate tag 'z'"),
+        ("nodes: [{id: a, host: h, port: 1, tags: ssd}]", "Invalid tags: expected a list"),
+        (
+            "ttl_memory: 1KiB\nnodes: [{id: a, host: h, port: 1}]",
+            "`ttl_memory` must be at least 1MiB"
+        ),
+        (
+            "disk_quota: 1MiB\nnodes: [{id: a, host: h, port: 1}]",
+            "`disk_quota` must be at least 512MiB"
+        ),
         (
             "nodes: [{id: a, host: h, port: 1}]\ntopics: [{name: t, placement: {spread: 'a:b'}}]",
-            "'a:b' is not what a tag begins with"
+            "Invalid tag key 'a:b'"
         ),
         (
             "nodes: [{id: a, host: h, port: 1}]\ntopics: [{name: t, quota: {bytes: 0}}]",
-            "quota.bytes must be a size"
+            "Invalid quota.bytes: expected a size"
         ),
         (
             "nodes: [{id: a, host: h, port: 9000}, {id: b, host: h, port: 10000}]",
-            "port 10000 is rpc_port of a and port of b"
+            "Port 10000 is both the rpc_port of a and the port of b"
         ),
         (
             "nodes: [{id: a, host: localhost, port: 9}, {id: b, host: 127.0.0.1, port: 9}]",
-            "port 9 is port of a and port of b"
+            "Port 9 is both the port of a and the port of b"
         ),
         ("nodes: [{id: a, host: h, port: 9, http_port: 9}]", "http_port of a"),
-        ("nodes: [{id: a, host: h, port: 65000}]", "rpc_port would be port + 1000 = 66000"),
-        ("nodes: [{id: a, host: 0.0.0.0, port: 1}]", "nobody can dial 0.0.0.0"),
-        ("nodes: [{id: a, host: 'http://h', port: 1}]", "is no host"),
-        ("nodes: [{id: a, host: 'h:12', port: 1}]", "is no host"),
-        ("nodes: [{id: a/b, host: h, port: 1}]", "an id has 1 to 63"),
-        ("nodes: []", "nodes has 0 entries"),
-        ("nodes:", "nodes has 0 entries"),
-        ("nodes: 3", "nodes must be a list"),
-        ("nodes: [3]", "a node must be a mapping"),
-        ("cluster: x", "nodes is missing"),
-        ("[1, 2]", "the configuration must be a mapping"),
-        ("", "the file is empty"),
-        ("nodes: [", "this is not YAML"),
-        ("nodes: \"", "this is not YAML"),
-        ("nodes: [{id: a, id: b, host: h, port: 1}]", "given twice: id; keep one"),
-        ("nodes: *nowhere", "this is not YAML"),
+        ("nodes: [{id: a, host: h, port: 65000}]", "default rpc_port (port + 1000 = 66000)"),
+        ("nodes: [{id: a, host: 0.0.0.0, port: 1}]", "cannot connect to 0.0.0.0"),
+        ("nodes: [{id: a, host: 'http://h', port: 1}]", "expected a host name"),
+        ("nodes: [{id: a, host: 'h:12', port: 1}]", "expected a host name"),
+        ("nodes: [{id: a/b, host: h, port: 1}]", "Invalid node ID: use 1 to 63"),
+        ("nodes: []", "`nodes` has 0 entries"),
+        ("nodes:", "`nodes` has 0 entries"),
+        ("nodes: 3", "Invalid nodes: expected a list"),
+        ("nodes: [3]", "Expected a node to be a mapping"),
+        ("cluster: x", "`nodes` is missing"),
+        ("[1, 2]", "Expected the configuration to be a mapping"),
+        ("", "The file is empty"),
+        ("nodes: [", "Invalid YAML"),
+        ("nodes: \"", "Invalid YAML"),
+        ("nodes: [{id: a, id: b, host: h, port: 1}]", "Duplicate key 'id'. Keep only one."),
+        ("nodes: *nowhere", "Invalid YAML"),
     ])
     func `what is wrong with the nodes is said`(yaml: String, text: String) {
         let lines = complaints(yaml)
@@ -96,33 +107,42 @@ struct ConfigurationErrorTests {
     }
 
     @Test(arguments: [
-        ("durability: fsinc", "durability cannot be 'fsinc'; did you mean 'fsync'?"),
-        ("sync_interval: 100ms", "sync_interval only goes with durability: interval"),
-        ("auto_create_topics: maybe", "auto_create_topics must be true or false"),
-        ("clock: { policy: protec }", "did you mean 'protect'?"),
-        ("clock: { assumed_error: -1ms }", "clock.assumed_error must be a time"),
-        ("lame_duck: { duration: 5s }", "lame_duck.grace is longer than lame_duck.duration"),
-        ("lame_duck: { duration: 48h }", "lame_duck.duration is more than a day"),
-        ("lame_duck: { durations: 5s }", "did you mean 'duration'?"),
-        ("cluster: \"a\\nb\"", "cluster must be one line"),
-        ("topics: [{ name: t }, { name: t }]", "the topic 't' is given twice"),
-        ("topics: [{ replicas: 1 }]", "a topic needs a name"),
-        ("topics: [{ name: t, replicas: 2 }]", "replicas must be a whole number from 1 to 1"),
-        ("topics: [{ name: t, replicas: .nan }]", "replicas must be a whole number"),
-        ("topics: [{ name: t, retention: { max_bytes: -5 } }]", "max_bytes must be a size"),
-        ("topics: [{ name: t, retention: { max_messages: 1e3 } }]", "max_messages must be a whole"),
-        ("topics: [{ name: t, retention: { max_agee: 1h } }]", "did you mean 'max_age'?"),
-        ("topics: [{ name: t, dedup: { by: contents } }]", "did you mean 'content'?"),
+        ("durability: fsinc", "Invalid durability 'fsinc'. Did you mean 'fsync'?"),
+        ("sync_interval: 100ms", "`sync_interval` requires `durability: interval`"),
+        ("auto_create_topics: maybe", "Invalid auto_create_topics: expected true or false"),
+        ("clock: { policy: protec }", "Did you mean 'protect'?"),
+        ("clock: { assumed_error: -1ms }", "Invalid clock.assumed_error: expected a duration"),
+        ("lame_duck: { duration: 5s }", "`lame_duck.grace` must not be longer than"),
+        ("lame_duck: { duration: 48h }", "`lame_duck.duration` must be at most 24h"),
+        ("lame_duck: { durations: 5s }", "Did you mean 'duration'?"),
+        ("cluster: \"a\\nb\"", "Invalid cluster: expected one line"),
+        ("topics: [{ name: t }, { name: t }]", "Duplicate topic 't'"),
+        ("topics: [{ replicas: 1 }]", "The topic has no `name`"),
+        (
+            "topics: [{ name: t, replicas: 2 }]",
+            "Cannot place 2 replicas: the configuration has only 1 node."
+        ),
+        ("topics: [{ name: t, replicas: .nan }]", "Invalid replicas: expected a whole number"),
+        (
+            "topics: [{ name: t, retention: { max_bytes: -5 } }]",
+            "Invalid max_bytes: expected a size"
+        ),
+        (
+            "topics: [{ name: t, retention: { max_messages: 1e3 } }]",
+            "max_messages: expected a whole"
+        ),
+        ("topics: [{ name: t, retention: { max_agee: 1h } }]", "Did you mean 'max_age'?"),
+        ("topics: [{ name: t, dedup: { by: contents } }]", "Did you mean 'content'?"),
         (
             "topics: [{ name: t, subjects: [\(Array(repeating: "a", count: 65).joined(separator: ","))] }]",
-            "subjects has 65 entries"
+            "`subjects` has 65 entries"
         ),
-        ("topics: [{ name: t, subjects: }]", "subjects says nothing"),
-        ("topics: [{ name: t, subjects: ['a..b'] }]", "'a..b' is no subject"),
-        ("topics: [{ name: t, subjects: ['>.a'] }]", "'>.a' is no subject"),
+        ("topics: [{ name: t, subjects: }]", "`subjects` has no value"),
+        ("topics: [{ name: t, subjects: ['a..b'] }]", "Invalid subject 'a..b'"),
+        ("topics: [{ name: t, subjects: ['>.a'] }]", "Invalid subject '>.a'"),
         (
-            "topics: [{ name: t, subjects: ['a.*'] }, { name: u, subjects: ['*.b'] }]",
-            "the subject '*.b' of topic u overlaps 'a.*' of topic t"
+            "topics: [{ name: t, subjects: ['a.*.c'] }, { name: u, subjects: ['a.b.*'] }]",
+            "Subject 'a.b.*' of topic u overlaps 'a.*.c' of topic t"
         ),
     ])
     func `what is wrong elsewhere is said`(yaml: String, text: String) {
@@ -137,18 +157,18 @@ struct ConfigurationErrorTests {
         #expect(lines.allSatisfy { $0.utf8.allSatisfy { $0 >= 32 } })
     }
 
-    @Test func `at most a hundred errors are shown`() {
+    @Test func `the number of errors shown is limited, and the rest are counted`() {
         let keys = (0..<5_000).map { "key\($0): 1" }.joined(separator: "\n")
         let lines = complaints("nodes: [{id: a, host: h, port: 1}]\n" + keys)
         #expect(lines.count == ConfigurationReader.errorsMax + 1)
-        #expect(lines.last?.contains("and more") == true)
+        #expect(lines.last?.contains("4000 more not shown") == true)
     }
 
     @Test func `a file that is not there is said so`() {
         let error = #expect(throws: ConfigurationError.self) {
             try ClusterConfiguration.read("/nowhere/c.yaml")
         }
-        #expect(error?.description.contains("/nowhere/c.yaml:0:0: there is no such file") == true)
+        #expect(error?.description.contains("/nowhere/c.yaml:0:0: The file does not exist") == true)
         #expect(throws: ConfigurationError.self) { try ClusterConfiguration.read("/tmp") }
     }
 }

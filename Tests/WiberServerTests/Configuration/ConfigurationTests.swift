@@ -62,7 +62,7 @@ struct ConfigurationTests {
         #expect(try cluster.node("n1").tags == [])
         #expect(!cluster.autoCreateTopics)
         #expect(cluster.lameDuck.duration == .seconds(60) && cluster.lameDuck.grace == .seconds(5))
-        #expect(cluster.warnings.map { $0.contains("clock has no effect") } == [true])
+        #expect(cluster.warnings.map { $0.contains("`clock` has no effect") } == [true])
         #expect(cluster.nodes.map(\.name) == ["n1", "n2", "n3"], "sorted by id")
         #expect(
             cluster.nodes[0]

@@ -20,10 +20,12 @@ struct SuggestionTests {
 
     @Test func `a near word is suggested, for a far one all are named`() {
         let known = ["cluster", "nodes"]
-        #expect(Suggestion.text(for: "node", among: known) == "; did you mean 'nodes'?")
-        #expect(Suggestion.text(for: "CLUSTER", among: known) == "; did you mean 'cluster'?")
-        #expect(Suggestion.text(for: "elephant", among: known) == "; known are cluster, nodes")
-        #expect(Suggestion.text(for: "x", among: []) == "; known are ")
+        #expect(Suggestion.text(for: "node", among: known) == ". Did you mean 'nodes'?")
+        #expect(Suggestion.text(for: "CLUSTER", among: known) == ". Did you mean 'cluster'?")
+        #expect(
+            Suggestion.text(for: "elephant", among: known) == ". Expected one of: cluster, nodes."
+        )
+        #expect(Suggestion.text(for: "x", among: []) == ". Expected one of: .")
     }
 
     @Test(arguments: [

@@ -138,7 +138,7 @@ extension EndToEnd {
             let before = node.log.count
             try node.start()
             let exit = try node.process?.wait(within: .seconds(20))
-            let said = String(node.log.dropFirst(before))
+            let said = Self.withoutStartLine(String(node.log.dropFirst(before)))
             #expect(exit != .code(0), "\(said)")
             if case .signal(let number) = exit { Issue.record("signal \(number):\n\(said)") }
             #expect(!said.isEmpty)
@@ -146,12 +146,18 @@ extension EndToEnd {
         }
 
         private func expectRefusal(_ command: Command, naming words: [String]) {
-            let said = command.errors
+            let said = Self.withoutStartLine(command.errors)
             #expect(!command.isSuccess, "\(said)")
             if case .signal(let number) = command.exit {
                 Issue.record("signal \(number):\n\(said)")
             }
             for word in words { #expect(said.contains(word), "\(word) is not in:\n\(said)") }
+        }
+
+        /// The log without its start-up line, whose paths could match the expected words by accident.
+        private static func withoutStartLine(_ log: String) -> String {
+            let lines = log.split(separator: "\n").filter { !$0.contains("starting wiber") }
+            return lines.joined(separator: "\n")
         }
 
         /// The file under `folder` that holds `text`, and where in it.

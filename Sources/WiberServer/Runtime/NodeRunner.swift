@@ -19,6 +19,10 @@ public struct NodeRunner: Sendable {
     public var logFormat: LogFormat
     /// Whether the log tells of each connection.
     public var isVerbose: Bool
+    /// The configuration file, which the first log line names; `nil` if there is none.
+    public var configurationPath: String?
+    /// Warnings about the configuration file, which are logged after the first line.
+    public var warnings: [String]
 
     /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -29,13 +33,17 @@ public struct NodeRunner: Sendable {
         directory: String,
         archive: String? = nil,
         logFormat: LogFormat = .text,
-        isVerbose: Bool = false
+        isVerbose: Bool = false,
+        configurationPath: String? = nil,
+        warnings: [String] = []
     ) {
         self.configuration = configuration
         self.directory = directory
         self.archive = archive
         self.logFormat = logFormat
         self.isVerbose = isVerbose
+        self.configurationPath = configurationPath
+        self.warnings = warnings
     }
 
     /// Opens the data, listens, and serves until SIGTERM or SIGINT, or SIGUSR2 for lame duck mode.
@@ -71,12 +79,13 @@ public struct NodeRunner: Sendable {
         }
         // Lines for machines are often put together from many nodes.
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
+        logStart(logger)
         do {
             let events = AsyncStream<NodeEvent>.makeStream()
             let clientsMax = FileLimit.connections(ofFiles: FileLimit.raise())
             if clientsMax < ShardHost.connectionsMax {
                 logger.info(
-                    "clients are limited by `ulimit -n`",
+                    "client connections limited by `ulimit -n`",
                     metadata: ["most": "\(clientsMax)"]
                 )
             }
@@ -93,6 +102,26 @@ public struct NodeRunner: Sendable {
             sink.writeToFile("wiber: \(error)")
             throw error
         }
+    }
+
+    private func logStart(_ logger: Logger) {
+        let file = configurationPath.map { Self.absolute($0) } ?? "none"
+        logger.info(
+            "starting wiber",
+            metadata: [
+                "version": "\(configuration.version)", "config": "\(file)",
+                "data_dir": "\(Self.absolute(directory))",
+            ]
+        )
+        for warning in warnings {
+            logger.warning("check the configuration", metadata: ["what": "\(warning)"])
+        }
+    }
+
+    private static func absolute(_ path: String) -> String {
+        guard let resolved = realpath(path, nil) else { return path }
+        defer { free(resolved) }
+        return String(cString: resolved)
     }
 
     private var own: NodeAddress {
@@ -186,10 +215,10 @@ public struct NodeRunner: Sendable {
             ]
         )
         if let torn = recovery.tornTail {
-            logger.info("an incomplete last batch was cut", metadata: ["what": "\(torn)"])
+            logger.info("incomplete last batch discarded", metadata: ["what": "\(torn)"])
         }
         for repair in recovery.repairs {
-            logger.warning("damage or an older copy was found", metadata: ["what": "\(repair)"])
+            logger.warning("damaged or outdated data found", metadata: ["what": "\(repair)"])
         }
     }
 }

@@ -27,8 +27,8 @@ struct NodePorts: Sendable {
 /// Why a stop was not orderly.
 struct StopError: Error, CustomStringConvertible {
     var description: String {
-        "the node could not stop in order within 10 s, because its disk does not answer; what was "
-            + "acknowledged is safe, and the next start takes a little longer"
+        "The node could not shut down cleanly within 10 s because its disk is not"
+            + " responding. Acknowledged messages are safe. The next start may take longer."
     }
 }
 
@@ -119,7 +119,7 @@ struct RunningNode: Sendable {
     private static func droppedLines(_ sink: LogSink) -> Metric {
         Metric(
             name: "wiber_log_lines_dropped_total",
-            help: "Log lines that could not be written fast enough.",
+            help: "Log lines dropped because the log output could not keep up.",
             kind: .counter,
             labels: [],
             value: Double(sink.droppedLines)

@@ -9,9 +9,11 @@ struct Serve: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Run one node in the foreground.",
         discussion: """
-            Without a configuration: a single node on 127.0.0.1, port 4222, HTTP 8222, with its \
-            data in ./wiber-data. SIGTERM and Ctrl-C hand leadership over and stop. \
-            SIGUSR2 does so in lame duck mode: clients are asked to move first.
+            Without --config, a single node listens on 127.0.0.1, with client port 4222 and HTTP \
+            port 8222, and stores its data in ./wiber-data.
+
+            On SIGTERM or Ctrl-C, the node transfers its leadership and stops. On SIGUSR2, it \
+            first enters lame duck mode and asks its clients to reconnect elsewhere.
 
             Examples:
               wiber serve
@@ -21,12 +23,12 @@ struct Serve: AsyncParsableCommand {
             """
     )
 
-    @Option(help: "The cluster's YAML file.") var config: String?
-    @Option(help: "Which of its nodes this is.") var node: String?
-    @Option(help: "Where the data goes: DIR/<node>/.") var data: String?
-    @Option(help: "The client port, without a configuration.") var port: Int?
-    @Flag(help: "Join a cluster that there is; never form one with others.") var join = false
-    @Option(help: "How log lines look: text or json.") var logFormat: OutputFormat = .text
+    @Option(help: "The cluster's configuration file (YAML).") var config: String?
+    @Option(help: "The ID of this node in the configuration.") var node: String?
+    @Option(help: "The data directory. The node uses the subdirectory with its ID.") var data: String?
+    @Option(help: "The client port, if there is no --config. (default: 4222)") var port: Int?
+    @Flag(help: "Join an existing cluster, and never form a new one.") var join = false
+    @Option(help: "The format of log lines.") var logFormat: OutputFormat = .text
     @Option(help: .hidden) var parent: Int32?
 
     func run() async throws {
@@ -34,7 +36,6 @@ struct Serve: AsyncParsableCommand {
             Self.end(with: parent)
         }
         let cluster = try load()
-        for warning in cluster.warnings { Terminal.complain(warning) }
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
@@ -45,7 +46,9 @@ struct Serve: AsyncParsableCommand {
                 configuration: configuration,
                 directory: directory,
                 archive: cluster.archiveDirectory,
-                logFormat: logFormat == .json ? .json : .text
+                logFormat: logFormat == .json ? .json : .text,
+                configurationPath: config,
+                warnings: cluster.warnings
             ).run()
         } catch {
             Terminal.complain("wiber: \(error)")
@@ -66,16 +69,16 @@ struct Serve: AsyncParsableCommand {
     private func load() throws -> ClusterConfiguration {
         if let config {
             if port != nil {
-                throw ValidationError("--port goes without --config: the file has the ports")
+                throw ValidationError("Pass --port or --config, not both. The file sets the ports.")
             }
             return try readConfiguration(config)
         }
         if join {
-            throw ValidationError("--join goes with --config: nodes: says whom to ask")
+            throw ValidationError("--join requires --config, which lists the nodes to contact.")
         }
         let port = port ?? 4_222
         guard (1...61_535).contains(port) else {
-            throw ValidationError("--port must be from 1 to 61535, because HTTP gets port + 4000")
+            throw ValidationError("--port must be from 1 to 61535, because HTTP uses port + 4000.")
         }
         return .single(port: port)
     }
@@ -86,14 +89,14 @@ struct Serve: AsyncParsableCommand {
     private func check(_ folder: String) throws {
         guard !FileManager.default.fileExists(atPath: folder + "/super") else {
             throw ValidationError(
-                "\(folder) is one node's data, and --data names the folder that has those of all nodes: give"
-                    + " \(URL(filePath: folder).deletingLastPathComponent().relativePath)"
+                "\(folder) is the directory of one node, but --data expects its parent. Use"
+                    + " --data \(URL(filePath: folder).deletingLastPathComponent().relativePath)"
             )
         }
         guard config == nil, FileManager.default.fileExists(atPath: folder + "/n2") else { return }
         throw ValidationError(
-            "\(folder) has the data of several nodes, as of `wiber cluster up`: give --data for a "
-                + "single node, or --config and --node to start one of those"
+            "\(folder) contains the data of several nodes. Start them with `wiber cluster up`, or"
+                + " one of them with --config and --node. For a new single node, use another --data."
         )
     }
 
@@ -101,7 +104,7 @@ struct Serve: AsyncParsableCommand {
         if let node { return node }
         if let only = cluster.nodes.first, cluster.nodes.count == 1 { return only.name }
         let names = cluster.nodes.map(\.name).joined(separator: ", ")
-        throw ValidationError("say which node this is with --node: \(names)")
+        throw ValidationError("Choose a node with --node. The configuration lists \(names).")
     }
 }
 

@@ -37,6 +37,7 @@ struct NodeRunnerTests {
             #expect(log.contains(words), "\(words)")
         }
         #expect(!log.contains("hello"))
+        #expect(log.prefix { $0 != "\n" }.contains("info starting wiber config=none data_dir=/"))
     }
 
     @Test(arguments: ["/", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00%ff"])
@@ -44,7 +45,8 @@ struct NodeRunnerTests {
         let node = try await RunningTest(in: try TestFolder())
         let answer = try node.get(path)
         #expect(answer.status == 404)
-        #expect(answer.body.hasPrefix(#"{"error":"there is no"#) && answer.body.contains("GET /"))
+        let starts = [#"{"error":"Not found."#, #"{"error":"The topic does not exist."#]
+        #expect(starts.contains { answer.body.hasPrefix($0) } && answer.body.contains("GET /"))
         try await node.stop()
     }
 
@@ -88,7 +90,7 @@ struct NodeRunnerTests {
         }
         let text = error?.description ?? ""
         #expect(
-            text.contains("port \(first.ports.http)") && text.contains("`http_port`"),
+            text.contains("Port \(first.ports.http)") && text.contains("`http_port`"),
             "\(text)"
         )
         #expect(folder.text("n1/wiber.pid") == nil)

@@ -67,7 +67,7 @@ public final class ClusterLauncher: Sendable {
         for node in configuration.nodes { try await start(node.name) }
         introduce()
         let isStopping = await follow()
-        say("stopped")
+        say("All nodes have stopped.")
         return isStopping ? 0 : 1
     }
 
@@ -143,16 +143,16 @@ public final class ClusterLauncher: Sendable {
     private func startAgain(_ node: String) async {
         do {
             try await start(node)
-            say("\(node) was started again")
+            say("Restarted \(node).")
         } catch {
-            say("\(node) could not be started again: \(error)")
+            say("Cannot restart \(node): \(error)")
         }
     }
 
     /// - Returns: whether the node will be started again.
     private func schedule(_ node: String, _ pause: Duration?) -> Bool {
         guard let pause else {
-            say("  \(node) ends soon after every start: it is not started any more")
+            say("  \(node) keeps exiting right after it starts, so it will not be restarted.")
             return false
         }
         Task {
@@ -163,7 +163,7 @@ public final class ClusterLauncher: Sendable {
     }
 
     private func stop() {
-        say("stopping \(Plural.of(configuration.nodes.count, "node")) … (Ctrl-C again kills them)")
+        say("Stopping the cluster. Press Ctrl-C again to kill the nodes immediately.")
         signal(SIGTERM)
         Task {
             try? await Task.sleep(for: Self.patience)
@@ -173,7 +173,7 @@ public final class ClusterLauncher: Sendable {
 
     private func kill() {
         let names = children.withLock { $0.keys.sorted() }
-        say("killing \(names.joined(separator: ", "))")
+        say("Killing \(names.joined(separator: ", ")).")
         signal(SIGKILL)
     }
 
@@ -216,31 +216,46 @@ public final class ClusterLauncher: Sendable {
     }
 
     private func report(_ node: String, _ status: Int32, _ wasSignal: Bool) {
-        let how = wasSignal ? "was killed by signal \(status)" : "ended with code \(status)"
-        say("\(node) \(how); its log is \(dataDirectory)/\(node)/logs/console.log")
+        let how = wasSignal ? "was killed by signal \(status)" : "exited with status \(status)"
+        say("\(node) \(how). Log: \(dataDirectory)/\(node)/logs/console.log")
         guard !restarts else { return }
         say(
-            "  start it again: \(program) serve --config \(configurationPath) --node \(node)"
+            "  To restart it: \(program) serve --config \(configurationPath) --node \(node)"
                 + " --data \(dataDirectory)"
         )
     }
 
     private func introduce() {
-        say("cluster \(configuration.cluster), data in \(dataDirectory)")
+        let nodes = Plural.of(configuration.nodes.count, "node")
+        say(
+            "Starting cluster '\(configuration.cluster)' with \(nodes). Data directory:"
+                + " \(dataDirectory)"
+        )
         for node in configuration.nodes {
-            let rpc = node.rpcPort.map { ", nodes \($0)" } ?? ""
-            say("  \(node.name): clients \(node.host):\(node.port)\(rpc), HTTP \(node.httpPort)")
+            let rpc = node.rpcPort.map { ", node-to-node port \($0)" } ?? ""
+            let url = "nats://\(node.host):\(node.port)"
+            say(
+                "  \(node.name): clients \(url), HTTP port \(node.httpPort)\(rpc)"
+            )
         }
-        guard let first = configuration.nodes.first, let last = configuration.nodes.last else {
-            return
-        }
+        guard let first = configuration.nodes.first else { return }
         let topic = configuration.topics.first?.name ?? "notifications"
-        let server = "--server nats://\(first.host):\(first.port)"
-        say("Try, in another terminal:")
-        say("  \(program) pub \(topic) \"hello\" \(server)")
-        say("  \(program) history \(topic) --server nats://\(last.host):\(last.port)")
-        say("  \(program) cluster status \(server)")
-        say("  kill -9 $(cat \(dataDirectory)/\(first.name)/wiber.pid)   # then publish again")
-        say("Ctrl-C stops all nodes.")
+        var examples: [(command: String, purpose: String)] = [
+            ("\(program) pub \(topic) \"hello\"", "store a message"),
+            ("\(program) history \(topic)", "read it back"),
+            ("\(program) cluster status", "show nodes and topics"),
+        ]
+        // A smaller cluster does not survive the loss of a node.
+        if configuration.nodes.count >= 3 {
+            let command = "kill -9 $(cat \(dataDirectory)/\(first.name)/wiber.pid)"
+            examples.append((command, "crash a node, then publish again"))
+        }
+        let width = examples.map { $0.command.count }.max() ?? 0
+        say("Try this in another terminal:")
+        for example in examples {
+            let padding = String(repeating: " ", count: width - example.command.count)
+            say("  \(example.command)\(padding)  # \(example.purpose)")
+        }
+        say("Press Ctrl-C to stop all nodes.")
     }
 }

@@ -42,12 +42,13 @@ struct ClusterWatch {
             let before = seen[node]
             seen[node] = states[node]
             guard let state = states[node] else {
-                if before != nil { lines.append("\(node): does not answer") }
+                if before != nil { lines.append("\(node) is not responding.") }
                 continue
             }
             let meta = state.groups[NodeState.meta] ?? NodeState.Group()
             if before?.groups[NodeState.meta] != meta || before == nil {
-                lines.append("\(node): \(meta.isLeader ? "leader" : "follower"), term \(meta.term)")
+                let role = meta.isLeader ? "metadata leader" : "follower"
+                lines.append("\(node) is up (\(role), election term \(meta.term)).")
             }
             for (topic, group) in state.groups.sorted(by: { $0.key < $1.key })
             where group.isLeader && topic != NodeState.meta {
@@ -57,7 +58,7 @@ struct ClusterWatch {
                     known != nil || leaders.count < Self.topicsMax
                 else { continue }
                 leaders[topic] = leader
-                lines.append("topic \(topic): led by \(node), term \(group.term)")
+                lines.append("Topic \(topic) is led by \(node) (election term \(group.term)).")
             }
         }
         return lines

@@ -16,12 +16,13 @@ enum PortCheck {
         var lines: [String] = []
         for node in nodes {
             let ports = [
-                ("clients", node.port), ("nodes", node.rpcPort ?? 0), ("HTTP", node.httpPort),
+                ("client", node.port), ("node-to-node", node.rpcPort ?? 0), ("HTTP", node.httpPort),
             ]
             for (what, port) in ports where port > 0 && isInUse(port) {
                 lines.append(
-                    "port \(port) (\(what) of \(node.name)) is in use by another program: stop it, "
-                        + "or give another port in the configuration"
+                    "Port \(port) (\(what) port of \(node.name)) is in use by another"
+                        + " program. Stop that program, or choose another port in the"
+                        + " configuration."
                 )
             }
         }

@@ -23,13 +23,17 @@ struct ClusterWatchTests {
         var watch = ClusterWatch(nodes: ClusterConfiguration.local(nodes: 2).nodes)
         #expect(watch.changes(to: [:]) == [], "nodes that start are no news")
         let one = state(meta: 1, leads: true)
-        #expect(watch.changes(to: ["n1": one]) == ["n1: leader, term 1"])
+        #expect(watch.changes(to: ["n1": one]) == ["n1 is up (metadata leader, election term 1)."])
         let two = state(meta: 1, leads: false)
-        #expect(watch.changes(to: ["n1": one, "n2": two]) == ["n2: follower, term 1"])
+        #expect(
+            watch.changes(to: ["n1": one, "n2": two]) == ["n2 is up (follower, election term 1)."]
+        )
         #expect(watch.changes(to: ["n1": one, "n2": two]) == [])
         let after = state(meta: 2, leads: true)
         #expect(
-            watch.changes(to: ["n2": after]) == ["n1: does not answer", "n2: leader, term 2"]
+            watch.changes(to: ["n2": after]) == [
+                "n1 is not responding.", "n2 is up (metadata leader, election term 2).",
+            ]
         )
         #expect(watch.changes(to: ["n2": after]) == [])
     }
@@ -46,11 +50,15 @@ struct ClusterWatchTests {
                     """
             )
         }
-        #expect(watch.changes(to: ["n1": leading(3)]).contains("topic t: led by n1, term 3"))
+        #expect(
+            watch.changes(to: ["n1": leading(3)]).contains(
+                "Topic t is led by n1 (election term 3)."
+            )
+        )
         #expect(watch.changes(to: ["n1": leading(3)]) == [])
         #expect(
             watch.changes(to: ["n1": leading(3), "n2": leading(4)]).contains(
-                "topic t: led by n2, term 4"
+                "Topic t is led by n2 (election term 4)."
             )
         )
         #expect(watch.changes(to: ["n1": leading(3), "n2": leading(4)]) == [])
@@ -96,7 +104,7 @@ struct LauncherPartsTests {
         )
         let error = #expect(throws: PortInUse.self) { try PortCheck.check([node]) }
         #expect(error?.lines.count == 1)
-        #expect(error?.description.contains("port \(port) (HTTP of n7) is in use") == true)
+        #expect(error?.description.contains("Port \(port) (HTTP port of n7) is in use") == true)
         close(socket)
         #expect(throws: Never.self) { try PortCheck.check([node]) }
     }

@@ -16,7 +16,7 @@ enum Hunt {
         var name: String {
             switch self {
             case .nodes(let scenario): scenario.rawValue
-            case .cores: "cores alone"
+            case .cores: "Raft cores only"
             }
         }
 

@@ -12,7 +12,7 @@ import WiberBase
 enum Mutants {
     static func main() {
         guard Mutant.areBuilt else {
-            say("This build has no mutants: `./dev mutants` makes one that has.\n", to: 2)
+            say("This build has no mutants. Run `./dev mutants` to build them.\n", to: 2)
             exit(2)
         }
         let arguments = CommandLine.arguments.dropFirst()

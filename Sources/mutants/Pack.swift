@@ -42,7 +42,7 @@ struct Pack {
         while !waiting.isEmpty || !running.isEmpty {
             while running.count < options.jobs, let task = waiting.popLast() {
                 guard let child = Child(task.mutant, task.place, seeds: task.seeds) else {
-                    Mutants.say("cannot start a process\n", to: 2)
+                    Mutants.say("Cannot start a child process.\n", to: 2)
                     exit(2)
                 }
                 running.append(child)

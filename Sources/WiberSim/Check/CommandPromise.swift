@@ -13,17 +13,17 @@ extension SafetyChecker {
     func told(_ promise: CommandPromise, _ world: World) {
         let broken: String?
         switch promise {
-        case .leaves(let node): broken = isStaying(node) ? "node \(node) stays" : nil
+        case .leaves(let node): broken = isStaying(node) ? "node \(node) is not leaving" : nil
         case .gone(let topic, let ranges):
             let range = ranges.first {
                 !world.ledger.areGone(topic, $0.lowerBound, before: $0.upperBound)
             }
-            broken = range.map { "some of \($0) are in \(topic)" }
+            broken = range.map { "some of \($0) are still in \(topic)" }
         }
         require(
             broken == nil,
-            "what is done is committed",
-            "a command was said to be done, and \(broken ?? "")"
+            "confirmed commands are committed",
+            "a command was confirmed, but \(broken ?? "")"
         )
     }
 }

@@ -18,7 +18,7 @@ extension World {
                 checker.require(
                     found == nil,
                     "erased",
-                    "\(machine.name) still has message \(found?.number ?? 0) of keys in \(path), at byte"
+                    "\(machine.name) still has erased message \(found?.number ?? 0) in \(path), at byte"
                         + " \(found?.offset ?? 0)"
                 )
             }

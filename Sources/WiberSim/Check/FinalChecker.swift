@@ -77,7 +77,7 @@ extension World {
             checker.require(
                 chunks.last?.header.index ?? .zero == view.applied,
                 "log",
-                "\(machine.name) has \(view.name) up to \(chunks.last?.id ?? .zero), and applied"
+                "\(machine.name) has \(view.name) up to \(chunks.last?.id ?? .zero), but applied"
                     + " \(view.applied)"
             )
             for chunk in chunks {
@@ -86,7 +86,7 @@ extension World {
                 checker.require(
                     group.entries[place].checksum == chunk.header.checksum,
                     "replicas are equal",
-                    "\(machine.name) holds other bytes at \(chunk.id) of \(view.name)"
+                    "\(machine.name) has different bytes at \(chunk.id) of \(view.name)"
                 )
                 checkMessages(of: chunk, view, machine)
             }
@@ -108,7 +108,7 @@ extension World {
             checker.require(
                 text?.isSame(as: message.body.payload) ?? false,
                 "replicas are equal",
-                "\(machine.name) holds another \(message.sequence) of \(view.name)"
+                "\(machine.name) has a different message \(message.sequence) in \(view.name)"
             )
             return true
         }
@@ -122,7 +122,8 @@ extension World {
             checker.require(
                 ledger.areGone(view.name, missing, before: end),
                 "erased is gone",
-                "\(machine.name) lacks a message of \(view.name) from \(missing) to \(end)"
+                "\(machine.name) is missing a message of \(view.name) between \(missing) and"
+                    + " \(end)"
             )
         }
         chunk.forEachMessage { message in
@@ -141,7 +142,11 @@ extension World {
                 canMove || voters.contains { $0.node == machine.id }
             }
             let firsts = Set(holders.compactMap { $0.core?.view(of: topic)?.firstSequence })
-            checker.require(firsts.count <= 1, "retention", "\(topic) begins at \(firsts)")
+            checker.require(
+                firsts.count <= 1,
+                "retention",
+                "the replicas of \(topic) start at different sequences: \(firsts)"
+            )
         }
     }
 
@@ -172,7 +177,8 @@ extension World {
                 checker.require(
                     isGone == (keys.gone[sequence] != nil),
                     "removed",
-                    "\(machine.name) holds \(sequence) of keys for \(isGone == true ? "gone" : "there")"
+                    "\(machine.name) treats message \(sequence) of topic keys as"
+                        + " \(isGone == true ? "deleted" : "present")"
                 )
             }
         }

@@ -36,7 +36,8 @@ extension World {
         checker.require(
             view.configuration.isQuorum { heard.contains($0) },
             "a leader has a quorum",
-            "\(machine.name) leads \(view.name) in term \(view.term) and has heard of \(heard) only"
+            "\(machine.name) leads \(view.name) in term \(view.term) but has heard only from"
+                + " \(heard)"
         )
     }
 }

@@ -16,7 +16,7 @@ extension SafetyChecker {
                 require(
                     topic.gone[next] != nil,
                     "archive",
-                    "message \(next) of short has gone, and the archive does not have it"
+                    "message \(next) of topic short has expired but is not in the archive"
                 )
                 if violation != nil { return }
                 next += 1
@@ -33,7 +33,7 @@ extension SafetyChecker {
                     if violation != nil { return }
                 }
             } catch {
-                return require(false, "archive", "\(part.name) of short is damaged: \(error)")
+                return require(false, "archive", "\(part.name) of topic short is damaged: \(error)")
             }
             next = part.through.rawValue + 1
         }
@@ -49,7 +49,7 @@ extension SafetyChecker {
             return require(
                 topic.gone[sequence] != nil,
                 "archive",
-                "\(part.name) of short lacks message \(sequence)"
+                "\(part.name) of topic short is missing message \(sequence)"
             )
         }
         let payload = message.body.withUnsafeBytes { bytes in
@@ -58,7 +58,7 @@ extension SafetyChecker {
         require(
             topic.gone[sequence] == nil && payload == topic.texts[sequence],
             "archive",
-            "\(part.name) of short has another \(sequence)"
+            "\(part.name) of topic short has a different message \(sequence)"
         )
     }
 }

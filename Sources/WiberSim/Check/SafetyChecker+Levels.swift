@@ -15,13 +15,14 @@ extension SafetyChecker {
         require(
             view.onDisk <= machine.levels.max,
             "levels",
-            "\(machine.name) works at feature level \(view.onDisk) and knows \(machine.levels)"
+            "\(machine.name) runs at feature level \(view.onDisk) but supports only"
+                + " \(machine.levels)"
         )
         if view.applied > level { raised(to: view, machine, world) }
         require(
             view.inForce <= level,
             "levels",
-            "feature level \(view.inForce) is in force on \(machine.name), and the cluster is at"
+            "feature level \(view.inForce) is active on \(machine.name), but the cluster is at"
                 + " \(level)"
         )
     }
@@ -36,8 +37,9 @@ extension SafetyChecker {
             require(
                 node.told ?? .base >= level && known >= level,
                 "levels",
-                "the cluster goes to feature level \(level), and node \(node.id) has told"
-                    + " \(node.told.map { "\($0)" } ?? "nothing") and known up to \(known)"
+                "the cluster rises to feature level \(level), but node \(node.id) announced"
+                    + " \(node.told.map { "\($0)" } ?? "nothing") and has supported at most"
+                    + " \(known)"
             )
         }
     }

@@ -35,9 +35,9 @@ extension SafetyChecker {
         // What cannot be read for a moment is had from others, too.
         require(
             machine.isDamaged || machine.disk.unreadable != nil || recovery.impaired.isEmpty,
-            "undamaged is whole",
-            "\(machine.name) starts with groups \(recovery.impaired) damaged, and nothing was done to"
-                + " its disk: \(recovery.impairedBy)"
+            "undamaged disks recover intact",
+            "\(machine.name) starts with damaged groups \(recovery.impaired), but no damage"
+                + " was injected: \(recovery.impairedBy)"
         )
         // Groups that the process before made whole, and did not come to use.
         let healed = machine.impaired.intersection(recovery.groups.map(\.id))
@@ -53,14 +53,14 @@ extension SafetyChecker {
                 isVoteKept || machine.damageCount > 1,
                 "durable vote",
                 "\(machine.name) starts with term \(group.term) and vote \(group.votedFor) in"
-                    + " group \(group.id), and had promised \(before)"
+                    + " group \(group.id), but had acknowledged \(before)"
             )
             let unseen = machine.unseen[group.id] ?? .init(.max)
             require(
                 group.last.index >= min(before.through, unseen) || group.last.term > before.logTerm
                     || machine.isDamaged,
                 "durable log",
-                "\(machine.name) starts group \(group.id) with \(group.last), and had promised"
+                "\(machine.name) starts group \(group.id) with \(group.last), but had acknowledged"
                     + " \(before)"
             )
             if healed.contains(group.id) {
@@ -72,7 +72,7 @@ extension SafetyChecker {
                 group.last.index >= min(sealed.through, unseen) || group.last.term > sealed.logTerm
                     || machine.damageCount > 1,
                 "sealed log",
-                "\(machine.name) starts group \(group.id) with \(group.last), and a later batch"
+                "\(machine.name) starts group \(group.id) with \(group.last), but a later batch"
                     + " had followed \(sealed)"
             )
             machine.durable[group.id] = DurableState(
@@ -102,7 +102,7 @@ extension SafetyChecker {
         require(
             holders.count > replicas.count / 2,
             "durable log",
-            "\(machine.name) repaired group \(id) up to \(last), and had promised \(before)"
+            "\(machine.name) repaired group \(id) up to \(last), but had acknowledged \(before)"
         )
     }
 
@@ -173,8 +173,8 @@ extension SafetyChecker {
         require(
             peek.term <= disk.term,
             "term is durable",
-            "\(machine.name) speaks of term \(peek.term) in group \(peek.group), and its disk of"
-                + " \(disk.term)"
+            "\(machine.name) sends term \(peek.term) in group \(peek.group), but its disk"
+                + " has \(disk.term)"
         )
         switch peek.promise {
         case .nothing, .term: break
@@ -186,12 +186,12 @@ extension SafetyChecker {
                 disk.term > peek.term || isVote,
                 "vote is durable",
                 "\(machine.name) votes for \(candidate.name) in term \(peek.term) of group"
-                    + " \(peek.group), and its disk says \(disk)"
+                    + " \(peek.group), but its disk has \(disk)"
             )
             let before = groups[peek.group]?.votes[peek.term]?[machine.place] ?? candidate.place
             require(
                 before == candidate.place,
-                "one vote a term",
+                "one vote per term",
                 "\(machine.name) votes for m\(before + 1) and m\(candidate.place + 1) in term"
                     + " \(peek.term) of group \(peek.group)"
             )
@@ -200,7 +200,7 @@ extension SafetyChecker {
             require(
                 index <= disk.through,
                 "acknowledged is durable",
-                "\(machine.name) acknowledges \(index) of group \(peek.group), and its disk has"
+                "\(machine.name) acknowledges \(index) of group \(peek.group), but its disk has"
                     + " \(disk.through)"
             )
         }

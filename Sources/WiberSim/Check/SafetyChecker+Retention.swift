@@ -30,7 +30,8 @@ extension SafetyChecker {
         require(
             time + Settings.shortAge < bound,
             "retention",
-            "message \(first - 1) of \(view.name) of \(time) has expired, and it is \(bound) at most"
+            "message \(first - 1) of \(view.name), stored at \(time), expired early: the"
+                + " time is at most \(bound)"
         )
     }
 }

@@ -11,8 +11,8 @@ extension SafetyChecker {
             require(
                 chunk.map { isCommitted($0, snapshot.group) } ?? false,
                 "a snapshot is committed",
-                "\(machine.name) sends group \(snapshot.group) from"
-                    + " \(chunk.map { "\($0.id)" } ?? "nothing") on, whose \(what) nobody has committed"
+                "\(machine.name) sends a snapshot of group \(snapshot.group) from"
+                    + " \(chunk.map { "\($0.id)" } ?? "nothing") whose \(what) is not committed"
             )
         }
     }

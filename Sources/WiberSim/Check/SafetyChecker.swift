@@ -115,7 +115,7 @@ final class SafetyChecker {
         }
         require(
             view.commit >= before.commit && view.applied >= before.applied,
-            "commit moves on",
+            "commit index never decreases",
             "\(machine.name) went back to commit \(view.commit) in \(view.name)"
         )
         require(view.applied <= view.commit, "applied", "\(machine.name) applied \(view.applied)")
@@ -166,7 +166,7 @@ final class SafetyChecker {
         require(
             own == nil && index < view.last.index || own == group.entries[last].term,
             "leader completeness",
-            "\(machine.name) leads \(view.name) in term \(view.term) and lacks entry"
+            "\(machine.name) leads \(view.name) in term \(view.term) but lacks entry"
                 + " \(index)/\(group.entries[last].term), which is committed"
         )
     }
@@ -216,8 +216,8 @@ final class SafetyChecker {
                 require(
                     entry.checksum == chunk.header.checksum && entry.term == chunk.header.term,
                     "state machine safety",
-                    "\(machine.name) applies \(chunk.id) of \(view.name), others applied"
-                        + " \(index)/\(entry.term) or other bytes"
+                    "\(machine.name) applies \(chunk.id) of \(view.name), but other nodes applied"
+                        + " \(index)/\(entry.term) or different bytes"
                 )
                 continue
             }
@@ -267,7 +267,7 @@ final class SafetyChecker {
             require(
                 chunk.header.liveMessages <= quota,
                 "quota",
-                "\(chunk.id) of keys leaves \(chunk.header.liveMessages) messages of \(quota)"
+                "\(chunk.id) leaves \(chunk.header.liveMessages) messages, over the quota of \(quota)"
             )
         }
         chunk.forEachMessage { message in

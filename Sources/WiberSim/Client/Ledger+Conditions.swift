@@ -54,7 +54,7 @@ extension Ledger {
         if let last = conditions.lastSequence {
             conditionsMet += 1
             guard last == sequence - 1 else {
-                return "\(publish.text) is at \(sequence), and was to follow \(last)"
+                return "\(publish.text) is at \(sequence), but had to follow \(last)"
             }
         }
         guard let last = conditions.lastSubjectSequence else { return nil }
@@ -63,7 +63,7 @@ extension Ledger {
         let newest = dependent.earlier.last { $0 == last || !topic.leaving.contains($0) } ?? 0
         return newest == last
             ? nil
-            : "\(publish.text) is at \(sequence), and was to follow \(last) in \(publish.subject ?? ""),"
+            : "\(publish.text) is at \(sequence), but had to follow \(last) in \(publish.subject ?? ""),"
                 + " where \(newest) was the newest"
     }
 }

@@ -49,7 +49,7 @@ extension Ledger {
             for sequence in removal.first.rawValue..<removal.end.rawValue {
                 if removal.isErasing {
                     guard topic.asked.contains(sequence) else {
-                        return "\(sequence) of \(name) is erased, and nobody wanted that"
+                        return "message \(sequence) of \(name) was erased without a request"
                     }
                     topic.erased.insert(sequence)
                     if topic.live[sequence] == nil { continue }  // It had gone before.
@@ -61,7 +61,7 @@ extension Ledger {
         }
         let left = passFront(topic, chunk)
         if let last = left.last, name != "short", last >= topic.rolledUpAll {
-            return "\(last) of \(name) is left behind"
+            return "message \(last) of \(name) should have been removed"
         }
         for dependent in dependents {
             if let problem = brokenCondition(of: dependent, topic) { return problem }
@@ -89,7 +89,7 @@ extension Ledger {
         return isRight
             ? nil
             : "\(chunk.id) of \(name) says \(header.liveMessages) messages of \(header.liveBytes) bytes"
-                + " from \(header.firstSequence) on, and there are \(topic.live.count) of"
+                + " from \(header.firstSequence) on, but there are \(topic.live.count) of"
                 + " \(topic.liveBytes)"
     }
 
@@ -106,7 +106,7 @@ extension Ledger {
         _ time: UInt64
     ) -> String? {
         guard let message = topic.live.removeValue(forKey: sequence) else {
-            return "\(sequence) is removed, and is not there"
+            return "removal of nonexistent message \(sequence)"
         }
         topic.liveBytes -= message.length
         let newer = topic.bySubject[message.subject, default: []].filter { $0 > sequence }
@@ -114,13 +114,13 @@ extension Ledger {
         topic.gone[sequence] = applied
         let isTooMuch = limit.map { UInt64(newer.count) >= $0 } ?? false
         if let floor = topic.floor, sequence >= floor {
-            return "\(sequence) is removed, and the floor is \(floor)"
+            return "removal of message \(sequence) despite the retention hold at \(floor)"
         }
         let isOver = message.end.map { $0 < time + timeSlack } ?? false
         let isAsked = topic.asked.contains(sequence)
         if isOver || isAsked { topic.leaving.insert(sequence) }
         return isTooMuch || isOver || isAsked || topic.takenAlong.contains(sequence)
-            ? nil : "\(sequence) is removed, and nobody wanted that"
+            ? nil : "unrequested removal of message \(sequence)"
     }
 
     /// Whether no subject has more messages than it may have, but for those from `floor` on.

@@ -25,7 +25,7 @@ extension Ledger {
             var found = BackedUp(time: message.time.rawValue, body: [])
             message.body.encode(into: &found.body)
             guard restores[name]?[sequence] == found else {
-                problem = "\(sequence) of \(name) is not what the backup has there"
+                problem = "message \(sequence) of \(name) differs from the backup"
                 return false
             }
             topic.texts[sequence] = found.text
@@ -45,7 +45,7 @@ extension Ledger {
         left += passFront(topic, chunk)
         // Its limits hold again once it is whole.
         if let lost = left.first, unfinishedRestores.contains(name) {
-            problem = "\(lost) leaves \(name), which is not whole yet"
+            problem = "message \(lost) is removed from \(name) before its restore has finished"
         }
         return problem ?? statisticsProblem(name, topic, chunk)
     }

@@ -132,15 +132,15 @@ final class Ledger {
         let known = topics[topic]
         if let other = known?.sequences[MessageText(bytes)], time - other.time < dedupWindow(topic)
         {
-            return "\(text) is stored at \(other.sequence), too,"
-                + " \((time - other.time) / 1_000_000) ms of log time before"
+            return "\(text) was already stored at \(other.sequence),"
+                + " \((time - other.time) / 1_000_000) ms of log time earlier"
         }
         guard let publish = publishes[topic]?[MessageText(bytes)] else {
             return "\(text) was never published"
         }
-        if publish.outcome == .refused { return "\(text) was refused, and is stored" }
+        if publish.outcome == .refused { return "\(text) was refused but is stored" }
         if !publish.isRepeatable, publish.order < known?.orders[publish.connection] ?? 0 {
-            return "\(text) is behind what its connection had sent later"
+            return "\(text) is stored after a message that its connection sent later"
         }
         let last = known?.last ?? 0
         guard sequence == last + 1 else { return "\(text) follows \(last)" }
@@ -155,7 +155,7 @@ final class Ledger {
             publish.outcome = .stored(sequence)
             return publish.sentAt <= before.notBefore
                 ? nil
-                : "\(publish.text) was acknowledged by \(topic), which ended as nobody used it"
+                : "\(publish.text) was acknowledged by \(topic), which was deleted as idle"
         }
         let bytes = topics[topic]?.texts[sequence]
         guard bytes == publish.bytes else {
@@ -167,7 +167,7 @@ final class Ledger {
                 + " \(publish.acknowledgedBefore) had been acknowledged before it was sent"
         }
         if isDuplicate, !publish.isRepeatable {
-            return "\(publish.text) was taken for a duplicate in \(topic)"
+            return "\(publish.text) was wrongly treated as a duplicate in \(topic)"
         }
         publish.outcome = .stored(sequence)
         acknowledgedCount += 1
@@ -183,7 +183,7 @@ final class Ledger {
         let used = publishes[name]?.values.first { publish in
             if case .stored = publish.outcome { publish.sentAt > use } else { false }
         }
-        return used.map { "\(name) ended although it had just taken \($0.text)" }
+        return used.map { "\(name) was deleted as idle although it had just stored \($0.text)" }
     }
 
     /// A client is told that its message is not stored; returns what is wrong with that.
@@ -194,7 +194,7 @@ final class Ledger {
         guard let found = topics[publish.topic]?.sequences[MessageText(publish.bytes)] else {
             return nil
         }
-        return "\(publish.text) was refused, and is at \(found.sequence) of \(publish.topic)"
+        return "\(publish.text) was refused but is stored at \(found.sequence) of \(publish.topic)"
     }
 
     func unknown(_ publish: Publish) {

@@ -93,7 +93,11 @@ extension SimClient {
         guard words.contains("error") else {
             let place = words.firstIndex(of: "seq").map { $0 + 1 } ?? words.count
             let sequence = place < words.count ? UInt64(words[place]) : nil
-            world.checker.require(sequence != nil, "reply", "\(name) was told \(text)")
+            world.checker.require(
+                sequence != nil,
+                "reply",
+                "\(name) got the unexpected reply \(text)"
+            )
             return .stored(sequence ?? 0, isDuplicate: words.contains("duplicate"))
         }
         if text.contains("may or may not be stored") { return .unknown }
@@ -107,7 +111,7 @@ extension SimClient {
             world.checker.require(
                 isRight,
                 "stale read",
-                "\(name) was told that \(last) is the last of \(publish.topic) for \(conditions), and"
+                "\(name) was told that \(last) is the last of \(publish.topic) for \(conditions), but"
                     + " \(publish.acknowledgedBefore) had been acknowledged before"
             )
         }

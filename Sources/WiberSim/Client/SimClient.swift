@@ -230,7 +230,7 @@ final class SimClient {
 
     func replyToNothing(_ line: ArraySlice<UInt8>, _ world: World) -> Request? {
         let text = String(decoding: line, as: UTF8.self)
-        world.checker.require(false, "reply", "\(name) got a reply to nothing: \(text)")
+        world.checker.require(false, "reply", "\(name) got a reply without a request: \(text)")
         return nil
     }
 
@@ -296,7 +296,8 @@ final class SimClient {
             return world.checker.require(
                 !line.starts(with: "ERR NO_TOPIC".utf8) || request.acknowledged == 0,
                 "stale read",
-                "\(name) was told that there is no \(topic), which had taken \(request.acknowledged)"
+                "\(name) was told that \(topic) does not exist, but it had acknowledged"
+                    + " \(request.acknowledged)"
             )
         }
         var last: UInt64 = 0
@@ -325,7 +326,7 @@ final class SimClient {
                 before: request.acknowledged + 1
             ),
             "stale read",
-            "\(name) read \(topic) up to \(last), and \(request.acknowledged) had been acknowledged before"
+            "\(name) read \(topic) up to \(last), but \(request.acknowledged) had been acknowledged before"
         )
     }
 
@@ -342,7 +343,7 @@ final class SimClient {
             data.withUnsafeBytes { stored?.isSame(as: $0) ?? false },
             check,
             "\(name) got \(String(decoding: data, as: UTF8.self)) at \(sequence) of \(topic), where"
-                + " \(stored.map { String(decoding: $0, as: UTF8.self) } ?? "nothing") is"
+                + " \(stored.map { String(decoding: $0, as: UTF8.self) } ?? "nothing") is stored"
         )
     }
 
@@ -365,7 +366,7 @@ final class SimClient {
         world.checker.require(
             isNext ?? true,
             "subscription",
-            "\(name) got \(sequence) of \(topic) where \(next ?? 0) was due"
+            "\(name) got \(sequence) of \(topic) where \(next ?? 0) was expected"
         )
         subscriptions[place].next = sequence + 1
     }

@@ -13,8 +13,9 @@ package struct ExplorationReport: Equatable, Sendable, CustomStringConvertible {
 
     /// Two lines at most, and the trace of a violation.
     package var description: String {
-        let extent = isComplete ? "all" : "not all"
-        let counts = "\(states) states, \(transitions) transitions, depth \(depth), \(extent) seen"
+        let extent = isComplete ? "complete" : "incomplete"
+        let counts =
+            "\(states) states, \(transitions) transitions, depth \(depth), search \(extent)"
         guard let violation else { return counts }
         return "\(counts)\n\(violation)"
     }

@@ -107,14 +107,14 @@ extension RaftWorld {
         case .deliver(let place): "deliver \(letters[place].summary)"
         case .duplicate(let place): "deliver and keep \(letters[place].summary)"
         case .drop(let place): "lose \(letters[place].summary)"
-        case .write(let place): "\(place + 1) has written"
+        case .write(let place): "\(place + 1) finishes a disk write"
         case .timeout(let place, let other):
             "\(place + 1) times out" + (other.map { ", asks \($0 + 1) for a pre-vote" } ?? "")
         case .resign(let place): "\(place + 1) finds no quorum"
-        case .retry(let place): "\(place + 1) asks again"
-        case .propose(let place): "\(place + 1) takes an entry"
+        case .retry(let place): "\(place + 1) retries"
+        case .propose(let place): "\(place + 1) accepts a proposal"
         case .crash(let place, let appends, let hardStates):
-            "\(place + 1) crashes, \(appends) appends and \(hardStates) hard states got to disk"
+            "\(place + 1) crashes, \(appends) appends and \(hardStates) hard states reached the disk"
         case .restart(let place): "\(place + 1) restarts"
         }
     }

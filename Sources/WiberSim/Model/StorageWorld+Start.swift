@@ -17,7 +17,7 @@ extension StorageWorld {
         let found = ModelRecovery(replica.disk, breaking: broken)
         guard let vote = found.vote ?? (keeps(.refusedWithoutSlot) ? nil : ModelVote()) else {
             replicas[place].role = .refused
-            if spent.rots == 0 { fail("\(place + 1) refuses to start, and nothing has rotted") }
+            if spent.rots == 0 { fail("\(place + 1) refuses to start, but nothing is corrupted") }
             return
         }
         replica.role = .starting

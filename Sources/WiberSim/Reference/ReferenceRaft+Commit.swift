@@ -25,7 +25,7 @@ extension ReferenceRaft {
         _ before: ReferenceRaft
     ) throws(RaftRefusal) {
         try require(index >= commitIndex, .commit) { "goes from \(commitIndex) to \(index)" }
-        try require(index <= lastIndex, .commit) { "commits \(index), and has \(last)" }
+        try require(index <= lastIndex, .commit) { "commits \(index), but its log ends at \(last)" }
         if case .received(.append(let request), let node) = input { verify(request, from: node) }
         guard index > commitIndex else { return }
         // Who led and is told otherwise in this step follows already.
@@ -36,10 +36,10 @@ extension ReferenceRaft {
                 throw RaftRefusal(rule: .commit, text: "\(id) commits \(index) by itself")
             }
             try require(request.term == currentTerm && index <= request.commit, .commit) {
-                "commits \(index), and was told \(request.commit)"
+                "commits \(index), but the leader's commit index is \(request.commit)"
             }
             try require(index <= verified, .commit) {
-                "commits \(index), and only \(verified) is the leader's"
+                "commits \(index), but matches the leader only up to \(verified)"
             }
         }
         commitIndex = index

@@ -11,7 +11,7 @@ extension ReferenceRaft {
         switch effect {
         case .persist(let state):
             try require(state == hardState, .persistentState) {
-                "makes \(state) durable, and has \(hardState)"
+                "makes \(state) durable, but has \(hardState)"
             }
             if toldDurable != nil { onTheirWay.append((state, lastIndex)) }
         case .appendControl(let entry, let kind): try appendControl(entry, kind)
@@ -22,12 +22,14 @@ extension ReferenceRaft {
             try checkAppend(request, to: node, led: led)
             let isNext = request.previous.index.next == from && from <= through
             try require(isNext && through <= lastIndex, .messages) {
-                "sends \(from) to \(through) behind \(request.previous)"
+                "sends \(from) to \(through) after \(request.previous)"
             }
         case .readReady(let context, let index):
             try checkRead(context, index, commit: step.after.commitIndex)
         case .committed(let through):
-            try require(through <= lastIndex, .commit) { "commits \(through), and has \(last)" }
+            try require(through <= lastIndex, .commit) {
+                "commits \(through), but its log ends at \(last)"
+            }
         case .role, .readFailed, .configuration, .transferEnded, .snapshotNeeded: break
         }
     }
@@ -42,7 +44,7 @@ extension ReferenceRaft {
             throw RaftRefusal(rule: .reads, text: "\(id) reads for \(context) as a \(role)")
         }
         try require(index >= read.index && index <= commit, .reads) {
-            "reads at \(index), and \(read.index) was committed before it was asked"
+            "reads at \(index), but \(read.index) was committed before the request"
         }
         // Only then a leader knows what is committed (§8).
         let hasCommittedOwn = term(at: commit) == currentTerm
@@ -63,9 +65,9 @@ extension ReferenceRaft {
         _ entry: EntryID,
         _ kind: EntryKind
     ) throws(RaftRefusal) {
-        try require(role == .leader, .leaderAppendOnly) { "makes \(entry) as a \(role)" }
+        try require(role == .leader, .leaderAppendOnly) { "appends \(entry) as a \(role)" }
         let next = EntryID(index: lastIndex.next, term: currentTerm)
-        try require(entry == next, .leaderAppendOnly) { "makes \(entry), and \(next) is next" }
+        try require(entry == next, .leaderAppendOnly) { "appends \(entry), but \(next) is next" }
         if case .configuration(let new) = kind {
             let current = configuration
             let isLeaving = current.isJoint && !new.isJoint && new.voters == current.voters
@@ -84,16 +86,19 @@ extension ReferenceRaft {
         _ input: Input
     ) throws(RaftRefusal) {
         guard case .received(.append(let request), _) = input, request.term == currentTerm else {
-            throw RaftRefusal(rule: .consistencyCheck, text: "\(id) takes what nobody sent")
+            throw RaftRefusal(
+                rule: .consistencyCheck,
+                text: "\(id) accepts entries that were never sent"
+            )
         }
-        try require(role != .leader, .leaderAppendOnly) { "takes entries and leads" }
+        try require(role != .leader, .leaderAppendOnly) { "accepts entries as the leader" }
         let previous = request.previous
         try require(hasHad(previous.index, previous.term), .consistencyCheck) {
-            "takes entries behind \(previous), and has \(last)"
+            "accepts entries after \(previous), but its log ends at \(last)"
         }
         let end = previous.index.rawValue + UInt64(request.entries.count)
         try require(from > previous.index && through.rawValue == end, .consistencyCheck) {
-            "takes \(from) to \(through) of an append from \(previous) to \(end)"
+            "accepts \(from) to \(through) of an append from \(previous) to \(end)"
         }
         var index = previous.index.next
         while index < from {
@@ -102,9 +107,9 @@ extension ReferenceRaft {
             index = index.next
         }
         let conflicts = term(at: from) != request.term(at: from)
-        try require(conflicts, .truncation) { "deletes \(from), which it has" }
+        try require(conflicts, .truncation) { "deletes \(from) without a conflict" }
         try require(from > commitIndex, .truncation) {
-            "deletes \(from), and \(commitIndex) is committed"
+            "deletes \(from), but \(commitIndex) is committed"
         }
         log.removeSubrange(place(of: from)...)
         loseDurable(from: from)
@@ -131,37 +136,41 @@ extension ReferenceRaft {
             try checkTerm(term)
             let match = matchIndex[node] ?? .zero
             try require(role == .leader && match == lastIndex, .messages) {
-                "hands over to \(node), which has \(match) of \(last)"
+                "transfers leadership to \(node), which has \(match) of \(last)"
             }
         case .stepDown(let term):
             // The step may have brought a later term already.
-            try require(term == led, .messages) { "steps down from \(term), and did not lead it" }
+            try require(term == led, .messages) { "steps down from \(term), but did not lead it" }
             try require(durableHardState.term >= term, .durableBeforeAnswer) {
-                "steps down from \(term), and its disk has \(durableHardState.term)"
+                "steps down from \(term), but its disk has \(durableHardState.term)"
             }
         case .confirm(let term, let round):
             try checkTerm(term)
             try require(role == .leader || led != nil, .messages) {
-                "asks to be confirmed as a \(role)"
+                "requests leadership confirmation as a \(role)"
             }
             self.round = max(self.round, round)
         case .confirmed(let term, _):
             try checkTerm(term)
-            try require(role != .leader, .messages) { "confirms \(node) and leads" }
+            try require(role != .leader, .messages) {
+                "confirms \(node) while it is the leader itself"
+            }
         }
     }
 
     /// What is said of a term is said when that term is on the disk.
     private func checkTerm(_ term: Term) throws(RaftRefusal) {
-        try require(term == currentTerm, .messages) { "speaks of term \(term) in \(currentTerm)" }
+        try require(term == currentTerm, .messages) { "sends term \(term) in \(currentTerm)" }
         try require(durableHardState.term >= term, .durableBeforeAnswer) {
-            "speaks of term \(term), and its disk of \(durableHardState.term)"
+            "sends term \(term), but its disk has \(durableHardState.term)"
         }
     }
 
     private func checkVoteRequest(_ request: VoteRequest) throws(RaftRefusal) {
         // It may have waited for the disk while the log grew.
-        try require(request.last <= last, .messages) { "claims \(request.last), and has \(last)" }
+        try require(request.last <= last, .messages) {
+            "claims \(request.last), but its log ends at \(last)"
+        }
         if request.isPreVote {
             let isNext = request.term == currentTerm.next
             let isLater = areTermsDivided && request.term > currentTerm
@@ -173,7 +182,7 @@ extension ReferenceRaft {
         try require(
             durableHardState == HardState(term: request.term, votedFor: id),
             .durableBeforeAnswer
-        ) { "stands in \(request.term), and its disk has \(durableHardState)" }
+        ) { "campaigns in term \(request.term), but its disk has \(durableHardState)" }
     }
 
     private func checkVote(
@@ -185,14 +194,14 @@ extension ReferenceRaft {
         if response.isPreVote {
             guard case .received(.voteRequest(let request), node) = input else { return }
             return try require(isUpToDate(request.last) && role != .leader, .votes) {
-                "would vote for \(request.last) as a \(role), and has \(last)"
+                "would vote for \(request.last) as a \(role), but its log ends at \(last)"
             }
         }
         try checkTerm(response.term)
         let promised = HardState(term: response.term, votedFor: node)
-        try require(hardState == promised, .votes) { "tells \(node) of a vote, has \(hardState)" }
+        try require(hardState == promised, .votes) { "grants \(node) a vote, but has \(hardState)" }
         try require(durableHardState == promised, .durableBeforeAnswer) {
-            "tells \(node) of a vote in \(response.term), its disk has \(durableHardState)"
+            "grants \(node) a vote in \(response.term), but its disk has \(durableHardState)"
         }
     }
 
@@ -204,7 +213,7 @@ extension ReferenceRaft {
         try checkTerm(request.term)
         try require(role == .leader || led != nil, .messages) { "sends entries as a \(role)" }
         try require(term(at: request.previous.index) == request.previous.term, .messages) {
-            "sends behind \(request.previous), which it does not have"
+            "sends entries after \(request.previous), which it does not have"
         }
         try require(request.commit <= lastIndex, .commit) {
             "tells \(node) that \(request.commit) is committed"
@@ -219,11 +228,11 @@ extension ReferenceRaft {
     ) throws(RaftRefusal) {
         try checkTerm(response.term)
         try require(response.match <= durableIndex, .durableBeforeAnswer) {
-            "acknowledges \(response.match), and its disk has \(durableIndex)"
+            "acknowledges \(response.match), but its disk has \(durableIndex)"
         }
         if case .received(.append(let request), node) = input { verify(request, from: node) }
         try require(response.match <= verified && response.verified <= verified, .consistencyCheck)
-        { "acknowledges \(response.verified), and only \(verified) is the leader's" }
+        { "acknowledges \(response.verified), but matches the leader only to \(verified)" }
         guard response.isRejected, response.refused > .zero,
             case .received(.append(let request), node) = input
         else { return }

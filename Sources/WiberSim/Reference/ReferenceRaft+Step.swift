@@ -63,7 +63,7 @@ extension ReferenceRaft {
             var isTold = false
             if case .received(let message, _) = input { isTold = message.spreads(state.term) }
             try require(isCandidacy || isTold, .terms) {
-                "goes from \(hardState) to \(state), and nobody told it to"
+                "goes from \(hardState) to \(state) without cause"
             }
             forgetTerm()
             currentTerm = state.term
@@ -74,13 +74,13 @@ extension ReferenceRaft {
         }
         if state.votedFor != id {
             guard case .received(.voteRequest(let request), let candidate) = input else {
-                throw RaftRefusal(rule: .votes, text: "\(id) votes, and nobody asked it")
+                throw RaftRefusal(rule: .votes, text: "\(id) votes without a request")
             }
             let isAsked =
                 candidate == state.votedFor && request.term == currentTerm && !request.isPreVote
-            try require(isAsked, .votes) { "votes for \(state.votedFor), who did not ask" }
+            try require(isAsked, .votes) { "votes for \(state.votedFor) without a request" }
             try require(isUpToDate(request.last), .votes) {
-                "votes for \(candidate) with \(request.last), and has \(last)"
+                "votes for \(candidate) with \(request.last), but its own log ends at \(last)"
             }
         }
         votedFor = state.votedFor
@@ -106,13 +106,14 @@ extension ReferenceRaft {
         role = new
         switch new {
         case .follower: break
-        case .preCandidate: try require(old != .leader, .elections) { "asks, and leads" }
+        case .preCandidate:
+            try require(old != .leader, .elections) { "starts a pre-vote as leader" }
         case .candidate:
             try require(votedFor == id, .elections) { "is a candidate and votes \(votedFor)" }
         case .leader:
             guard old != .leader else { return }
             try require(votedFor == id && durableHardState == hardState, .elections) {
-                "leads with \(hardState), and its disk has \(durableHardState)"
+                "leads with \(hardState), but its disk has \(durableHardState)"
             }
             granted.insert(id)
             try require(Self.isMajority(of: configuration, granted.contains), .elections) {
@@ -128,7 +129,7 @@ extension ReferenceRaft {
         let after = step.after
         try require(after.last == last, .state) { "has a log to \(after.last), not to \(last)" }
         try require(after.configuration == configuration, .configurations) {
-            "goes by \(after.configuration), and its log by \(configuration)"
+            "uses \(after.configuration), but its log has \(configuration)"
         }
         if hardState != before.hardState {
             try require(step.effects.contains(.persist(hardState)), .persistentState) {

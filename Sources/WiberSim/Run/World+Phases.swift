@@ -93,7 +93,7 @@ extension World {
             let isKept = after[group].map { $0 == (place, term) } ?? false
             checker.require(
                 isKept,
-                "a heard leader is kept",
+                "a reachable leader is kept",
                 "n\(place + 1) led group \(group) in term \(term), and a quorum heard it; later:"
                     + " \(after[group].map { "n\($0.place + 1) in term \($0.term)" } ?? "nobody")"
             )
@@ -150,7 +150,7 @@ extension World {
         checker.require(
             isAnswered,
             check,
-            "nothing could be published by \(missing): \(unsettled)"
+            "these clients could not publish \(missing): \(unsettled)"
         )
     }
 

@@ -123,23 +123,24 @@ extension World {
     /// It has all that was there when it was asked for, and nothing that had gone.
     private func problem(with backup: SimBackup) -> String? {
         guard let next = backup.contents?.nextSequence.rawValue else {
-            return "it has no beginning"
+            return "the backup has no header"
         }
         guard next > backup.acknowledged else {
-            return "it ends before \(next), and \(backup.acknowledged) had been acknowledged"
+            return
+                "the backup ends before \(next), but \(backup.acknowledged) had been acknowledged"
         }
         let topic = ledger.topic(backup.topic)
         for sequence in 1..<next {
             let removal = topic.gone[sequence]
             if let message = backup.messages[sequence] {
                 guard message.text == topic.texts[sequence] else {
-                    return "it has another \(sequence)"
+                    return "the backup has a different message \(sequence)"
                 }
                 if sequence < backup.first || removal ?? .max <= backup.applied {
-                    return "it has \(sequence), which had gone before"
+                    return "the backup contains \(sequence), which had already been deleted"
                 }
             } else if sequence >= backup.laterFirst, removal ?? .max > backup.laterApplied {
-                return "it lacks \(sequence)"
+                return "the backup is missing message \(sequence)"
             }
         }
         return nil

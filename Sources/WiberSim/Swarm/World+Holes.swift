@@ -104,7 +104,7 @@ extension World {
     var damagedMachines: [Machine] {
         for machine in machines where machine.isDamaged && isIntact(machine) {
             machine.isDamaged = false
-            trace.record("whole again", node: machine.name, [], now)
+            trace.record("repaired", node: machine.name, [], now)
         }
         return machines.filter { $0.isDamaged && !$0.isGone && !hasLeft($0) }
     }

@@ -26,7 +26,7 @@ final class SimArchive: ArchiveStore, @unchecked Sendable {
     func read(_ folder: String, _ name: String, limit: Int) throws(ArchiveError) -> [UInt8] {
         try check("read \(name)")
         guard let bytes = objects[folder]?[name], bytes.count <= limit else {
-            throw .failed(what: "read \(name)", reason: "it is not there")
+            throw .failed(what: "read \(name)", reason: "no such object")
         }
         return bytes
     }

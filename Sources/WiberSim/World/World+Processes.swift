@@ -84,7 +84,7 @@ extension World {
         checker.require(
             machine.isDamaged,
             "start",
-            "\(machine.name) refuses to start, and nothing damaged its disk: \(error)"
+            "\(machine.name) refuses to start, but no damage was injected: \(error)"
         )
         // Whatever happened to topics can be had from others.
         guard case .damaged(let list) = error, machines.count > 1 else { return }
@@ -94,7 +94,7 @@ extension World {
                     || damage.what.contains("the superblock is missing")
             },
             "start",
-            "\(machine.name) refuses to start for what others may have: \(error)"
+            "\(machine.name) refuses to start although other replicas could repair it: \(error)"
         )
     }
 
@@ -170,7 +170,7 @@ extension World {
         checker.require(
             machine.isDamaged,
             "fatal",
-            "\(machine.name) gave up, and nothing damaged its disk: \(reason)"
+            "\(machine.name) gave up, but no damage was injected: \(reason)"
         )
     }
 

@@ -124,13 +124,13 @@ extension EndToEnd {
             #expect(more == "OK \(report.lastSequence + 1)")
             let again = try wiber("restore \(folder)", at: [cluster.nodes[0]])
             #expect(
-                !again.isSuccess && again.errors.contains("restore under another name with --as")
+                !again.isSuccess && again.errors.contains("Restore under another name with --as")
             )
             let clash = try wiber(
                 "restore \(folder) --topic Orders --as copy",
                 at: [cluster.nodes[0]]
             )
-            #expect(!clash.isSuccess && clash.errors.contains("overlaps one of topic Orders"))
+            #expect(!clash.isSuccess && clash.errors.contains("overlaps a subject of topic Orders"))
             let beside = try wiber(
                 "restore \(folder) --topic Orders --as copy --no-subjects --replicas 1",
                 at: [cluster.nodes[0]]
@@ -226,7 +226,10 @@ extension EndToEnd {
                 try refusal("restore \(folder.path) --topic orders --as copy", "damaged")
             }
             try whole.prefix(whole.count - 1).write(to: file)
-            try refusal("backup --verify \(folder.path)", "ends early")
+            try refusal(
+                "backup --verify \(folder.path)",
+                "is incomplete and was probably interrupted"
+            )
             try whole.write(to: file)
             try FileManager.default.removeItem(at: contents)
             try refusal("backup --verify \(folder.path)", "no whole backup")
@@ -270,7 +273,7 @@ extension EndToEnd {
                 "restore \(folder) --topic orders --as x --subject a..b",
                 at: [node]
             )
-            #expect(!bad.isSuccess && bad.errors.contains("a subject is tokens"), "\(bad.errors)")
+            #expect(!bad.isSuccess && bad.errors.contains("Invalid subjects"), "\(bad.errors)")
             let other = try Cluster.started(nodes: 1)
             for words in ["--topic orders", "", ""] {
                 let restored = try wiber("restore \(folder) \(words)", at: other.nodes)

@@ -175,9 +175,9 @@ extension EndToEnd {
                 return (reply.status, reply.text)
             }
             for (json, words) in [
-                (#"{"befor":1}"#, "there is no \\\"befor\\\" here"),
-                (#"{"filter":"notes.eu"}"#, "there is no \\\"filter\\\" here"),
-                (#"{"before":null}"#, "is null: leave it out"), ("[]", "must be such as"),
+                (#"{"befor":1}"#, "Unknown field \\\"befor\\\""),
+                (#"{"filter":"notes.eu"}"#, "Unknown field \\\"filter\\\""),
+                (#"{"before":null}"#, "cannot be null. Omit it"), ("[]", "Invalid request body"),
             ] {
                 let reply = try purge(json)
                 #expect(reply.status == 400 && reply.text.contains(words), "\(json): \(reply)")

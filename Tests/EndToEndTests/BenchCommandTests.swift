@@ -97,7 +97,7 @@ extension EndToEnd {
             #expect(rows.count == 2 && rows.map(\.count) == [11, 11], "\(csv.output)")
             let failures = [
                 (["request", "nobody", "--services", "0"], "wiber bench service"),
-                (["topic", "nobody"], "no topic captures nobody"),
+                (["topic", "nobody"], "No topic captures nobody"),
                 (["pub", "a", "--size", "-1"], "--size"),
                 (["pub", "a", "--size", "2000000"], "Maximum Payload Violation"),
                 (["topic", "a", "--window", "0"], "--window 1 to 65536"),

@@ -32,10 +32,10 @@ extension EndToEnd {
             for (words, text) in [
                 ("topic purge orders", "add --yes"),
                 ("topic purge orders --keep 1 --before 2 --yes", "not both"),
-                ("topic create orders", "there is a topic of this name"),
-                ("topic create o2 --subject orders.eu", "overlaps one of topic orders"),
-                ("topic create o3 --replicas 5", "5 replicas need as many nodes"),
-                ("topic create o4 --max-age 7", "max_age must be a time with its unit"),
+                ("topic create orders", "Topic orders already exists"),
+                ("topic create o2 --subject orders.eu", "overlaps a subject of topic orders"),
+                ("topic create o3 --replicas 5", "Cannot place 5 replicas"),
+                ("topic create o4 --max-age 7", "Invalid max_age: expected a duration with a unit"),
                 ("topic delete orders", "add --yes"),
                 ("topic delete nothing --yes", "Topic 'nothing' does not exist"),
                 ("topic move orders n1 n9", "Node 'n9' does not exist"),
@@ -139,7 +139,7 @@ extension EndToEnd {
                 ("topic remove sessions 4 --yes", "retention hold from sequence 4."),
                 ("pub sessions.a x -H Nats-TTL:soon", "Invalid Nats-TTL: use whole seconds"),
                 ("pub sessions.a x -H Nats-Expected-Last-Msg-Id:z", "wrong last msg ID"),
-                ("topic create s2 --default-ttl 10ms", "less than a second"),
+                ("topic create s2 --default-ttl 10ms", "must be at least 1s"),
                 ("topic create s2 --keep-from 0", "keep_from"),
             ] {
                 let refused = try wiber(words, at: cluster.nodes[0])

@@ -124,7 +124,7 @@ struct LevelTests {
         // Its own disk says so.
         change(lab, 1, to: .old)
         let failure = try #require(lab.machines[1].failure)
-        #expect(failure.contains("the data directory of n2 was written by wiber 0.2"), "\(failure)")
+        #expect(failure.contains("The data directory of n2 was written by wiber 0.2"), "\(failure)")
         #expect(lab.run { lab.publish(node: 0, "news", "b") != nil })
         change(lab, 1, to: .new)
         #expect(lab.run { isReady(lab) })
@@ -138,7 +138,7 @@ struct LevelTests {
         lab.start(2)
         lab.run(for: .seconds(5))
         let core = try #require(lab.machines[2].core)
-        let words = "the cluster is at feature level 2, and node n3 (wiber 0.1) knows 1"
+        let words = "The cluster is at feature level 2, but node n3 (wiber 0.1) supports only 1"
         #expect(core.readiness()?.contains(words) == true, "\(core.readiness() ?? "")")
         #expect(
             lab.story.contains { $0.contains("n1: peer handshake rejected") && $0.contains(words) }
@@ -179,7 +179,7 @@ struct LevelTests {
         ahead.levels = LevelRange(.software, FeatureLevel(rawValue: 3))
         change(lab, 2, to: ahead)
         let failure = try #require(lab.machines[2].failure)
-        #expect(failure.contains("use a release that knows level 1"), "\(failure)")
+        #expect(failure.contains("run a release that supports level 1"), "\(failure)")
     }
 
     @Test func `nodes use the highest version of the protocol that both speak`() throws {
@@ -198,7 +198,7 @@ struct LevelTests {
         next.wire = WireVersions(6, 6)
         change(lab, 0, to: next)
         lab.run(for: .seconds(5))
-        let words = "node n1 speaks version 6 of the protocol between nodes, and node n3 version 5"
+        let words = "Node n1 supports peer protocol version 6, but node n3 supports version 5"
         #expect(
             lab.story.contains { $0.contains("n3: peer handshake rejected") && $0.contains(words) }
         )

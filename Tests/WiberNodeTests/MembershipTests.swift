@@ -231,14 +231,14 @@ struct MembershipTests {
             if case .refused(let text)? = lab.administer(at: 1, command) { return text }
             return "not refused"
         }
-        #expect(refusal(.addNode(lab.address(1))).contains("there is a node n2"))
+        #expect(refusal(.addNode(lab.address(1))).contains("Node n2 already exists"))
         var other = lab.address(1)
         other.name = "n9"
-        #expect(refusal(.addNode(other)).contains("n2 is at n2:5001 already"))
+        #expect(refusal(.addNode(other)).contains("n2 already uses n2:5001"))
         other.host = ""
         #expect(refusal(.addNode(other)).contains("needs a host"))
         other.name = "a.b"
-        #expect(refusal(.addNode(other)).contains("1 to 63 of A-Z"))
+        #expect(refusal(.addNode(other)).contains("1 to 63 letters"))
         #expect(refusal(.removeNode("n3")).contains("wiber topic replicas news 2"))
         #expect(refusal(.removeNode("n7")).contains("The nodes are n1, n2, n3"))
         #expect(refusal(.replaceNode("n7", by: nil)).contains("Node 'n7' does not exist"))
@@ -252,7 +252,7 @@ struct MembershipTests {
         lab.kill(2)
         lab.run(for: .milliseconds(100))
         #expect(lab.administer(at: 1, .replaceNode("n3", by: nil)) == .done)
-        #expect(refusal(.replaceNode("n3", by: nil)).contains("on its way out"))
+        #expect(refusal(.replaceNode("n3", by: nil)).contains("already leaving"))
     }
 
     @Test func `an address that is none is not written down, not even once`() throws {

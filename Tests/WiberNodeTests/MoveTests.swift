@@ -400,11 +400,14 @@ struct MoveTests {
         for (command, words) in [
             (AdminCommand.deleteTopic(name: "nothing"), "Topic 'nothing' does not exist"),
             (.moveTopic(name: "news", nodes: ["n9"]), "The nodes are n1, n2, n3"),
-            (.moveTopic(name: "news", nodes: []), "1 to 15 nodes"),
-            (.moveTopic(name: "news", nodes: ["n1", "n1"]), "named once"),
+            (.moveTopic(name: "news", nodes: []), "1 to 15 replicas"),
+            (.moveTopic(name: "news", nodes: ["n1", "n1"]), "listed only once"),
             (.setReplicas(name: "news", 4), "replica count: use 1 to 3."),
-            (.createTopic(TopicConfiguration(name: "news", replicas: 3)), "a topic of this name"),
-            (.createTopic(TopicConfiguration(name: "more", replicas: 5)), "5 replicas need"),
+            (.createTopic(TopicConfiguration(name: "news", replicas: 3)), "news already exists"),
+            (
+                .createTopic(TopicConfiguration(name: "more", replicas: 5)),
+                "Cannot place 5 replicas"
+            ),
             (.drain(node: "n7", true), "Node 'n7' does not exist"),
         ] {
             guard case .refused(let text)? = lab.administer(at: 1, command) else {

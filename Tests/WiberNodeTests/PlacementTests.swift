@@ -92,7 +92,7 @@ struct PlacementTests {
         let client = lab.connect(to: 1)
         lab.ask(client, (0..<40).map { "PUBID news \($0) text-\($0)" })
         let early = update(lab, at: 3) { $0.placementTags = ["zone:a"] }
-        #expect(refusal(early).contains("and 2 will do"))
+        #expect(refusal(early).contains("only 2 nodes are available"))
         #expect(lab.administer(at: 3, .setReplicas(name: "news", 2)) == .done)
         #expect(lab.run { lab.replicas("news").count == 2 })
         #expect(update(lab, at: 3) { $0.placementTags = ["zone:a"] } == .done)
@@ -117,21 +117,21 @@ struct PlacementTests {
         for (outcome, words) in [
             (
                 lab.administer(at: 1, .createTopic(other)),
-                "4 replicas on nodes with ssd need as many nodes, and 3 will do: " + all
+                "4 replicas on nodes tagged ssd: only 3 nodes are available (" + all
             ),
             (
                 lab.administer(at: 1, .setReplicas(name: "news", 5)),
-                "5 replicas on nodes, each of another zone, need as many nodes, and 3 will do: "
+                "5 replicas on nodes with distinct zone tags: only 3 nodes are available ("
                     + all
             ),
             (
                 update(lab, at: 1) { $0.placementTags = ["tape"] },
-                "on nodes with tape, each of another zone, need as many nodes, and 0 will do: "
+                "on nodes tagged tape with distinct zone tags: no node is available ("
                     + all
             ),
             (
                 lab.administer(at: 1, .moveTopic(name: "news", nodes: ["n1", "n2", "n3"])),
-                "not right for the topic, which is to be on nodes, each of another zone: " + all
+                "placement, which requires replicas on nodes with distinct zone tags (" + all
             ),
         ] {
             #expect(refusal(outcome).contains(words), "\(refusal(outcome))")
@@ -154,7 +154,7 @@ struct PlacementTests {
         lab.run(for: .seconds(3))
         #expect(isHeld(lab, by: [1, 3, 4]))
         #expect(lab.administer(at: 1, .drain(node: "n4", false)) == .done)
-        let words = "without n4, topic news has no place: 3 replicas on nodes"
+        let words = "Topic news needs node n4. Cannot place 3 replicas on nodes"
         #expect(refusal(lab.administer(at: 1, .removeNode("n4"))).contains(words))
         #expect(lab.publish(node: 1, "news", "x") == 1)
     }

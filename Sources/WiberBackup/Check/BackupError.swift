@@ -19,19 +19,20 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .damaged(let error):
-            "the backup is damaged: \(error); use another copy of it"
+            "The backup is damaged: \(error). Use another copy."
         case .misplaced(let kind):
-            "the backup is damaged: a block of kind \(kind) stands where it does not belong; use"
-                + " another copy of it"
+            "The backup is damaged: unexpected block of kind \(kind). Use another copy."
         case .incomplete:
-            "the backup ends early, as one does that was interrupted; use another one, or take it again"
+            "The backup is incomplete and was probably interrupted. Use another backup, or"
+                + " take a new one."
         case .tooMuch:
-            "there is more after the end of the backup; it was joined with something, use another copy"
+            "The file has extra data after the end of the backup. Use another copy."
         case .otherTotals(let topic, let expected, let found):
-            "topic \(topic) had \(expected.messages) messages of \(expected.bytes) bytes, and"
-                + " \(found.messages) of \(found.bytes) bytes came; take the backup again"
+            "Topic \(topic) had \(expected.messages) messages (\(expected.bytes) bytes), but"
+                + " the backup contains \(found.messages) (\(found.bytes) bytes). Take a new"
+                + " backup."
         case .otherTopics:
-            "the files are not those that the backup's contents name; use another copy of it"
+            "The files do not match the backup's list of topics. Use another copy."
         }
     }
 }

@@ -10,9 +10,9 @@ public enum CodecError: Error, Hashable, Sendable, CustomStringConvertible {
     /// What is wrong, and where.
     public var description: String {
         switch self {
-        case .truncated(let offset): "the bytes end early, at \(offset)"
-        case .invalid(let field, let value): "\(field) cannot be \(value)"
-        case .checksumMismatch(let field): "the checksum of \(field) does not match"
+        case .truncated(let offset): "unexpected end of data at byte \(offset)"
+        case .invalid(let field, let value): "invalid value \(value) for \(field)"
+        case .checksumMismatch(let field): "checksum mismatch in \(field)"
         }
     }
 }

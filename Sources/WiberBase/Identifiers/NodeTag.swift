@@ -21,17 +21,17 @@ public enum NodeTag {
     /// Why texts cannot be a node's tags together; `nil` if they can.
     public static func refusal(of tags: [String]) -> String? {
         guard tags.count <= countMax else {
-            return "\(tags.count) tags are too many: give at most \(countMax)"
+            return "Too many tags (\(tags.count)): use at most \(countMax)."
         }
         var keys: Set<String> = []
         for tag in tags {
             guard isValid(tag) else {
                 return
-                    "a tag has 1 to \(lengthMax) of A-Z a-z 0-9 _ - . / and one colon at most, as"
-                    + " ssd or zone:a"
+                    "Invalid tag: use 1 to \(lengthMax) letters, digits, `_`, `-`, `.` or"
+                    + " `/`, with at most one colon, such as ssd or zone:a."
             }
             guard keys.insert(key(of: tag) ?? ":" + tag).inserted else {
-                return "\(key(of: tag) ?? tag) is given twice: a node has one of each"
+                return "Duplicate tag '\(key(of: tag) ?? tag)': use each tag or key only once."
             }
         }
         return nil

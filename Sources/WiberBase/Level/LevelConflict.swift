@@ -31,16 +31,16 @@ public struct LevelConflict: Error, Hashable, Sendable, CustomStringConvertible 
     public var description: String {
         let release = software.isEmpty ? "" : " (wiber \(software))"
         let start =
-            "the cluster is at feature level \(level), and node \(node)\(release) knows"
-            + " \(levels)"
+            "The cluster is at feature level \(level), but node \(node)\(release) supports"
+            + " only \(levels)"
         if isHeld {
-            return start + " by its configuration: a level is never lowered, so take"
-                + " feature_level_max out of it, or make it \(level) at least"
+            return start + " because of its configuration. The level cannot be lowered. Set"
+                + " feature_level_max to \(level) or higher, or remove it."
         }
         return level > levels.max
-            ? start + ": a level is never lowered, so start \(node) with a release that knows"
-                + " level \(level)"
-            : start + ": start \(node) with an older release that knows level \(level), until the"
-                + " cluster's level has risen"
+            ? start + ". The level cannot be lowered. Start \(node) with a release that supports"
+                + " level \(level)."
+            : start + ". Run \(node) with an older release that supports level \(level) until the"
+                + " cluster's level has risen."
     }
 }

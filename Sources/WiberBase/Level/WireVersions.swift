@@ -42,9 +42,9 @@ public struct WireVersions: Hashable, Sendable, CustomStringConvertible {
         let isOlder = versions.highest < others.lowest
         let (old, new) = isOlder ? (node, other) : (other, node)
         return
-            "node \(node) speaks version \(versions) of the protocol between nodes, and node"
-            + " \(other) version \(others): start \(old) with a newer release, or \(new) with an"
-            + " older one, so that both speak one that the other does"
+            "Node \(node) supports peer protocol version \(versions), but node \(other)"
+            + " supports version \(others). Start \(old) with a newer release, or \(new) with"
+            + " an older one."
     }
 
     /// Appends both, 8 bits each.

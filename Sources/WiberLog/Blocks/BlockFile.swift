@@ -30,13 +30,13 @@ struct BlockFile {
             do throws(LogError) {
                 table = try readTable()
             } catch .damaged(let list) {
-                damage = "the table of its blocks is damaged: \(LogError.damaged(list))"
+                damage = "the block table is damaged: \(LogError.damaged(list))"
                 table = try foundTable()
             }
         } catch .disk(let error) {
             failure = error
         } catch {
-            damage = "the table of its blocks is damaged: \(error)"
+            damage = "the block table is damaged: \(error)"
         }
     }
 
@@ -138,7 +138,7 @@ struct BlockFile {
         let count = min(fileSize, BlockTable.readAhead)
         let tail = try read(at: fileSize - count, count: count)
         guard tail.count >= BlockTable.trailerLength else {
-            throw .damaged([Damage(path: path, what: "it is too short")])
+            throw .damaged([Damage(path: path, what: "the file is too short")])
         }
         let claimed = try decoded(tail.suffix(BlockTable.trailerLength)) {
             bytes throws(CodecError) in

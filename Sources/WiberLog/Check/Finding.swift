@@ -10,10 +10,11 @@ public enum Remedy: String, Sendable {
     /// The same for people.
     public var text: String {
         switch self {
-        case .start: "the next start repairs it"
+        case .start: "the node repairs this at its next start"
         case .replicas:
-            "the next start fetches it from the other replicas; a node that is alone refuses to start"
-        case .none: "the node refuses to start with this"
+            "the node fetches this from other replicas at its next start; a single node"
+                + " refuses to start"
+        case .none: "this cannot be repaired, and the node refuses to start"
         }
     }
 }

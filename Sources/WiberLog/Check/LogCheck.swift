@@ -54,7 +54,10 @@ public struct LogCheck {
     private mutating func run() throws(LogError) {
         var slots = SlotRecovery(disk)
         guard let superblock = try slots.superblock() else {
-            let missing = Damage(path: Superblock.path, what: "there is none: no data directory?")
+            let missing = Damage(
+                path: Superblock.path,
+                what: "the file is missing; is this a data directory?"
+            )
             report.add(slots.damages.isEmpty ? [missing] : slots.damages)
             return
         }
@@ -70,7 +73,7 @@ public struct LogCheck {
         }
         let known = Set(slots.groups.map(\.slot.group))
         for group in replay.tails.keys.sorted() where !known.contains(group) {
-            let what = "group \(group) is not in `groups`"
+            let what = "group \(group) is not listed in the `groups` file"
             report.add([Damage(path: WALFile.directory, what: what)])
         }
     }
@@ -88,7 +91,7 @@ public struct LogCheck {
             report.add(scan.damages, .replicas)
             try replay.run(chain, on: disk)
             if let torn = chain.tornTail {
-                report.notes.append("the write of \(torn) was cut short")
+                report.notes.append("the write of \(torn) was interrupted")
             }
         } catch {
             throw .disk(error)
@@ -118,7 +121,9 @@ public struct LogCheck {
             let last = tail.rows.last?.index ?? segments.result.last.index
             let needed = max(segments.result.committed, hard.segmentEnd)
             if last < needed, !tail.isSuspect {
-                let what = "group \(slot.group) ends at \(last), and \(needed) was in a segment"
+                let what =
+                    "the log of group \(slot.group) ends at entry \(last), but entry"
+                    + " \(needed) had been written to a segment"
                 report.add([Damage(path: WALFile.directory, what: what)], .replicas)
             }
         } catch .damaged(let list) {

@@ -25,10 +25,10 @@ struct SegmentCheck {
             let chunk = try reader.verifyChunk(at: offset)
             guard chunk.group == header.group, chunk.index == next,
                 chunk.previousChecksum == checksum
-            else { throw damage(offset, "chunk \(chunk.id) does not follow the one before it") }
+            else { throw damage(offset, "chunk \(chunk.id) does not follow the previous chunk") }
             if rows.first?.index == next {
                 guard rows.first?.offset == UInt64(offset) else {
-                    throw damage(offset, "the sparse index is wrong about entry \(next)")
+                    throw damage(offset, "the sparse index is wrong for entry \(next)")
                 }
                 rows.removeFirst()
             }
@@ -40,7 +40,10 @@ struct SegmentCheck {
         guard next.previous == segment.trailer.lastIndex, rows.isEmpty,
             checksum == segment.trailer.lastChecksum
         else {
-            throw damage(offset, "the chunks end at \(next.previous), not where the footer says")
+            throw damage(
+                offset,
+                "the chunks end at \(next.previous), which does not match the footer"
+            )
         }
         return count
     }

@@ -18,7 +18,7 @@ public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     /// What failed, where, and why.
-    public var description: String { "cannot \(operation) \(path): \(reason)" }
+    public var description: String { "Cannot \(operation) \(path): \(reason)" }
 
     /// Whether the file does not exist (ENOENT).
     var isMissing: Bool { code == 2 }

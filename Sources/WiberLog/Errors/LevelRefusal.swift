@@ -41,17 +41,17 @@ public struct LevelRefusal: Hashable, Sendable, CustomStringConvertible {
         let writer = writer.isEmpty ? "another release" : "wiber \(self.writer)"
         let reader = self.reader.isEmpty ? "this binary" : "this binary (\(self.reader))"
         let start =
-            "the data directory of \(conflict.node) was written by \(writer) at feature level"
-            + " \(level), and \(reader) knows \(levels)"
+            "The data directory of \(conflict.node) was written by \(writer) at feature"
+            + " level \(level), but \(reader) supports only \(levels)"
         if conflict.isHeld {
-            return start + " by its configuration: use feature_level_max: \(level) or more, or take"
-                + " it out; a level is never lowered"
+            return start + " because of its configuration. The level cannot be lowered. Set"
+                + " feature_level_max to \(level) or higher, or remove it."
         }
         return level > levels.max
             ? start
-                + ": use \(writer) or a newer one; or, to go back for good, restore a backup into"
-                + " a new cluster of this release"
-            : start + ": use a release that knows level \(level), let the cluster's level rise, and"
-                + " then this one"
+                + ". Use \(writer) or a newer release. To downgrade, restore a backup into"
+                + " a new cluster that runs this release."
+            : start + ". First run a release that supports level \(level) until the cluster's"
+                + " level rises, then upgrade to this release."
     }
 }

@@ -37,30 +37,35 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The directory is of a cluster at a feature level that this binary cannot work at.
     case level(LevelRefusal)
 
+    private static let damageAdvice = """
+        The node refuses to start, because it could otherwise lose acknowledged messages. Run \
+        `wiber data check DIR` to list all damage. To recover, move the directory aside, run \
+        `wiber cluster replace-node NAME --no-wait` against another node, and start this node \
+        with an empty directory. Never replace the directory with an older copy. To recover a \
+        single node, restore a backup with `wiber restore`.
+        """
+
     /// What is wrong, and what to do.
     public var description: String {
         switch self {
         case .disk(let error):
             error.code != 5 || SegmentName(path: error.path) == nil  // EIO
                 ? "\(error)"
-                : "\(error). If it stays so, and other replicas of the topic are up, move this file out of"
-                    + " the data directory: the next start fetches from them what was in it"
+                : "\(error). If the error persists and other replicas of the topic are up,"
+                    + " move this file out of the data directory. The node fetches its"
+                    + " contents from them at the next start."
         case .damaged(let list):
-            "the data directory is damaged: "
+            "The data directory is damaged: "
                 + list.prefix(8).map(\.description).joined(separator: "; ")
                 + (list.count > 8 ? "; and \(list.count - 8) more" : "")
-                + ". The node does not start with it, because it could break promises that it"
-                + " made. `wiber data check DIR` lists all of it. Set the directory aside, never put an"
-                + " older copy in its place, give `wiber cluster replace-node NAME --no-wait` at"
-                + " another node, and start this one with an empty directory. A node that is alone"
-                + " gets back what a backup has: `wiber restore`"
+                + ". \(Self.damageAdvice)"
         case .wrongNode(let found, let expected):
-            "the data directory belongs to node \(found), not to \(expected): use the directory"
-                + " of \(expected), or start node \(found)"
+            "The data directory belongs to node \(found), not to \(expected). Use the"
+                + " directory of \(expected), or start node \(found)."
         case .unknownFormat(let version, let writer):
-            "the data directory has format \(version), and this binary knows formats up to"
-                + " \(Superblock.formatVersion): use the release that wrote it"
-                + (writer.isEmpty ? "" : ", wiber \(writer)") + ", or a newer one"
+            "The data directory has format \(version), but this binary supports formats only"
+                + " up to \(Superblock.formatVersion). Use the release that wrote it"
+                + (writer.isEmpty ? "" : " (wiber \(writer))") + " or a newer one."
         case .level(let refusal): "\(refusal)"
         }
     }

@@ -62,7 +62,7 @@ public struct GroupRecovery: Sendable {
                 guard let damage = list.first, case .bytes(_, let offset, let bytes)? = damage.cure
                 else { throw .damaged(list) }
                 guard damage != last else {
-                    let what = "\(damage.what), and what was written there is not kept"
+                    let what = "\(damage.what), and the disk did not retain the repair"
                     throw .damaged([Damage(path: damage.path, offset: offset, what: what)])
                 }
                 last = damage

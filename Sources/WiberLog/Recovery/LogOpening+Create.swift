@@ -65,13 +65,15 @@ extension LogOpening {
             guard let size = try disk.size(path),
                 try disk.read(path, at: 0, count: size).contains(where: { $0 != 0 })
             else { continue }
-            leftovers.append(Damage(path: path, what: "has records, and the superblock is missing"))
+            leftovers.append(
+                Damage(path: path, what: "contains records, but the superblock is missing")
+            )
         }
         var directories = ["meta"]
         directories += try disk.list("topics").map { "topics/" + $0 }
         for directory in directories.sorted() where try !disk.list(directory).isEmpty {
             leftovers.append(
-                Damage(path: directory, what: "has segments, and the superblock is missing")
+                Damage(path: directory, what: "contains segments, but the superblock is missing")
             )
         }
         return leftovers

@@ -101,7 +101,10 @@ struct LogOpening {
         let known = Set(slots.map(\.slot.group))
         for group in replay.tails.keys.sorted() where !known.contains(group) {
             damages.append(
-                Damage(path: WALFile.directory, what: "group \(group) is not in `groups`")
+                Damage(
+                    path: WALFile.directory,
+                    what: "group \(group) is not listed in the `groups` file"
+                )
             )
         }
         guard damages.isEmpty else { throw .damaged(damages) }
@@ -151,7 +154,7 @@ struct LogOpening {
             guard list.allSatisfy({ $0.cure != nil }) else { throw .damaged(list) }
             recovery.impaired.append(plan.group)
             recovery.impairedBy += list
-            recovery.repairs += list.map { "\($0) (waits for another replica)" }
+            recovery.repairs += list.map { "\($0) (to be repaired from another replica)" }
             committed.append(GroupLog.lastInSegments(hard, plan.limit))
             var group = GroupLog.impaired(groups.count, plan)
             if !tail.isSound { group.wound = Wound(tail, needed: hard.segmentEnd, generation: 0) }
@@ -190,8 +193,8 @@ struct LogOpening {
         let isCutForgiven = Mutant.segmentRotCut.isOn || Mutant.rotCutAsTorn.isOn
         if last < needed, !tail.isSuspect, !isCutForgiven {
             let what =
-                "the log of group \(slot.group) ends at \(last), and entry \(needed) was in a"
-                + " segment"
+                "the log of group \(slot.group) ends at entry \(last), but entry \(needed)"
+                + " had been written to a segment"
             let damage = Damage(path: WALFile.directory, what: what)
             guard options.hasReplicas else { throw .damaged([damage]) }
             recovery.impairedBy.append(damage)

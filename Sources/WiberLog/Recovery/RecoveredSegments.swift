@@ -231,8 +231,8 @@ struct SegmentRecovery {
             header.previous == expected
         else {
             let what =
-                "the segment of group \(header.group) follows entry \(header.previous), and entry"
-                + " \(expected) of group \(group.group) is the last before it"
+                "the segment of group \(header.group) starts after entry \(header.previous),"
+                + " but the preceding entry is \(expected) of group \(group.group)"
             throw .damaged([Damage(path: file.path, offset: 0, what: what)])
         }
         result.last = header.previous
@@ -258,7 +258,8 @@ struct SegmentRecovery {
         _ reader: inout SegmentReader
     ) throws(LogError) {
         guard trailer.group == group.group, trailer.baseIndex == header.baseIndex else {
-            throw .damaged([Damage(path: file.path, what: "the trailer is of another segment")])
+            throw .damaged([Damage(path: file.path, what: "the trailer belongs to another segment")]
+            )
         }
         let tables: SegmentTables
         do throws(LogError) {
@@ -300,7 +301,9 @@ struct SegmentRecovery {
             place = place.after(chunk.header)
         }
         guard result.lastHeader?.id == trailer.last else {
-            throw .damaged([Damage(path: segment.path, what: "the last chunk is not where it was")])
+            throw .damaged([
+                Damage(path: segment.path, what: "the last chunk is not at its recorded offset")
+            ])
         }
     }
 
@@ -366,16 +369,19 @@ struct SegmentRecovery {
         var damages: [Damage] = []
         if result.base.index.next != hard.logStart {
             let what =
-                "the log starts at \(hard.logStart), its first segment at \(result.base.index.next)"
+                "the log starts at \(hard.logStart), but its first segment starts at"
+                + " \(result.base.index.next)"
             damages.append(Damage(path: directory, what: what))
         }
         if let limit, result.last.index.next != limit {
-            let what = "entries \(result.last.index.next) to \(limit.previous) are in no file"
+            let what =
+                "entries \(result.last.index.next) to \(limit.previous) are missing from the"
+                + " segments"
             damages.append(Damage(path: directory, what: what))
         }
         if limit == nil, result.last.index < hard.segmentEnd {
             let what =
-                "the segments were durable up to entry \(hard.segmentEnd) and end at"
+                "the segments were synced up to entry \(hard.segmentEnd), but end at"
                 + " \(result.last.index)"
             damages.append(Damage(path: directory, what: what))
         }

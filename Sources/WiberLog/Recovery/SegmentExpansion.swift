@@ -44,6 +44,6 @@ struct SegmentExpansion: Sendable {
             throw error
         } catch {}
         // It was verified a moment ago.
-        throw DiskError(operation: "read", path: source, code: 5, reason: "it has changed")
+        throw DiskError(operation: "read", path: source, code: 5, reason: "the file has changed")
     }
 }

@@ -27,7 +27,7 @@ extension SegmentRecovery {
     func missingFile(before file: File) -> Damage? {
         let next = result.closed.isEmpty ? hard.logStart : result.last.index.next
         return file.base > next
-            ? missingFile(next, what: "before \(file.path) a file is missing") : nil
+            ? missingFile(next, what: "a file is missing before \(file.path)") : nil
     }
 
     /// The file that should begin with an entry, made anew: its chunks are fetched next.

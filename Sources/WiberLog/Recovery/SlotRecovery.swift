@@ -59,10 +59,10 @@ struct SlotRecovery {
                 forget(number)
             case .firstOnly where ended && isAbsent(hardFile, number): forget(number)
             case .damaged:
-                damage(GroupSlot.path, "both copies of record \(number)")
+                damage(GroupSlot.path, "each copy of record \(number)")
             case .firstOnly(let slot), .good(let slot, _):
                 guard !ended else {
-                    damage(GroupSlot.path, "the place of record \(number)")
+                    damage(GroupSlot.path, "a record before record \(number)")
                     continue
                 }
                 add(slot, pair, hardFile)
@@ -76,7 +76,7 @@ struct SlotRecovery {
     /// A record that was being written when the process ended, or one that was written with it:
     /// all hard states come after, so the group has never been used.
     private mutating func forget(_ number: Int) {
-        repairs.append("\(GroupSlot.path): record \(number), of no group, was damaged or cut short")
+        repairs.append("\(GroupSlot.path): unused record \(number) was damaged or incomplete")
         groupSteps += GroupSlot.clear(number, path: GroupSlot.path)
     }
 
@@ -87,7 +87,7 @@ struct SlotRecovery {
     private mutating func add(_ slot: GroupSlot, _ pair: SlotPair<GroupSlot>, _ hardFile: [UInt8]) {
         let number = groups.count
         guard slot.number == UInt64(number), known.insert(slot.group).inserted else {
-            return damage(GroupSlot.path, "the place of the record of group \(slot.group)")
+            return damage(GroupSlot.path, "the slot number of group \(slot.group)")
         }
         addHard(slot, isNew: pair == .firstOnly(slot), hardFile)
         let what = "the record of group \(slot.group)"
@@ -136,10 +136,10 @@ struct SlotRecovery {
             ) {
             case .absent: break
             case .torn:
-                repairs.append("\(HardSlot.path): hard state \(number), of no group, was damaged")
+                repairs.append("\(HardSlot.path): unused hard state \(number) was damaged")
                 hardSteps += HardSlot.clear(number, path: HardSlot.path)
             case .damaged:
-                damage(HardSlot.path, "hard state \(number), which no group has,")
+                damage(HardSlot.path, "unassigned hard state \(number)")
             case .firstOnly, .good:
                 damage(GroupSlot.path, "the record of the group with hard state \(number)")
             }
@@ -148,7 +148,7 @@ struct SlotRecovery {
 
     private mutating func note(_ repair: SlotRepair, _ what: String, path: String) {
         switch repair {
-        case .older: repairs.append("\(path): one copy of \(what) was older")
+        case .older: repairs.append("\(path): one copy of \(what) was out of date")
         case .damaged:
             badCopies.append(Damage(path: path, what: "one of two copies of \(what) is damaged"))
         }

@@ -26,7 +26,7 @@ struct WALReplay {
             guard isSuspect || count > 0 else { return nil }
             let what =
                 isSuspect
-                ? "group \(group) has lost entries, and nothing says which"
+                ? "group \(group) has lost an unknown set of entries"
                 : "group \(group) has lost \(count == 1 ? "an entry" : "\(count) entries")"
             return Damage(path: WALFile.directory, what: what)
         }

@@ -67,7 +67,9 @@ struct WALScan {
     /// Looks at every block of every file.
     mutating func run() throws(DiskError) {
         guard fileCount > 0, fileCount < 1 << 20 else {
-            damages.append(Damage(path: Superblock.path, what: "\(fileCount) log files"))
+            damages.append(
+                Damage(path: Superblock.path, what: "invalid number of log files: \(fileCount)")
+            )
             return
         }
         for number in 1...fileCount { try scan(number) }
@@ -91,7 +93,7 @@ struct WALScan {
             let what =
                 header == nil
                 ? "the file header does not match its checksum"
-                : "the file header is of another file, or the file has lost its end"
+                : "the file header belongs to another file, or the file is truncated"
             damages.append(Damage(path: path, offset: 0, what: what))
             badFiles.append(number)
         }
@@ -161,8 +163,8 @@ struct WALScan {
         chain.tornTail = Self.describe(top.header.sequence, top.file, top.offset)
         if let before = predecessor(of: top, before: found.count) { return before }
         let what =
-            "batch \(top.header.sequence) is incomplete and batch \(top.header.durable),"
-            + " which was durable, is damaged"
+            "batch \(top.header.sequence) is incomplete, and synced batch"
+            + " \(top.header.durable) is damaged"
         damages.append(Damage(path: top.file.path, offset: top.offset, what: what))
         isEndKnown = false
         return found.lastIndex { $0.header.sequence < top.header.sequence }
@@ -272,11 +274,11 @@ struct WALScan {
     ) throws(DiskError) {
         let missing = batch.header.sequence &- 1
         if let (file, offset) = try brokenHeader(missing, since: oldest) {
-            let what = "batch \(missing), which was durable, is damaged"
+            let what = "synced batch \(missing) is damaged"
             damages.append(Damage(path: file.path, offset: offset, what: what))
         } else {
             let what =
-                "batch \(missing), which was durable, is damaged or missing before this one"
+                "synced batch \(missing), which precedes this batch, is damaged or missing"
             damages.append(Damage(path: batch.file.path, offset: batch.offset, what: what))
         }
     }

@@ -29,7 +29,7 @@ struct FooterRebuild {
             segment.add(chunk, sparseInterval: sparseInterval)
             place = place.after(chunk)
         }
-        var damage = Damage(path: reader.path, offset: end, what: "its tables are damaged")
+        var damage = Damage(path: reader.path, offset: end, what: "the segment tables are damaged")
         if let (bytes, rebuilt) = segment.footer(), rebuilt.isSame(as: trailer) {
             damage.cure = reader.cure(of: trailer.group, at: end, with: bytes)
         }

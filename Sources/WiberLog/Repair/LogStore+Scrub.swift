@@ -15,7 +15,9 @@ struct SegmentFrame: Sendable {
         do throws(LogError) {
             let found = try reader.header()
             guard found == header else {
-                throw .damaged([Damage(path: reader.path, offset: 0, what: "its header is another")]
+                throw .damaged([
+                    Damage(path: reader.path, offset: 0, what: "the segment header has changed")
+                ]
                 )
             }
         } catch {

@@ -20,7 +20,7 @@ extension ReadPlan {
         let files = names.compactMap { SegmentName($0) }.filter { $0.baseIndex <= index }
         guard let file = files.max(by: { ($0.baseIndex, $0.rewrite) < ($1.baseIndex, $1.rewrite) })
         else {
-            throw .damaged([Damage(path: path, what: "no file has entry \(index)")])
+            throw .damaged([Damage(path: path, what: "no file contains entry \(index)")])
         }
         return path + "/" + file.text
     }

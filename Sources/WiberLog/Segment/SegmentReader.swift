@@ -93,12 +93,12 @@ struct SegmentReader {
                 isWhole
                 ? try verifyChunk(at: place.offset) : try verifyIdentity(at: place.offset)
             guard header.group == group, header.index == place.index else {
-                let what = "chunk \(header.id) of group \(header.group) is out of place"
+                let what = "unexpected chunk \(header.id) of group \(header.group)"
                 throw .damaged([Damage(path: path, offset: place.offset, what: what)])
             }
             guard place.previousChecksum == nil || header.previousChecksum == place.previousChecksum
             else {
-                let what = "chunk \(header.id) does not follow the one before it"
+                let what = "chunk \(header.id) does not follow the previous chunk"
                 throw .damaged([Damage(path: path, offset: place.offset, what: what)])
             }
             return header

@@ -5,55 +5,56 @@ extension MetaState {
     func refusal(ofAdd record: NodeRecord, replacing replaced: NodeID?) -> String? {
         let name = record.name
         guard name.utf8.count <= 63, TopicConfiguration.isValidName(Array(name.utf8)) else {
-            return "a node's id has 1 to 63 of A-Z a-z 0-9 _ -"
+            return "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`."
         }
         guard record.hasAddress, record.port > 0, record.httpPort > 0,
             Set([record.port, record.rpcPort, record.httpPort]).count == 3
         else {
             return
-                "a node needs a host, a name or an address alone, and three different ports: for"
-                + " clients, for nodes, for HTTP"
+                "A node needs a host (a name or an IP address, without a port) and three"
+                + " different ports: client, RPC and HTTP."
         }
         if let replaced {
-            guard let old = node(replaced) else { return "there is no such node to replace" }
+            guard let old = node(replaced) else { return "The node to replace does not exist." }
             guard !old.isLeaving else {
                 return
-                    "\(old.name) is on its way out of the cluster already; `wiber cluster status`"
-                    + " says how far it is"
+                    "Node \(old.name) is already leaving the cluster. Run `wiber cluster"
+                    + " status` to see its progress."
             }
         }
         if let other = nodes.first(where: { $0.name == name && $0.id != replaced }) {
             return other.isLeaving
-                ? "a node of the name \(name) is on its way out of the cluster; wait until it is gone"
-                : "there is a node \(name); `wiber cluster replace-node \(name)` puts another one in"
-                    + " its place"
+                ? "A node named \(name) is still leaving the cluster. Wait until it has left."
+                : "Node \(name) already exists. To replace it, run `wiber cluster"
+                    + " replace-node \(name)`."
         }
         let isTaken = { (other: NodeRecord) in
             other.id != replaced && other.host == record.host && other.rpcPort == record.rpcPort
         }
         if let other = nodes.first(where: isTaken) {
-            return "\(other.name) is at \(record.host):\(record.rpcPort) already; give another port"
+            return "Node \(other.name) already uses \(record.host):\(record.rpcPort). Choose"
+                + " another port."
         }
         if let single = nodes.first(where: { $0.rpcPort == 0 }) {
             return
-                "\(single.name) has no port for other nodes: give it an rpc_port in a configuration"
-                + " file with nodes:, and start it again"
+                "Node \(single.name) has no RPC port, so other nodes cannot reach it."
+                + " Restart it with a configuration file that lists it under `nodes`."
         }
         guard nodes.count < Self.nodesMax else {
-            return "a cluster has \(Self.nodesMax) nodes at most; remove one first"
+            return "A cluster can have at most \(Self.nodesMax) nodes. Remove a node first."
         }
-        return lastNode.rawValue < NodeID.nodeMax ? nil : "no more nodes can be numbered"
+        return lastNode.rawValue < NodeID.nodeMax ? nil : "The cluster has run out of node numbers."
     }
 
     func refusal(ofRemove id: NodeID) -> String? {
-        guard let record = node(id) else { return "there is no such node" }
+        guard let record = node(id) else { return "The node does not exist." }
         guard !record.isLeaving else {
-            return "\(record.name) is on its way out of the cluster already; `wiber cluster status`"
-                + " says how far it is"
+            return "Node \(record.name) is already leaving the cluster. Run `wiber cluster"
+                + " status` to see its progress."
         }
         let left = nodes.filter { $0.canHold && $0.id != id }
         guard !left.isEmpty else {
-            return "this is the last node that holds topics; add another one first"
+            return "Cannot remove the last node that can store topics. Add another node first."
         }
         let tooLarge = allTopics.filter { topic in
             topic.configuration.replicas > left.count
@@ -62,11 +63,12 @@ extension MetaState {
         guard let first = tooLarge.first?.configuration else {
             return refusal(ofPlacingWithout: record)
         }
+        let others = tooLarge.count > 1 ? " and \(tooLarge.count - 1) more" : ""
+        let topics = "topic \(first.name)\(others)"
         return
-            "\(tooLarge.count) topics, \(first.name) among them, have more replicas than there would"
-            + " be nodes: add a node first, replace \(record.name) by one"
-            + " (`wiber cluster replace-node`), or ask for fewer with"
-            + " `wiber topic replicas \(first.name) \(left.count)`"
+            "Cannot remove \(record.name): \(topics) would have more replicas than there are"
+            + " nodes. Add a node first, use `wiber cluster replace-node`, or run `wiber topic"
+            + " replicas \(first.name) \(left.count)`."
     }
 
     /// Topics that a node holds, and that would have no other place.
@@ -78,7 +80,7 @@ extension MetaState {
         }
         for topic in stuck.map(\.configuration) {
             if let refusal = rest.refusal(ofPlacing: topic.replicas, topic.placement) {
-                return "without \(record.name), topic \(topic.name) has no place: \(refusal)"
+                return "Topic \(topic.name) needs node \(record.name). \(refusal)"
             }
         }
         return nil

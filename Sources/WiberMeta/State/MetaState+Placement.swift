@@ -60,9 +60,9 @@ extension MetaState {
     // MARK: Refusals
 
     func refusal(ofTagging id: NodeID, _ tags: [String]) -> String? {
-        guard let record = node(id) else { return "there is no such node" }
+        guard let record = node(id) else { return "The node does not exist." }
         return record.tags == tags
-            ? "node \(record.name) has these tags" : NodeTag.refusal(of: tags)
+            ? "Node \(record.name) already has these tags." : NodeTag.refusal(of: tags)
     }
 
     /// Why so many replicas have no place, which nodes there are, and what to do.
@@ -72,15 +72,22 @@ extension MetaState {
     ) -> String? {
         let able = place(replicas: TopicRecord.replicasMax, on: placement).count
         guard able < replicas else { return nil }
+        let wanted = replicas == 1 ? "1 replica" : "\(replicas) replicas"
+        let available =
+            switch able {
+            case 0: "no node is available"
+            case 1: "only 1 node is available"
+            case _: "only \(able) nodes are available"
+            }
         guard !placement.isAnywhere else {
             return
-                "\(replicas) replicas need as many nodes, and \(able) can hold one; add nodes or ask"
-                + " for fewer"
+                "Cannot place \(wanted): \(available)\(unavailableText). Add nodes or"
+                + " request fewer replicas."
         }
         return
-            "\(replicas) replicas \(placement.text)\(placement.spread == nil ? "" : ",") need as many"
-            + " nodes, and \(able) will do: \(tagText); give nodes other tags: in their configuration"
-            + " and start them again, or ask for fewer replicas or another placement"
+            "Cannot place \(wanted) \(placement.text): \(available) (\(tagText)). Change the"
+            + " nodes' `tags` in the configuration and restart them, or request fewer replicas"
+            + " or another placement."
     }
 
     /// Why these nodes cannot hold a topic together.
@@ -90,15 +97,25 @@ extension MetaState {
     ) -> String? {
         guard !fits(target, placement) else { return nil }
         return
-            "these nodes are not right for the topic, which is to be \(placement.text): \(tagText); name"
-            + " others, or change that with `wiber topic update`"
+            "These nodes do not match the topic's placement, which requires replicas"
+            + " \(placement.text) (\(tagText)). Choose other nodes, or change the placement"
+            + " with `wiber topic edit`."
+    }
+
+    /// Why nodes cannot take a replica, such as " (n2 is drained)"; empty if all of them can.
+    private var unavailableText: String {
+        let reasons = nodes.filter { !$0.canHold }.map { node -> String in
+            if node.isLeaving { return "\(node.name) is leaving" }
+            return node.isDrained ? "\(node.name) is drained" : "\(node.name) has not joined yet"
+        }
+        return reasons.isEmpty ? "" : " (\(reasons.joined(separator: ", ")))"
     }
 
     /// Which nodes have which tags, for people.
     private var tagText: String {
         nodes.map { node in
             let tags = node.tags.isEmpty ? "no tags" : node.tags.joined(separator: " ")
-            return "\(node.name) has \(tags)\(node.canHold ? "" : " and may hold nothing")"
+            return "\(node.name) has \(tags)\(node.canHold ? "" : " and is unavailable")"
         }.joined(separator: ", ")
     }
 }
@@ -106,7 +123,7 @@ extension MetaState {
 extension TopicConfiguration.Placement {
     /// On which nodes it is, in words.
     var text: String {
-        let tagged = tags.isEmpty ? "on nodes" : "on nodes with \(tags.joined(separator: " "))"
-        return tagged + (spread.map { ", each of another \($0)" } ?? "")
+        let tagged = tags.isEmpty ? "on nodes" : "on nodes tagged \(tags.joined(separator: " "))"
+        return tagged + (spread.map { " with distinct \($0) tags" } ?? "")
     }
 }

@@ -21,12 +21,12 @@ extension MetaState {
 
     private func refusal(ofUnknown group: GroupID) -> String? {
         topic(group) == nil
-            ? "there is no such topic any more; `wiber topics` lists those there are" : nil
+            ? "The topic no longer exists. Run `wiber topic ls` to list topics." : nil
     }
 
     private func refusal(ofNew topic: TopicConfiguration) -> String? {
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
-            return "a topic's name is 1 to 255 of A-Z a-z 0-9 _ -"
+            return "Invalid topic name: use 1 to 255 letters, digits, `_` or `-`."
         }
         if let other = group(named: topic.name).flatMap({ self.topic($0)?.configuration }) {
             return refusal(of: topic, besides: other)
@@ -42,34 +42,36 @@ extension MetaState {
     ) -> String? {
         guard topic.isRestoring else {
             return other.isRestoring
-                ? "a topic of this name is being restored; `wiber restore` goes on with it, `wiber topic"
-                    + " delete` ends it"
-                : "there is a topic of this name; `wiber topic update` changes it"
+                ? "Topic \(topic.name) is being restored. Resume with `wiber restore`, or"
+                    + " cancel with `wiber topic rm`."
+                : "Topic \(topic.name) already exists. To change it, use `wiber topic edit`."
         }
         guard other.isRestoring else {
             return
-                "there is a topic \(topic.name); restore under another name with --as, or delete it"
-                + " with `wiber topic delete`"
+                "Topic \(topic.name) already exists. Restore under another name with --as,"
+                + " or delete the topic with `wiber topic rm`."
         }
         return topic.restoredFrom == other.restoredFrom
             ? nil
-            : "topic \(topic.name) is being restored from another backup; go on with that one, or"
-                + " delete it with `wiber topic delete`"
+            : "Topic \(topic.name) is being restored from another backup. Resume that"
+                + " restore, or delete the topic with `wiber topic rm`."
     }
 
     private func refusal(ofRestored group: GroupID) -> String? {
         refusal(ofUnknown: group)
             ?? (topic(group)?.configuration.isRestoring == true
-                ? nil : "the topic is not being restored; nothing is to be done")
+                ? nil : "The topic is not being restored.")
     }
 
     private func refusal(ofSubjects subjects: [String], _ group: GroupID?) -> String? {
+        if let refusal = ReservedSubjects.refusal(ofAny: subjects) { return refusal }
         for subject in subjects {
             guard let other = overlapping(subject, except: group), let record = topic(other) else {
                 continue
             }
-            return "the subject \(subject) overlaps one of topic \(record.configuration.name): a"
-                + " subject belongs to one topic; choose another one"
+            return "Subject '\(subject)' overlaps a subject of topic"
+                + " \(record.configuration.name). A subject can belong to only one topic."
+                + " Choose another subject."
         }
         return nil
     }
@@ -81,14 +83,14 @@ extension MetaState {
     ) -> String? {
         if let refusal = refusal(ofUnknown: group) { return refusal }
         guard let before = self.topic(group)?.configuration, looked ?? before == before else {
-            return "the topic was changed meanwhile; give the command again"
+            return "The topic was changed by another request. Run the command again."
         }
         guard before.name == topic.name, before.dedupKey == topic.dedupKey else {
-            return "a topic's name, and what makes two messages the same, cannot change; create"
-                + " another topic"
+            return "A topic's name and deduplication key cannot be changed. Create a new topic"
+                + " instead."
         }
         guard before.replicas == topic.replicas else {
-            return "`wiber topic replicas` changes how many nodes hold a topic"
+            return "To change the number of replicas, use `wiber topic replicas`."
         }
         if before.placement != topic.placement,
             let refusal = refusal(ofPlacing: topic.replicas, topic.placement)
@@ -102,7 +104,7 @@ extension MetaState {
     private func refusal(ofMove group: GroupID, _ target: [NodeID]) -> String? {
         if let refusal = refusal(ofUnknown: group) { return refusal }
         guard !target.isEmpty, target.count <= TopicRecord.replicasMax else {
-            return "a topic is held by 1 to \(TopicRecord.replicasMax) nodes"
+            return "A topic must have 1 to \(TopicRecord.replicasMax) replicas."
         }
         let placement = topic(group)?.configuration.placement ?? TopicConfiguration.Placement()
         if target.allSatisfy({ $0 == .zero }),
@@ -113,29 +115,30 @@ extension MetaState {
         guard Set(target.map(\.node)).count == target.count,
             target.allSatisfy({ node($0) != nil })
         else {
-            return "each node can be named once, and must be one of the cluster's"
+            return "Each node must be a member of the cluster and may be listed only once."
         }
         let records = target.compactMap { node($0) }
         if let leaving = records.first(where: \.isLeaving) {
-            return "\(leaving.name) is on its way out of the cluster; name another node"
+            return "Node \(leaving.name) is leaving the cluster. Choose another node."
         }
         if let absent = records.first(where: { !$0.isDrained && !$0.canHold }) {
-            return "\(absent.name) has not come yet; start it first"
+            return "Node \(absent.name) has not joined the cluster yet. Start it first."
         }
         if let drained = records.first(where: \.isDrained) {
-            return "\(drained.name) is drained; `wiber cluster drain \(drained.name) --undo` first"
+            return "Node \(drained.name) is drained. Run `wiber cluster drain \(drained.name)"
+                + " --undo` first."
         }
         return refusal(ofTarget: target, placement)
     }
 
     private func refusal(ofDrain id: NodeID, _ isDrained: Bool) -> String? {
-        guard let record = node(id) else { return "there is no such node" }
+        guard let record = node(id) else { return "The node does not exist." }
         guard !record.isLeaving else {
-            return "\(record.name) is on its way out of the cluster, and drained until it is gone"
+            return "Node \(record.name) is leaving the cluster and stays drained until it has left."
         }
         let left = nodes.filter { $0.canHold && $0.id != id }.count
         guard !isDrained || left > 0 else {
-            return "this is the last node that holds topics; add another one first"
+            return "Cannot drain the last node that can store topics. Add another node first."
         }
         return nil
     }

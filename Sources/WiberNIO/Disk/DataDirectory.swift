@@ -13,9 +13,9 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .inUse(let path, let processID):
-            "the data directory \(path) is in use"
+            "The data directory \(path) is in use"
                 + (processID.map { " by process \($0)" } ?? "")
-                + ": stop that one first, or give this one another with --data"
+                + ". Stop that process, or choose another directory with --data."
         case .disk(let error): "\(error)"
         }
     }
@@ -80,7 +80,7 @@ public final class DataDirectory: Sendable {
             if mkdir(part, 0o755) == 0 {
                 try syncParent(of: part)
             } else if errno != EEXIST, errno != EISDIR {
-                throw failure("make", part)
+                throw failure("create", part)
             }
         }
     }

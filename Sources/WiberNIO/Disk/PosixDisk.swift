@@ -76,7 +76,7 @@ public final class PosixDisk: Disk {
         var status = stat()
         guard stat(absolute(path), &status) == 0 else {
             if errno == ENOENT { return nil }
-            throw failure("look at", path)
+            throw failure("stat", path)
         }
         return Int(status.st_size)
     }
@@ -192,7 +192,7 @@ public final class PosixDisk: Disk {
     /// Makes a directory unless it is there.
     public func makeDirectory(_ path: String) throws(DiskError) {
         guard mkdir(absolute(path), 0o755) != 0, errno != EEXIST else { return }
-        throw failure("make", path)
+        throw failure("create", path)
     }
 
     /// Removes a directory if it is there and empty.

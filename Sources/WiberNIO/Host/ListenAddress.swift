@@ -54,17 +54,17 @@ public struct ListenError: Error, CustomStringConvertible {
         description =
             switch (cause as? IOError)?.errnoCode {
             case EADDRINUSE:
-                "port \(address.port) of \(address.host) is in use by another program: stop that "
-                    + "one, or give this node another `\(key)`"
+                "Port \(address.port) on \(address.host) is in use by another program. Stop"
+                    + " that program, or change this node's `\(key)`."
             case EACCES:
-                "port \(address.port) of \(address.host) may not be opened by this user: give "
-                    + "this node a `\(key)` from 1024 on"
+                "Permission denied for port \(address.port) on \(address.host). Set this"
+                    + " node's `\(key)` to 1024 or higher."
             case EADDRNOTAVAIL:
-                "\(address.host) is not an address of this machine, so port \(address.port) "
-                    + "cannot be opened: set the node's `listen` to one that is, or to 0.0.0.0"
+                "Cannot listen on port \(address.port): \(address.host) is not an address of"
+                    + " this machine. Set the node's `listen` to a local address or to 0.0.0.0."
             default:
-                "cannot listen on \(address) (`\(key)`): \(cause); check the node's `host`, "
-                    + "`listen` and `\(key)`"
+                "Cannot listen on \(address) (`\(key)`): \(cause). Check the node's `host`,"
+                    + " `listen` and `\(key)`."
             }
     }
 }

@@ -10,7 +10,7 @@ extension ShardHost {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {
             guard !self.isEnding else {
-                return promise.succeed(.refused("the node is stopping; ask another one"))
+                return promise.succeed(.refused("The node is shutting down. Try another node."))
             }
             let token = self.nextCommand
             self.nextCommand += 1
@@ -27,7 +27,11 @@ extension ShardHost {
     /// Nobody will answer what is under way.
     func abandonCommands() {
         for (_, promise) in commands {
-            promise.succeed(.late("the node stopped meanwhile; ask another one how it is now"))
+            promise.succeed(
+                .late(
+                    "The node shut down before the command finished. Check the result on another node."
+                )
+            )
         }
         commands = [:]
     }

@@ -88,7 +88,7 @@ extension ShardHost {
         callbacks.trace(
             TraceEvent(
                 level: .warning,
-                message: "connection refused: too many; raise `ulimit -n` or close some",
+                message: "connection refused: too many connections; raise `ulimit -n`",
                 metadata: [("limit", "\(clientsMax)"), ("refused_so_far", "\(refusedCount)")]
             )
         )
@@ -99,7 +99,7 @@ extension ShardHost {
     func dial(_ connection: ConnectionID, _ host: String, _ port: Int) {
         dialing.insert(connection)
         let limit = loop.scheduleTask(in: Self.lookUpTime) {
-            self.dialFailed(connection, "nobody said within 3 s where \(host) is")
+            self.dialFailed(connection, "DNS lookup of \(host) timed out after 3 s")
         }
         lookUp(host, port) { found in
             limit.cancel()
@@ -154,7 +154,9 @@ extension ShardHost {
     /// An error of the network in a few words.
     private static func reason(_ error: any Error) -> String {
         if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
-        if case .connectTimeout? = error as? ChannelError { return "no answer within 1 s" }
+        if case .connectTimeout? = error as? ChannelError {
+            return "connection timed out after 1 s"
+        }
         return "\(error)"
     }
 

@@ -80,8 +80,8 @@ extension ShardHost {
     ) {
         guard error.isNoSpace else {
             return callbacks.fatal(
-                "\(error); what is on the disk is not known any more, so this node ends: check "
-                    + "the disk, then start it again"
+                "\(error). The node is stopping because the state of its files is unknown."
+                    + " Check the disk, then restart the node."
             )
         }
         loop.execute {

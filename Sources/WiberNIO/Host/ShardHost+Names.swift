@@ -56,7 +56,7 @@ extension ShardHost {
         }
         guard code == 0, !found.isEmpty else {
             let why = code == 0 ? "" : ": " + String(cString: gai_strerror(code))
-            return .failure(LookUpFailure(reason: "the name \(host) has no address" + why))
+            return .failure(LookUpFailure(reason: "cannot resolve \(host)" + why))
         }
         return .success(found)
     }

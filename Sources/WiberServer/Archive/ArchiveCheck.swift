@@ -57,7 +57,9 @@ public struct ArchiveCheck {
 
     private func names(in folder: URL) throws -> [String] {
         guard isFolder(folder) else {
-            let reason = "there is no such directory; name the one of archive:"
+            let reason =
+                "The directory does not exist. Specify the `archive.directory` of the"
+                + " configuration."
             throw ClientError.file(path: folder.path, reason: reason)
         }
         do {
@@ -82,7 +84,7 @@ public struct ArchiveCheck {
             do {
                 try add(part, at: url.appending(path: part.name.file), group, to: &topic)
             } catch is BackupError {
-                let text = "is damaged: bring it back from a copy of the archive"
+                let text = "is damaged. Restore it from a copy of the archive."
                 topic.damage.append("\(folder)/\(part.name.file) \(text)")
             } catch {
                 let text = "cannot be read: \(error.localizedDescription)"

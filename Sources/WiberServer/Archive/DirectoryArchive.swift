@@ -67,7 +67,7 @@ final class DirectoryArchive: ArchiveStore {
             defer { try? file.close() }  // Nothing was written.
             let data = try file.read(upToCount: limit + 1) ?? Data()
             guard data.count <= limit else {
-                throw ArchiveError.failed(what: "read \(path)", reason: "it is too long")
+                throw ArchiveError.failed(what: "read \(path)", reason: "the file is too large")
             }
             return [UInt8](data)
         } catch let error as ArchiveError {
@@ -86,7 +86,7 @@ final class DirectoryArchive: ArchiveStore {
             throw .failed(what: "find \(root)", reason: String(cString: strerror(errno)))
         }
         guard facts.st_mode & S_IFMT == S_IFDIR else {
-            throw .failed(what: "use \(root)", reason: "it is no directory")
+            throw .failed(what: "use \(root)", reason: "not a directory")
         }
     }
 

@@ -143,8 +143,8 @@ extension Bench {
             try session.receive(until: { answers > 0 }, each: take)
             guard !nobody else {
                 throw ClientError.refused(
-                    "503: nobody answers \(load.subject); run `wiber bench service` there, or "
-                        + "leave --services at 1"
+                    "No responders (503) on \(load.subject). Run `wiber bench service` on"
+                        + " that subject, or leave --services at 1."
                 )
             }
             latencies.record(nanoseconds: UInt64(max(0, (.now - start) / .nanoseconds(1))))

@@ -113,8 +113,8 @@ struct StoreRun {
     private mutating func take(_ answer: NATSDelivery) -> ClientError? {
         if answer.status == 503 {
             return .refused(
-                "503: no topic captures \(load.subject); `wiber topics` lists them, and the "
-                    + "configuration or `wiber pub` makes one"
+                "No topic captures \(load.subject) (503). List topics with `wiber topic ls`,"
+                    + " or create one with `wiber topic add`."
             )
         }
         guard Self.has("\"seq\":", in: answer.payload), !Self.has("\"error\":", in: answer.payload)

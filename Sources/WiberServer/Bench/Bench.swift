@@ -145,7 +145,7 @@ public enum Bench {
                 told = received
             } else if let patience, ContinuousClock.now - heardAt > .seconds(patience) {
                 throw ClientError.refused(
-                    "nothing more came after \(received) of \(load.messages) messages"
+                    "Received only \(received) of \(load.messages) messages."
                 )
             }
         }

@@ -55,13 +55,13 @@ struct AdminRoutes: Sendable {
         }
 
         func address(named name: String?) throws(BadBody) -> NodeAddress {
-            guard let id = id ?? name else { throw BadBody(text: "the node needs an id") }
+            guard let id = id ?? name else { throw BadBody(text: "The node needs an `id`.") }
             // `port` may be any number here; if a sum overflows, `port` is refused below.
             let ports = [port, rpcPort ?? port &+ 1_000, httpPort ?? port &+ 4_000]
             guard ports.allSatisfy({ (1...65_535).contains($0) }) else {
                 let text =
-                    "ports are from 1 to 65535; rpc_port is port + 1000 and http_port port + 4000"
-                    + " unless they are given"
+                    "Ports must be from 1 to 65535. By default, rpc_port is port + 1000 and"
+                    + " http_port is port + 4000."
                 throw BadBody(text: text)
             }
             return NodeAddress(
@@ -93,7 +93,7 @@ struct AdminRoutes: Sendable {
         route(router, .post, "/api/topics/:name/purge") { name, body in
             let purge = try Self.decode(Purge.self, body, Self.purgeExample)
             guard purge.before == nil || purge.keep == nil else {
-                throw BadBody(text: "give before or keep, not both")
+                throw BadBody(text: "Specify `before` or `keep`, not both.")
             }
             if let subject = purge.subject {
                 return .purgeSubject(
@@ -122,7 +122,10 @@ struct AdminRoutes: Sendable {
         router.delete("/api/topics/:name/messages/:sequence") { request, context in
             let name = context.name
             guard let number = context.parameters.get("sequence").flatMap({ UInt64($0) }) else {
-                return Response.error(.badRequest, "a message is named by its sequence, a number")
+                return Response.error(
+                    .badRequest,
+                    "Invalid sequence number: expected a whole number."
+                )
             }
             let sequence = Sequence(number)
             switch request.uri.query ?? "" {
@@ -135,7 +138,7 @@ struct AdminRoutes: Sendable {
             case let query:
                 return Response.error(
                     .badRequest,
-                    "there is no \(query); add erase=true or nothing"
+                    "Unknown query '\(query)'. The only supported query is erase=true."
                 )
             }
         }
@@ -178,8 +181,8 @@ struct AdminRoutes: Sendable {
                 let body = try? await request.body.collect(upTo: Self.bodyMax)
             else {
                 let text =
-                    "send Content-Type: application/json and a JSON object of at most"
-                    + " \(Self.bodyMax) bytes; docs/operations.md has examples"
+                    "Send Content-Type: application/json and a JSON object of at most"
+                    + " \(Self.bodyMax) bytes. See docs/reference/http-api.md."
                 return Response.error(.badRequest, text)
             }
             let asked: AdminCommand
@@ -206,15 +209,17 @@ struct AdminRoutes: Sendable {
         // What is misspelt or null must not pass for what was left out: a purge would take everything.
         let fields = try? JSONDecoder().decode(BodyFields.self, from: body)
         if let field = fields?.names.first(where: { !Body.keys.contains($0) }) {
-            let text = "there is no \"\(field)\" here; the body must be such as \(example)"
+            let text = "Unknown field \"\(field)\". Example: \(example)"
             throw BadBody(text: text)
         }
         if let field = fields?.nulls.first {
-            let text = "\"\(field)\" is null: leave it out, or say what it is, as in \(example)"
+            let text =
+                "Field \"\(field)\" cannot be null. Omit it or give it a value. Example:"
+                + " \(example)"
             throw BadBody(text: text)
         }
         guard let value = try? JSONDecoder().decode(type, from: body) else {
-            throw BadBody(text: "the body must be such as \(example)")
+            throw BadBody(text: "Invalid request body. Example: \(example)")
         }
         return value
     }
@@ -224,9 +229,12 @@ struct AdminRoutes: Sendable {
         case .done: .json(Array(#"{"status":"done"}"#.utf8))
         case .refused(let text): .error(.badRequest, text)
         case .late(let text): .error(.gatewayTimeout, text)
-        case .block: .error(.internalServerError, "a block of a backup that nobody asked for")
+        case .block: .error(.internalServerError, "Internal error: unexpected backup block.")
         case .elsewhere(let host, let port):
-            .error(.badRequest, "this node does not hold the topic; ask \(host):\(port)")
+            .error(
+                .badRequest,
+                "This node has no replica of the topic. Send the request to \(host):\(port)."
+            )
         case .message(let json): .json(json)
         case .missing(let text): .error(.notFound, text)
         case .busy(let text): .error(.tooManyRequests, text)

@@ -19,7 +19,7 @@ struct BackupRoutes: Sendable {
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/topics/:name/backup") { request, context in
             guard request.method == .get else {
-                return Response.error(.methodNotAllowed, "a backup is read with GET")
+                return Response.error(.methodNotAllowed, "Use GET to read a backup.")
             }
             return try await backup(context.name)
         }
@@ -33,7 +33,10 @@ struct BackupRoutes: Sendable {
         }
         router.post("/api/topics/:name/restored") { request, context in
             guard request.headers[.contentType]?.hasPrefix("application/json") == true else {
-                return Response.error(.badRequest, "send Content-Type: application/json, and {}")
+                return Response.error(
+                    .badRequest,
+                    "Send Content-Type: application/json and the body {}."
+                )
             }
             let name = context.name
             return AdminRoutes.response(try await host.administer(.finishRestore(topic: name)))
@@ -99,19 +102,20 @@ struct BackupRoutes: Sendable {
             else {
                 return Response.error(
                     .badRequest,
-                    "send Content-Type: application/octet-stream, and one block of a backup"
+                    "Send Content-Type: application/octet-stream and one backup block as the body."
                 )
             }
             guard gate.enter() else {
                 return Response.error(
                     .tooManyRequests,
-                    "\(Self.importsMax) blocks are being restored here; try again in a moment"
+                    "This node is already restoring \(Self.importsMax) blocks. Try again in"
+                        + " a moment."
                 )
             }
             defer { gate.leave() }
             let most = Block.lengthMax + Block.headerSize
             guard let body = try? await request.body.collect(upTo: most) else {
-                return Response.error(.badRequest, "a block has at most \(most) bytes")
+                return Response.error(.badRequest, "The block exceeds \(most) bytes.")
             }
             let name = context.name
             do {
@@ -133,7 +137,9 @@ struct BackupRoutes: Sendable {
         _ request: Request
     ) throws -> TopicConfiguration {
         guard TopicConfiguration.isValidName(Array(name.utf8)) else {
-            throw BadParameter(text: "a topic's name is 1 to 255 of A-Z a-z 0-9 _ -")
+            throw BadParameter(
+                text: "Invalid topic name: use 1 to 255 letters, digits, `_` or `-`."
+            )
         }
         var topic = try TopicBlock(try Block.decode(block[...])).restored(as: name)
         var subjects: [String]?
@@ -143,11 +149,15 @@ struct BackupRoutes: Sendable {
             case "no_subjects": subjects = subjects ?? []
             case "replicas":
                 guard let count = Int(value), (1...15).contains(count) else {
-                    throw BadParameter(text: "replicas is a number from 1 to 15")
+                    throw BadParameter(
+                        text: "Invalid replicas: expected a whole number from 1 to 15."
+                    )
                 }
                 topic.replicas = count
             case _:
-                throw BadParameter(text: "there is no \(key); give subject, no_subjects, replicas")
+                throw BadParameter(
+                    text: "Unknown parameter '\(key)'. Use subject, no_subjects or replicas."
+                )
             }
         }
         if let subjects { topic.subjects = subjects }
@@ -157,7 +167,8 @@ struct BackupRoutes: Sendable {
             && !(subjects ?? []).contains(where: ConfigurationParser.takesRequests)
         guard areValid, topic.subjects.count <= 64 else {
             throw BadParameter(
-                text: "a subject is tokens between dots, as in orders.*.paid; there are 64 at most"
+                text: "Invalid subjects: use at most 64, each made of tokens separated by"
+                    + " dots, such as orders.*.paid. Reserved subjects are not allowed."
             )
         }
         return topic

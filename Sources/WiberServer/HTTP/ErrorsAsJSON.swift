@@ -16,15 +16,15 @@ struct ErrorsAsJSON: RouterMiddleware {
             return try await next(request, context)
         } catch let error as any HTTPResponseError {
             guard error.status == .notFound else {
-                return .error(error.status, "the request failed: \(error.status.reasonPhrase)")
+                return .error(error.status, "The request failed: \(error.status.reasonPhrase).")
             }
             return .error(
                 .notFound,
-                "there is nothing here; GET /healthz, /metrics, /varz, /connz, /subsz, "
-                    + "/routez, /api/cluster, /api/topics or /api/topics/<name>"
+                "Not found. Try GET /healthz, /metrics, /varz, /connz, /subsz, /routez,"
+                    + " /api/cluster, /api/topics or /api/topics/<name>."
             )
         } catch {
-            return .error(.serviceUnavailable, "the node is stopping; ask another one")
+            return .error(.serviceUnavailable, "The node is shutting down. Try another node.")
         }
     }
 }

@@ -111,7 +111,7 @@ final class HTTPServer: Sendable {
             guard let json = found else {
                 return Response.error(
                     .notFound,
-                    "there is no such topic; GET /api/topics lists them"
+                    "The topic does not exist. GET /api/topics lists all topics."
                 )
             }
             return Response.json(json)

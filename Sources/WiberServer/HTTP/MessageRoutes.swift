@@ -14,14 +14,17 @@ struct MessageRoutes: Sendable {
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/topics/:name/messages/:sequence") { _, context in
             guard let number = context.parameters.get("sequence").flatMap({ UInt64($0) }) else {
-                return Response.error(.badRequest, "a message is named by its sequence, a number")
+                return Response.error(
+                    .badRequest,
+                    "Invalid sequence number: expected a whole number."
+                )
             }
             return try await read(context.name, .at(Sequence(number)))
         }
         router.get("/api/topics/:name/removed") { request, context in
             let text = request.uri.queryParameters["from"].map { String($0) }
             guard let from = UInt64(text ?? "1") else {
-                return Response.error(.badRequest, "from is a sequence, a number")
+                return Response.error(.badRequest, "Invalid `from`: expected a sequence number.")
             }
             return try await read(context.name, .removed(from: Sequence(from)))
         }
@@ -49,25 +52,27 @@ struct MessageRoutes: Sendable {
             let parts = field.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let key = String(parts[0])
             guard ["last", "next", "from", "since"].contains(key) else {
-                throw BadQuery(text: "there is no \(key); " + usage)
+                throw BadQuery(text: "Unknown parameter '\(key)'. " + usage)
             }
             guard parts.count == 2, let value = String(parts[1]).removingPercentEncoding else {
-                throw BadQuery(text: "\(key) is no text in UTF-8, percent-encoded; " + usage)
+                throw BadQuery(text: "Invalid `\(key)`: expected percent-encoded UTF-8. " + usage)
             }
             guard values.updateValue(value, forKey: key) == nil else {
-                throw BadQuery(text: "\(key) is there twice; " + usage)
+                throw BadQuery(text: "Duplicate parameter '\(key)'. " + usage)
             }
         }
         switch (values["last"], values["next"], values["from"], values["since"]) {
         case (let last?, nil, nil, nil): return .last(subject: last)
         case (nil, nil, nil, let since?):
             guard let start = Timestamp(rfc3339: since) else {
-                throw BadQuery(text: "since is a time such as 2026-11-23T00:36:04.5Z")
+                throw BadQuery(
+                    text: "Invalid `since`: expected a time such as 2026-11-23T00:36:04.5Z."
+                )
             }
             return .since(start)
         case (nil, let next?, let from, nil):
             guard let from = UInt64(from ?? "1") else {
-                throw BadQuery(text: "from is a sequence, a number")
+                throw BadQuery(text: "Invalid `from`: expected a sequence number.")
             }
             return .next(subject: next, from: Sequence(from))
         case _: throw BadQuery(text: usage)
@@ -75,7 +80,7 @@ struct MessageRoutes: Sendable {
     }
 
     private static let usage =
-        "give last=SUBJECT, or next=SUBJECT and from=SEQUENCE, or since=TIME"
+        "Use last=SUBJECT, next=SUBJECT with from=SEQUENCE, or since=TIME."
 
     /// What follows the topic in the path.
     private static func text(_ query: MessageQuery) -> String {

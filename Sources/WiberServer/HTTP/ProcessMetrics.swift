@@ -15,21 +15,25 @@ enum ProcessMetrics {
         return [
             Metric(
                 name: "process_cpu_seconds_total",
-                help: "User and system time.",
+                help: "Total user and system CPU time, in seconds.",
                 kind: .counter,
                 labels: [],
                 value: (value(14) + value(15)) / ticks
             ),
-            gauge("process_resident_memory_bytes", "Resident memory.", value(24) * page),
-            gauge("process_virtual_memory_bytes", "Virtual memory.", value(23)),
+            gauge(
+                "process_resident_memory_bytes",
+                "Resident memory size, in bytes.",
+                value(24) * page
+            ),
+            gauge("process_virtual_memory_bytes", "Virtual memory size, in bytes.", value(23)),
             gauge("process_threads", "Threads.", value(20)),
             gauge(
                 "process_start_time_seconds",
-                "When the process started, since 1970.",
+                "Start time of the process, in seconds since the Unix epoch.",
                 bootTime + value(22) / ticks
             ),
-            gauge("process_open_fds", "Open files and connections.", openFiles),
-            gauge("process_max_fds", "The most files and connections allowed.", filesMax),
+            gauge("process_open_fds", "Number of open file descriptors.", openFiles),
+            gauge("process_max_fds", "Maximum number of open file descriptors.", filesMax),
         ]
     }
 

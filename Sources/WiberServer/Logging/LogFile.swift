@@ -57,6 +57,7 @@ struct LogFileError: Error, CustomStringConvertible {
     let path: String
     let reason: String
     var description: String {
-        "cannot write the log file \(path): \(reason); check who owns the directory"
+        "Cannot write the log file \(path): \(reason). Check the directory's owner and"
+            + " permissions."
     }
 }

@@ -96,7 +96,12 @@ package final class SeedPool: Sendable {
         guard process.terminationStatus != 0, next < seeds.upperBound else { return next }
         let words = try String(contentsOf: errors, encoding: .utf8)
         let last = words.split(separator: "\n").first { $0.contains("Fatal error") }
-        note(Self.trap(next, last.map(String.init) ?? "no words; its replay shows where"))
+        note(
+            Self.trap(
+                next,
+                last.map(String.init) ?? "no error message; replay the seed to find the cause"
+            )
+        )
         return next + 1
     }
 
@@ -149,5 +154,5 @@ package struct WorkerError: Error, CustomStringConvertible {
     let reason: String
 
     /// What is wrong.
-    package var description: String { "a worker of the simulator failed: \(reason)" }
+    package var description: String { "A simulator worker failed: \(reason)" }
 }

@@ -30,7 +30,7 @@ public struct UpgradeCheck: Sendable {
         let report: ClusterReport = try ClusterReport.decode(cluster)
         let list: [ClusterReport.Topic] = try ClusterReport.decode(topics)
         let level = report.level.map { ", feature level \($0)" } ?? ""
-        summary = "cluster \(report.cluster): \(Plural.of(report.nodes.count, "node"))\(level)"
+        summary = "Cluster \(report.cluster): \(Plural.of(report.nodes.count, "node"))\(level)"
         judge(report)
         judge(list)
     }
@@ -41,24 +41,28 @@ public struct UpgradeCheck: Sendable {
     private mutating func judge(_ report: ClusterReport) {
         for node in report.nodes where node.state != "alive" {
             problems.append(
-                "\(node.id) is \(node.state): start it first, since another node is to stop"
+                "Node \(node.id) is \(node.state). Start it before you stop another node."
             )
         }
         for node in report.nodes where node.leaving == true {
-            problems.append("\(node.id) is leaving the cluster: wait until it is gone")
+            problems.append("Node \(node.id) is leaving the cluster. Wait until it has left.")
         }
         if report.metaLeader == nil {
-            problems.append("the meta group has no leader: a majority of its voters must be up")
+            problems.append(
+                "The cluster has no metadata leader. Start a majority of the voting nodes."
+            )
         }
         if report.nodes.count < 3 {
             notes.append(
-                "with \(Plural.of(report.nodes.count, "node")) topics stand still while a node is stopped"
+                "With \(Plural.of(report.nodes.count, "node")), topics are unavailable while"
+                    + " a node is stopped."
             )
         }
         guard let level = report.level else {
             return problems.append(
-                "the cluster runs a release from before feature levels, whose protocol between nodes"
-                    + " this binary does not speak: stop all nodes, then start them all with this one"
+                "The cluster runs a release that predates feature levels, and this binary"
+                    + " does not support its peer protocol. Stop all nodes, then start them all"
+                    + " with this binary."
             )
         }
         judge(level, report)
@@ -68,7 +72,7 @@ public struct UpgradeCheck: Sendable {
             else { continue }
             let theirs = WireVersions(low, high)
             guard wire.common(with: theirs) == nil else { continue }
-            problems.append(WireVersions.conflict(node.id, theirs, "with this binary", wire))
+            problems.append(WireVersions.conflict(node.id, theirs, "(this binary)", wire))
         }
     }
 
@@ -77,24 +81,28 @@ public struct UpgradeCheck: Sendable {
         guard range.contains(level) else {
             return problems.append(
                 level > range.upperBound
-                    ? "the cluster is at feature level \(level), and this binary (\(software)) knows"
-                        + " \(levels): a level is never lowered; use a release that knows \(level)"
-                    : "the cluster is at feature level \(level), and this binary (\(software)) knows"
-                        + " \(levels): go over a release that knows both"
+                    ? "The cluster is at feature level \(level), but this binary"
+                        + " (\(software)) supports only \(levels). The level cannot be"
+                        + " lowered. Use a release that supports level \(level)."
+                    : "The cluster is at feature level \(level), but this binary"
+                        + " (\(software)) supports only \(levels). Upgrade to an intermediate"
+                        + " release that supports both first."
             )
         }
         let others = report.nodes.compactMap(\.levelMax)
         if range.upperBound > level {
             notes.append(
-                "once all nodes run this binary the level rises from \(level) to \(range.upperBound),"
-                    + " and no release that knows less can be used again; feature_level_max: \(level)"
-                    + " in the configuration keeps the way back open"
+                "Once all nodes run this binary, the feature level rises from \(level) to"
+                    + " \(range.upperBound), and older releases can no longer be used. To keep a"
+                    + " downgrade possible, set `feature_level_max: \(level)` in the"
+                    + " configuration."
             )
         }
         if let highest = others.max(), highest > range.upperBound {
             notes.append(
-                "this binary knows less than the nodes that run, which know up to \(highest): that goes"
-                    + " as long as the level stays at \(range.upperBound) or below"
+                "This is a downgrade: the running nodes support feature levels up to"
+                    + " \(highest). It works only while the cluster's level stays at"
+                    + " \(range.upperBound) or below."
             )
         }
     }
@@ -102,15 +110,16 @@ public struct UpgradeCheck: Sendable {
     private mutating func judge(_ topics: [ClusterReport.Topic]) {
         for topic in topics {
             if topic.leader == nil {
-                problems.append("topic \(topic.name) has no leader: see `wiber cluster status`")
+                problems.append("Topic \(topic.name) has no leader. See `wiber cluster status`.")
             } else if topic.movingTo != nil {
-                problems.append("topic \(topic.name) is moving: wait until it has arrived")
+                problems.append("Topic \(topic.name) is moving. Wait until the move has finished.")
             } else {
                 let behind = topic.replicas.filter { !$0.current }.map(\.node)
                 guard !behind.isEmpty else { continue }
                 problems.append(
-                    "topic \(topic.name) is not whole on \(behind.joined(separator: ", ")): wait until"
-                        + " it is, or see `wiber cluster status`"
+                    "Topic \(topic.name) is not up to date on"
+                        + " \(behind.joined(separator: ", ")). Wait until it has caught up, or see"
+                        + " `wiber cluster status`."
                 )
             }
         }

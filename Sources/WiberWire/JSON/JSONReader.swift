@@ -39,7 +39,7 @@ public struct JSONReader {
     /// Makes sure that nothing but space follows.
     public mutating func end() throws(JSONError) {
         skipSpace()
-        guard offset == bytes.count else { throw error("the end") }
+        guard offset == bytes.count else { throw error("the end of the input") }
     }
 
     /// Reads `true` or `false`; `nil` is `null`.
@@ -61,7 +61,7 @@ public struct JSONReader {
             guard Self.isDigit(byte) else { throw error("a whole number") }
             let (product, isOver) = value.multipliedReportingOverflow(by: 10)
             let (sum, isFar) = product.addingReportingOverflow(Int64(byte - UInt8(ascii: "0")))
-            guard !isOver, !isFar else { throw error("a number that fits") }
+            guard !isOver, !isFar else { throw error("a smaller number") }
             value = sum
         }
         return isNegative ? -value : value
@@ -79,7 +79,7 @@ public struct JSONReader {
     // MARK: Parts
 
     private mutating func skip(depth: Int) throws(JSONError) {
-        guard depth < Self.depthMax else { throw error("less depth") }
+        guard depth < Self.depthMax else { throw error("fewer levels of nesting") }
         skipSpace()
         switch peek {
         case UInt8(ascii: "{"):
@@ -108,7 +108,9 @@ public struct JSONReader {
             if peek == UInt8(ascii: "+") || peek == UInt8(ascii: "-") { offset += 1 }
             try skipDigits()
         }
-        guard !(peek.map(Self.isDigit) ?? false) else { throw error("no zero in front") }
+        guard !(peek.map(Self.isDigit) ?? false) else {
+            throw error("a number without a leading zero")
+        }
     }
 
     private mutating func skipDigits() throws(JSONError) {
@@ -129,7 +131,7 @@ public struct JSONReader {
             switch byte {
             case UInt8(ascii: "\""): return String(decoding: text, as: UTF8.self)
             case UInt8(ascii: "\\"): try escape(&text)
-            case 0..<32: throw error("no control character")
+            case 0..<32: throw error("a printable character")
             default: text.append(byte)
             }
         }
@@ -137,7 +139,7 @@ public struct JSONReader {
     }
 
     private mutating func escape(_ text: inout [UInt8]) throws(JSONError) {
-        guard let byte = peek else { throw error("an escape") }
+        guard let byte = peek else { throw error("an escape sequence") }
         offset += 1
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): text.append(byte)
@@ -149,7 +151,7 @@ public struct JSONReader {
         case UInt8(ascii: "u"):
             let scalar = Unicode.Scalar(try codePoint()) ?? "\u{fffd}"
             text.append(contentsOf: String(Character(scalar)).utf8)
-        default: throw error("an escape")
+        default: throw error("an escape sequence")
         }
     }
 

@@ -62,7 +62,7 @@ struct LineParser {
             let id = word()
             guard !id.isEmpty else { throw arguments(usage) }
             guard id.count <= LineLimits.idLengthMax else {
-                throw LineError(code: .tooLong, text: "a message id has at most 1024 bytes")
+                throw LineError(code: .tooLong, text: "The message ID exceeds 1024 bytes.")
             }
             guard Self.isText(id) else { throw Self.badID }
             request.id = id
@@ -71,26 +71,29 @@ struct LineParser {
         offset += 1  // The one space before the text; all others belong to it.
         guard offset < line.count else { throw arguments(usage) }
         guard offset <= LineLimits.controlLengthMax else {
-            throw LineError(code: .tooLong, text: "what stands before the text has at most 4 KiB")
+            throw LineError(code: .tooLong, text: "The command and its arguments exceed 4 KiB.")
         }
         request.payload = UnsafeRawBufferPointer(rebasing: line[offset...])
         guard request.payload.count <= LineLimits.payloadLengthMax else {
             throw LineError(
                 code: .tooLong,
-                text: "a message holds at most 1 MiB: send it in parts"
+                text: "The message exceeds 1 MiB. Split it into smaller messages."
             )
         }
         return .publish(request)
     }
 
     private mutating func subscribe() throws(LineError) -> LineRequest {
-        let usage = "SUB <topic> [from]"
+        let usage = "SUB <topic> [from] [JSON]"
         let topic = word()
         try checkControl()
         _ = try check(name: topic, usage)
-        let from = try optionalNumber("from")
+        var isJSON = take("JSON")
+        let from = isJSON ? nil : try optionalNumber("from")
+        isJSON = isJSON || take("JSON")
         try end(usage)
-        return .subscribe(topic, from: from.map { Sequence($0) })
+        let start = from.map { Sequence($0) }
+        return .subscribe(topic, SubscribeOptions(from: start, format: isJSON ? .json : .text))
     }
 
     private mutating func history() throws(LineError) -> LineRequest {
@@ -98,7 +101,7 @@ struct LineParser {
         let topic = word()
         try checkControl()
         _ = try check(name: topic, usage)
-        let from = takeDash() ? nil : try optionalNumber("from")
+        let from = take("-") ? nil : try optionalNumber("from")
         let limit = try optionalNumber("limit")
         try end(usage)
         return .history(topic, from: from.map { Sequence($0) }, limit: limit)
@@ -139,18 +142,19 @@ struct LineParser {
         return UnsafeRawBufferPointer(rebasing: line[start..<offset])
     }
 
-    /// Passes over a `-`, which stands for an argument that is left out.
-    private mutating func takeDash() -> Bool {
+    /// Consumes the next word if it is `keyword`, in any case. `keyword` is upper case.
+    private mutating func take(_ keyword: String) -> Bool {
         let start = offset
-        let text = word()
-        if text.count == 1, text[0] == UInt8(ascii: "-") { return true }
+        let lowerCase = UInt8(ascii: "a")...UInt8(ascii: "z")
+        let upperCased = word().lazy.map { lowerCase.contains($0) ? $0 - 32 : $0 }
+        if upperCased.elementsEqual(keyword.utf8) { return true }
         offset = start
         return false
     }
 
     private func checkControl() throws(LineError) {
         guard line.count <= LineLimits.controlLengthMax else {
-            throw LineError(code: .tooLong, text: "a request without text has at most 4 KiB")
+            throw LineError(code: .tooLong, text: "The request exceeds 4 KiB.")
         }
     }
 
@@ -185,8 +189,8 @@ struct LineParser {
 
     private static let badName = LineError(
         code: .badName,
-        text: "a topic's name has 1 to 255 of A-Z a-z 0-9 _ -, a subject has such words with "
-            + "dots between them"
+        text: "Invalid name: use 1 to 255 letters, digits, `_` or `-` for a topic. A subject"
+            + " is several such tokens separated by dots."
     )
 
     /// Whether `id` is UTF-8 that a person can read and type.
@@ -201,7 +205,7 @@ struct LineParser {
 
     private static let badID = LineError(
         code: .badName,
-        text: "a message id is UTF-8 text without control characters: send another id"
+        text: "Invalid message ID: use UTF-8 text without control characters."
     )
 
     /// Far above every sequence, far below what could overflow.
@@ -217,7 +221,7 @@ struct LineParser {
             guard isDigit, value <= Self.numberMax else {
                 throw LineError(
                     code: .badNumber,
-                    text: "\(name) is a whole number from 0 to \(Self.numberMax)"
+                    text: "Invalid '\(name)': expected a whole number from 0 to \(Self.numberMax)."
                 )
             }
         }
@@ -225,7 +229,7 @@ struct LineParser {
     }
 
     private func arguments(_ usage: String) -> LineError {
-        LineError(code: .badArguments, text: "write \(usage)")
+        LineError(code: .badArguments, text: "Usage: \(usage)")
     }
 
     private func unknown(_ command: UnsafeRawBufferPointer) -> LineError {
@@ -233,7 +237,7 @@ struct LineParser {
         let name = isPlain ? " \(String(decoding: command, as: UTF8.self))" : ""
         return LineError(
             code: .unknownCommand,
-            text: "there is no command\(name): HELP lists them"
+            text: "Unknown command\(name). Send HELP to list the commands."
         )
     }
 }

@@ -69,7 +69,8 @@ public struct LineScanner: Sendable {
 
     private static let tooLong = LineError(
         code: .tooLong,
-        text: "a line holds at most 1 MiB of text and 4 KiB before it: send less in one message"
+        text:
+            "The line is too long. The limits are 1 MiB for the message and 4 KiB for the command."
     )
 }
 

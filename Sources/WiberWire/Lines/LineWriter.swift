@@ -20,6 +20,28 @@ public enum LineWriter {
 
     /// Writes `MSG <topic> <sequence> <time> <text>`.
     public static func message(topic: [UInt8], _ message: Message, into bytes: inout [UInt8]) {
+        head(topic: topic, message, into: &bytes)
+        escape(message.body.payload, into: &bytes)
+        bytes.appendLiteral("\r\n")
+    }
+
+    /// Writes `MSG <topic> <sequence> <time> {…}`, with the message as `HISTORY` returns it.
+    ///
+    /// `subject` is used for a message that was stored without one.
+    public static func jsonMessage(
+        topic: [UInt8],
+        subject: String,
+        _ message: Message,
+        into bytes: inout [UInt8]
+    ) {
+        head(topic: topic, message, into: &bytes)
+        var json = JSONWriter()
+        json.object(message, subject: subject)
+        bytes += json.bytes
+        bytes.appendLiteral("\r\n")
+    }
+
+    private static func head(topic: [UInt8], _ message: Message, into bytes: inout [UInt8]) {
         bytes.appendLiteral("MSG ")
         bytes.append(contentsOf: topic)
         bytes.append(UInt8(ascii: " "))
@@ -27,8 +49,6 @@ public enum LineWriter {
         bytes.append(UInt8(ascii: " "))
         message.time.appendRFC3339(to: &bytes)
         bytes.append(UInt8(ascii: " "))
-        escape(message.body.payload, into: &bytes)
-        bytes.appendLiteral("\r\n")
     }
 
     /// Text in one line: `\\`, `\n`, `\r`, and bytes that are not UTF-8 as `\xHH`.
@@ -64,16 +84,19 @@ public enum LineWriter {
     /// Writes `OK {"commands":[…]}`.
     public static func help(into bytes: inout [UInt8]) {
         let commands: [(String, String)] = [
-            ("PING", "answers PONG"),
-            ("PUB <topic> <text>", "stores a message; answers OK <sequence> once it is safe"),
-            ("PUBID <topic> <id> <text>", "as PUB; a repeat of the id is stored once"),
-            ("SUB <topic> [from]", "follows a topic, from a sequence or from now on"),
-            ("UNSUB <topic>", "ends that"),
-            ("HISTORY <topic> [from] [limit]", "reads stored messages; from -: the newest"),
-            ("TOPICS", "lists the topics"),
-            ("STATS [topic]", "tells about all topics or one"),
-            ("HELP", "this list"),
-            ("QUIT", "ends the connection"),
+            ("PING", "Check the connection. Replies PONG."),
+            ("PUB <topic> <text>", "Store a message. Replies OK <sequence> once it is durable."),
+            ("PUBID <topic> <id> <text>", "Like PUB, but deduplicate by message ID."),
+            ("SUB <topic> [from] [JSON]", "Subscribe to new messages, or start at a sequence number."),
+            ("UNSUB <topic>", "Unsubscribe from a topic."),
+            (
+                "HISTORY <topic> [from] [limit]",
+                "Read stored messages. Use - as from for the newest."
+            ),
+            ("TOPICS", "List the topics."),
+            ("STATS [topic]", "Show statistics for all topics or for one."),
+            ("HELP", "List the commands."),
+            ("QUIT", "Close the connection."),
         ]
         bytes.appendLiteral("OK ")
         var json = JSONWriter()

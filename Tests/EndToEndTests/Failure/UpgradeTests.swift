@@ -40,7 +40,7 @@ extension EndToEnd {
             #expect(try report(first).featureLevel == 1)
             let check = try wiber(first, "upgrade", "check")
             #expect(check.isSuccess, "\(check.output)\(check.errors)")
-            #expect(check.output.contains("the level rises from 1 to 5"), "\(check.output)")
+            #expect(check.output.contains("feature level rises from 1 to 5"), "\(check.output)")
 
             try cluster.configure("")
             try Load.run("A rolling upgrade", on: cluster) { load in
@@ -106,9 +106,10 @@ extension EndToEnd {
             try eventually("\(node.id) stops by itself") { !node.isRunning }
             #expect(node.process?.poll() == .code(1))
             let words =
-                "wiber: the data directory of n2 was written by wiber 0.1.0 at feature level 5, and"
-                + " this binary (0.1.0) knows 1 by its configuration: use feature_level_max: 5 or"
-                + " more, or take it out; a level is never lowered"
+                "wiber: The data directory of n2 was written by wiber 0.1.0 at feature level"
+                + " 5, but this binary (0.1.0) supports only 1 because of its configuration."
+                + " The level cannot be lowered. Set feature_level_max to 5 or higher, or"
+                + " remove it."
             #expect(node.log.contains(words), "\(node.logTail)")
             try cluster.nodes[0].client().store("notes", "hello")
 
@@ -120,7 +121,7 @@ extension EndToEnd {
             try eventually("/healthz says why") {
                 let health = try HTTP.get("/healthz", port: node.httpPort)
                 return health.status == 503
-                    && health.text.contains("the cluster is at feature level 5, and node n2")
+                    && health.text.contains("The cluster is at feature level 5, but node n2")
             }
             try eventually("others say that they refused it") {
                 cluster.nodes.contains { $0.log.contains("peer handshake rejected") }

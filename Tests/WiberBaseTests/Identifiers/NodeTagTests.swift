@@ -24,8 +24,10 @@ struct NodeTagTests {
         let many = (0..<17).map { "t\($0)" }
         #expect(NodeTag.refusal(of: Array(many.dropLast())) == nil)
         #expect(NodeTag.refusal(of: many)?.contains("at most 16") == true)
-        #expect(NodeTag.refusal(of: ["ssd", "ssd"])?.contains("given twice") == true)
-        #expect(NodeTag.refusal(of: ["zone:a", "zone:b"])?.contains("zone is given twice") == true)
+        #expect(NodeTag.refusal(of: ["ssd", "ssd"])?.contains("Duplicate tag 'ssd'") == true)
+        #expect(
+            NodeTag.refusal(of: ["zone:a", "zone:b"])?.contains("Duplicate tag 'zone'") == true
+        )
         #expect(NodeTag.refusal(of: ["zone", "zone:a"]) == nil)
     }
 

@@ -44,19 +44,20 @@ struct LevelTests {
 
     @Test func `who cannot work together is told both versions and what to do`() {
         let text = WireVersions.conflict("n1", WireVersions(6, 7), "n2", WireVersions(5, 5))
-        #expect(text.contains("node n1 speaks version 6 to 7"))
-        #expect(text.contains("node n2 version 5: start n2 with a newer release"))
+        #expect(text.contains("Node n1 supports peer protocol version 6 to 7"))
+        #expect(text.contains("node n2 supports version 5. Start n2 with a newer release"))
         let conflict = LevelConflict(node: "n3", software: "0.1", levels: one, at: .software)
         #expect(
             conflict?.description
-                == "the cluster is at feature level 2, and node n3 (wiber 0.1) knows 1: a level is"
-                + " never lowered, so start n3 with a release that knows level 2"
+                == "The cluster is at feature level 2, but node n3 (wiber 0.1) supports"
+                + " only 1. The level cannot be lowered. Start n3 with a release that"
+                + " supports level 2."
         )
         #expect(LevelConflict(node: "n3", software: "", levels: two, at: .software) == nil)
         let newer = LevelRange(.software, .software)
         #expect(
             LevelConflict(node: "n3", software: "", levels: newer, at: .base)?.description
-                .contains("an older release that knows level 1") == true
+                .contains("an older release that supports level 1") == true
         )
         let held = LevelConflict(
             node: "n3",

@@ -123,7 +123,7 @@ extension Story {
         return list.contains { damage in
             // Of a header that is gone altogether only the batch after it can tell.
             damage.path == path
-                || path.hasPrefix("wal/") && damage.what.contains("missing before this one")
+                || path.hasPrefix("wal/") && damage.what.contains("which precedes this batch")
         }
     }
 }

@@ -47,8 +47,8 @@ struct LevelTests {
 
         let text = refusal(disk, old)
         #expect(text.contains("was written by wiber 0.2 at feature level 2"), "\(text)")
-        #expect(text.contains("this binary (0.1) knows 1 by its configuration"), "\(text)")
-        #expect(text.contains("feature_level_max: 2 or more"), "\(text)")
+        #expect(text.contains("(0.1) supports only 1 because of its configuration"), "\(text)")
+        #expect(text.contains("feature_level_max to 2 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
         #expect(again.superblock.level == .software)
         #expect(findings(disk) == [])
@@ -66,8 +66,8 @@ struct LevelTests {
         let job = try #require(next)
         try job.run(on: disk)
         let text = refusal(disk, new)
-        #expect(text.contains("at feature level 7, and this binary (0.2) knows 1 to 2"), "\(text)")
-        #expect(text.contains("use wiber 0.2 or a newer one"), "\(text)")
+        #expect(text.contains("level 7, but this binary (0.2) supports only 1 to 2"), "\(text)")
+        #expect(text.contains("Use wiber 0.2 or a newer release"), "\(text)")
         #expect(findings(disk).first?.contains("feature level 7") == true)
     }
 
@@ -75,7 +75,7 @@ struct LevelTests {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: old)
         let next = Self.identity(LevelRange(.software, .software), "0.9")
-        #expect(refusal(disk, next).contains("use a release that knows level 1"))
+        #expect(refusal(disk, next).contains("run a release that supports level 1"))
     }
 
     @Test func `a format that is not known names the release that wrote it`() throws {
@@ -90,7 +90,7 @@ struct LevelTests {
         }
         disk.set(Superblock.path, bytes)
         #expect(refusal(disk, new).contains("format 9"))
-        #expect(refusal(disk, new).contains("use the release that wrote it, wiber 7.0"))
+        #expect(refusal(disk, new).contains("Use the release that wrote it (wiber 7.0)"))
     }
 
     /// The level must be on disk before anything that needs it, also if the process dies in between.

@@ -80,17 +80,17 @@ struct MoveTests {
         var stale = now
         stale.description = "as it was"
         let commands: [(MetaCommand, String)] = [
-            (.move(group, to: []), "1 to 15 nodes"),
-            (.move(group, to: nodes(1, 1)), "named once"),
-            (.move(group, to: nodes(9)), "must be one of the cluster's"),
-            (.move(GroupID(8), to: nodes(1)), "no such topic"),
+            (.move(group, to: []), "1 to 15 replicas"),
+            (.move(group, to: nodes(1, 1)), "listed only once"),
+            (.move(group, to: nodes(9)), "must be a member of the cluster"),
+            (.move(GroupID(8), to: nodes(1)), "topic no longer exists"),
             (.move(group, to: nodes(1, 4)), "n4 is drained"),
-            (.deleteTopic(GroupID(8)), "no such topic"),
-            (.createTopic(topic("a"), replicas: []), "a topic of this name"),
-            (.createTopic(other, replicas: []), "overlaps one of topic a"),
-            (.updateTopic(group, from: now, to: renamed), "cannot change"),
-            (.updateTopic(group, from: stale, to: now), "changed meanwhile"),
-            (.drain(NodeID(9), true), "no such node"),
+            (.deleteTopic(GroupID(8)), "topic no longer exists"),
+            (.createTopic(topic("a"), replicas: []), "Topic a already exists"),
+            (.createTopic(other, replicas: []), "overlaps a subject of topic a"),
+            (.updateTopic(group, from: now, to: renamed), "cannot be changed"),
+            (.updateTopic(group, from: stale, to: now), "changed by another request"),
+            (.drain(NodeID(9), true), "node does not exist"),
         ]
         for (place, (command, words)) in commands.enumerated() {
             let text = state.refusal(of: command)

@@ -94,14 +94,17 @@ struct PlacementTests {
         var state = state
         tag(&state, 6, [])
         for (topic, words) in [
-            (placed(tags: ["ssd"], replicas: 4), "4 replicas on nodes with ssd need as many nodes"),
+            (
+                placed(tags: ["ssd"], replicas: 4),
+                "Cannot place 4 replicas on nodes tagged ssd: only"
+            ),
             (
                 placed(spread: "zone", replicas: 5),
-                "5 replicas on nodes, each of another zone, need"
+                "Cannot place 5 replicas on nodes with distinct zone tags: only"
             ),
             (
                 placed(tags: ["ssd", "zone:a"]),
-                "on nodes with ssd zone:a need as many nodes, and 1"
+                "on nodes tagged ssd zone:a: only 1 node is available"
             ),
         ] {
             let refusal = state.refusal(of: .createTopic(topic, replicas: nodes(1, 3, 5)))
@@ -119,12 +122,12 @@ struct PlacementTests {
         #expect(state.refusal(of: .move(group, to: nodes(1, 5))) == nil)
         let refusal = state.refusal(of: .move(group, to: nodes(1, 2)))
         #expect(
-            refusal?.contains("not right for the topic, which is to be on nodes with ssd: n1 has")
+            refusal?.contains("placement, which requires replicas on nodes tagged ssd (n1 has")
                 == true
         )
         let zeros = Array(repeating: NodeID.zero, count: 4)
         let tooMany = state.refusal(of: .move(group, to: zeros))
-        #expect(tooMany?.contains("4 replicas on nodes with ssd") == true)
+        #expect(tooMany?.contains("4 replicas on nodes tagged ssd") == true)
     }
 
     @Test func `a topic is misplaced once its placement or the tags are others, until it moves`() {
@@ -146,7 +149,7 @@ struct PlacementTests {
         let changed = state.topic(group)?.configuration
         after.placement.tags = ["tape"]
         let refusal = state.refusal(of: .updateTopic(group, from: changed, to: after))
-        #expect(refusal?.contains("on nodes with tape need as many nodes, and 0") == true)
+        #expect(refusal?.contains("on nodes tagged tape: no node is available") == true)
         _ = state.apply(.deleteTopic(group), at: LogIndex(12))
         #expect(state.misplacedCount == 0)
     }
@@ -157,7 +160,7 @@ struct PlacementTests {
         #expect(state.refusal(of: .removeNode(NodeID(1))) == nil, "n2 is in its zone, too")
         tag(&state, 2, [])
         let refusal = state.refusal(of: .removeNode(NodeID(1)))
-        #expect(refusal?.contains("without n1, topic t has no place: 3 replicas") == true)
+        #expect(refusal?.contains("Topic t needs node n1. Cannot place 3 replicas") == true)
         #expect(state.refusal(of: .removeNode(NodeID(2))) == nil, "it holds nothing of it")
         #expect(state.apply(.removeNode(NodeID(1)), at: LogIndex(9)) == [])
     }

@@ -27,7 +27,7 @@ struct RestoreTests {
         #expect(state.topic(GroupID(5))?.configuration == after)
         #expect(state.apply(.restored(GroupID(5)), at: LogIndex(7)) == [])
         #expect(state.refusal(of: .restored(GroupID(5)))?.contains("not being restored") == true)
-        #expect(state.refusal(of: .restored(GroupID(9)))?.contains("no such topic") == true)
+        #expect(state.refusal(of: .restored(GroupID(9)))?.contains("no longer exists") == true)
     }
 
     @Test func `to go on with a restore is no new topic, and nothing else passes for it`() {

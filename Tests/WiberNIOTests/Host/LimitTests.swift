@@ -9,8 +9,8 @@ import WiberTopic
 @Suite("Ports, files and digests")
 struct LimitTests {
     @Test(arguments: [
-        (EADDRINUSE, "in use"), (EACCES, "may not be opened by this user"),
-        (EADDRNOTAVAIL, "not an address of this machine"), (ENOMEM, "cannot listen"),
+        (EADDRINUSE, "in use"), (EACCES, "Permission denied"),
+        (EADDRNOTAVAIL, "not an address of this machine"), (ENOMEM, "Cannot listen on 10.0.0.9:81"),
     ])
     func `an error of a port says what to do`(code: Int32, words: String) {
         let error = ListenError(

@@ -116,7 +116,7 @@ struct ShardHostTests {
             try await two.host.start(client: address, peer: nil)
         }
         let text = error?.description ?? ""
-        #expect(text.contains("port \(one.port)") && text.contains("in use by another program"))
+        #expect(text.contains("Port \(one.port)") && text.contains("in use by another program"))
         #expect(text.contains("`rpc_port`"))
         await one.host.close()
         await two.host.close()
@@ -153,7 +153,7 @@ struct ShardHostTests {
             Issue.record("the node goes on")
             return
         }
-        #expect(reason.contains("cannot write") && reason.contains("start it again"))
+        #expect(reason.contains("Cannot write") && reason.contains("restart the node"))
         #expect(!reason.contains("\n"))
         await test.host.close()
     }

@@ -41,18 +41,22 @@ struct UpgradeCheckTests {
         let check = try check(cluster(three), topic())
         #expect(check.problems == [])
         #expect(check.isReady)
-        #expect(check.summary == "cluster demo: 3 nodes, feature level 1")
+        #expect(check.summary == "Cluster demo: 3 nodes, feature level 1")
         #expect(check.notes.count == 1)
         let highest = LevelRange.supported.max
-        #expect(check.notes[0].contains("the level rises from 1 to \(highest)"), "\(check.notes)")
+        #expect(
+            check.notes[0].contains("feature level rises from 1 to \(highest)"),
+            "\(check.notes)"
+        )
         #expect(check.notes[0].contains("feature_level_max: 1"), "\(check.notes)")
         let level = #""feature_level":\#(highest),"#
         #expect(try self.check(cluster(three, level: level), topic()).notes == [])
     }
 
     @Test(arguments: [
-        ("n2 is dead", 0), ("n2 is leaving the cluster", 1), ("no leader", 2), ("has no leader", 3),
-        ("is moving", 4), ("news is not whole on n2", 5),
+        ("n2 is dead", 0), ("n2 is leaving the cluster", 1), ("no metadata leader", 2),
+        ("has no leader", 3),
+        ("is moving", 4), ("news is not up to date on n2", 5),
     ])
     func `what is not well is named`(words: String, number: Int) throws {
         var nodes = three
@@ -73,35 +77,40 @@ struct UpgradeCheckTests {
     @Test func `a level that this binary does not know is in the way, in both directions`() throws {
         let level = LevelRange.supported.max.rawValue + 1
         let above = try check(cluster(three, level: #""feature_level":\#(level),"#))
-        #expect(above.problems.first?.contains("a level is never lowered") == true)
+        #expect(above.problems.first?.contains("The level cannot be lowered") == true)
         let report = cluster(three)
         let later = try UpgradeCheck(
             cluster: report,
             topics: "[]",
             levels: LevelRange(.software, .software)
         )
-        #expect(later.problems.first?.contains("go over a release that knows both") == true)
+        #expect(
+            later.problems.first?.contains("an intermediate release that supports both") == true
+        )
         let older = try UpgradeCheck(
             cluster: report,
             topics: "[]",
             levels: LevelRange(.base, .base)
         )
         #expect(older.isReady)
-        #expect(older.notes.first?.contains("knows less than the nodes that run") == true)
+        #expect(older.notes.first?.contains("This is a downgrade") == true)
     }
 
     @Test func `nodes that speak no version that this binary does are in the way`() throws {
         let wire = #""wire_version_min":6,"wire_version_max":7"#
         let check = try check(cluster([node("n1"), node("n2", wire: wire), node("n3")]))
         #expect(check.problems.count == 1, "\(check.problems)")
-        #expect(check.problems[0].contains("node n2 speaks version 6 to 7"), "\(check.problems)")
+        #expect(
+            check.problems[0].contains("Node n2 supports peer protocol version 6 to 7"),
+            "\(check.problems)"
+        )
         let odd = #""wire_version_min":9,"wire_version_max":300"#
         #expect(try self.check(cluster([node("n1", wire: odd)])).problems == [])
     }
 
     @Test func `a release from before levels needs all nodes to stop`() throws {
         let check = try check(cluster(three, level: ""))
-        #expect(check.problems.first?.contains("stop all nodes") == true)
+        #expect(check.problems.first?.contains("Stop all nodes") == true)
     }
 
     @Test func `something else than a node's answer is refused`() {

@@ -92,14 +92,14 @@ struct LineParserTests {
     }
 
     @Test func `an error names the usage or the range`() {
-        #expect(LineClient.error(Array("PUB t".utf8))?.text == "write PUB <topic> <text>")
+        #expect(LineClient.error(Array("PUB t".utf8))?.text == "Usage: PUB <topic> <text>")
         #expect(
             LineClient.error(Array("SUB t x".utf8))?.text
-                == "from is a whole number from 0 to 922337203685477580"
+                == "Invalid 'from': expected a whole number from 0 to 922337203685477580."
         )
         #expect(
             LineClient.error(Array("frob it".utf8))?.text
-                == "there is no command frob: HELP lists them"
+                == "Unknown command frob. Send HELP to list the commands."
         )
     }
 

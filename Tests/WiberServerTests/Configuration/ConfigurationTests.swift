@@ -14,7 +14,7 @@ func parse(_ yaml: String) throws(ConfigurationError) -> ClusterConfiguration {
 struct ConfigurationTests {
     @Test func `the file of the manual, which has every key, is right`() throws {
         let root = URL(filePath: #filePath.replacing(/Tests.WiberServerTests.*/, with: ""))
-        let path = root.appending(path: "docs/configuration.md")
+        let path = root.appending(path: "docs/reference/configuration.md")
         let page = try String(contentsOf: path, encoding: .utf8)
         let yaml = page.split(separator: "```yaml\n").last?.split(separator: "```").first ?? ""
         let cluster = try parse(String(yaml))

@@ -1,0 +1,53 @@
+import Foundation
+import Testing
+
+@Suite("Tidy: reference pages")
+struct ReferencePageTests {
+    @Test func `every error code is documented`() throws {
+        let files = try Project.swiftFiles(under: "Sources/WiberWire")
+            .filter { $0.text.contains("enum LineErrorCode") }
+        let codes = Self.captures(of: #/case \w+ = "([A-Z_]+)"/#, in: files)
+        try Self.expect(codes.map { "`\($0)`" }, on: "docs/reference/errors.md")
+    }
+
+    @Test func `every HTTP route is documented`() throws {
+        let files = try Project.swiftFiles(under: "Sources/WiberServer/HTTP")
+            .filter { $0.text.contains("Router") }
+        let paths = Self.captures(of: #/"(/[a-z][a-z_/:]*)"/#, in: files).map { path in
+            // The router writes a parameter as `:name`, and the page as `{name}`.
+            path.replacing(#/:(\w+)/#) { "{\($0.output.1)}" }
+        }
+        try Self.expect(paths.map { " \($0)`" }, on: "docs/reference/http-api.md")
+    }
+
+    @Test func `every metric is documented`() throws {
+        let files = try Project.swiftFiles(under: "Sources").filter { $0.text.contains("Metric(") }
+        let names = Self.captures(of: #/"((?:wiber|process)_[a-z_]*[a-z])"/#, in: files)
+        // The archive's metrics are listed without their common prefix.
+        let archiveFiles = files.filter { $0.text.contains("\"wiber_archive_\"") }
+        let suffixes = Self.captures(of: #/\(\s*"([a-z_]+)",/#, in: archiveFiles)
+        let all = names + suffixes.map { "wiber_archive_" + $0 }
+        try Self.expect(all.map { "`\($0)`" }, on: "docs/reference/metrics.md")
+    }
+
+    @Test func `every invariant that a comment cites exists`() throws {
+        let files = try Project.swiftFiles().filter { $0.text.contains("invariants.md, ") }
+        let lists = Self.captures(of: #/invariants\.md((?:, "[\w ]+")+)/#, in: files)
+        let names = lists.flatMap { $0.split(separator: "\"") }.filter { $0 != ", " }
+        try Self.expect(names.map { "# \($0)\n" }, on: "docs/invariants.md")
+    }
+
+    private static func captures(
+        of pattern: Regex<(Substring, Substring)>,
+        in files: [TextFile]
+    ) -> [String] {
+        files.flatMap { file in file.text.matches(of: pattern).map { String($0.output.1) } }
+    }
+
+    private static func expect(_ texts: [String], on path: String) throws {
+        let page = try String(contentsOf: Project.root.appending(path: path), encoding: .utf8)
+        #expect(!texts.isEmpty, "The search of the sources for \(path) found nothing.")
+        let missing = Set(texts).filter { !page.contains($0) }.sorted()
+        #expect(missing.isEmpty, "Add the missing entries to \(path).")
+    }
+}

@@ -10,6 +10,7 @@ final class Session {
         let group: GroupID
         /// Names it; who follows the topic again has another one.
         let id: UInt64
+        let format: SubscribeOptions.Format
         /// The next message to send.
         var next: Sequence
         /// A read from disk that is under way.

@@ -4,16 +4,17 @@ import WiberWire
 
 /// `MSG` lines: each subscription is a place in a topic's committed log that moves forward.
 extension ShardCore {
-    func subscribe(_ connection: ConnectionID, _ slot: Int, from: Sequence?) {
+    func subscribe(_ connection: ConnectionID, _ slot: Int, _ options: SubscribeOptions) {
         // The client may have gone while its topic was made.
         guard sessions[connection] != nil else { return }
         let group = groups[slot]
-        let start = from.map { max($0, group.topic.firstSequence) }
+        let start = options.from.map { max($0, group.topic.firstSequence) }
         // This replica may be far behind what the leader has told of.
         let end = max(group.topic.appliedNextSequence, group.report?.next ?? .zero)
         let subscription = Session.Subscription(
             group: group.id,
             id: token(),
+            format: options.format,
             next: start ?? end
         )
         sessions[connection]?.subscriptions.removeAll { $0.group == group.id }
@@ -55,7 +56,7 @@ extension ShardCore {
             guard next < end else { break }
             switch self.place(of: next, slot) {
             case .chunk(let chunk):
-                budget -= write(chunk, to: connection, slot, &next)
+                budget -= write(chunk, as: subscription.format, to: connection, slot, &next)
             case .plan(let plan):
                 budget = 0
                 // One at a time: what is read goes out, whether the client takes it or not.
@@ -99,12 +100,14 @@ extension ShardCore {
     /// Writes the part of a chunk from `next` on; returns the bytes.
     private func write(
         _ chunk: Chunk,
+        as format: SubscribeOptions.Format,
         to connection: ConnectionID,
         _ slot: Int,
         _ next: inout Sequence
     ) -> Int {
         let start = next
         let name = groups[slot].nameBytes
+        let subject = groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
         let contents = groups[slot].topic.contents
         var written = 0
         var delivered: UInt64 = 0
@@ -113,7 +116,11 @@ extension ShardCore {
             let before = out.count
             chunk.forEachMessage(from: start) { message in
                 guard !contents.isRemoved(message.sequence) else { return true }
-                LineWriter.message(topic: name, message, into: &out)
+                switch format {
+                case .text: LineWriter.message(topic: name, message, into: &out)
+                case .json:
+                    LineWriter.jsonMessage(topic: name, subject: subject, message, into: &out)
+                }
                 reached = message.sequence.next
                 delivered += 1
                 return true
@@ -141,14 +148,15 @@ extension ShardCore {
 
     func continueDelivery(_ connection: ConnectionID, _ subscription: UInt64, _ chunks: [Chunk]) {
         guard let place = self.subscription(subscription, of: connection),
-            let group = sessions[connection]?.subscriptions[place].group,
-            let slot = slotOfGroup[group],
-            var next = sessions[connection]?.subscriptions[place].next
+            let current = sessions[connection]?.subscriptions[place],
+            let slot = slotOfGroup[current.group]
         else { return deliveryReadEnded(connection) }
+        var next = current.next
         sessions[connection]?.subscriptions[place].readToken = nil
         let before = next
         for chunk in chunks where chunk.header.nextSequence > next {
-            if chunk.header.count > 0 { _ = write(chunk, to: connection, slot, &next) }
+            guard chunk.header.count > 0 else { continue }
+            _ = write(chunk, as: current.format, to: connection, slot, &next)
         }
         guard next > before else {
             return emit(.close(connection, reason: "cannot read a message from disk"))

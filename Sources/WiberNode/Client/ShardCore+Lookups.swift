@@ -7,7 +7,7 @@ enum TopicLookup {
     enum Request {
         case history(from: Sequence?, limit: UInt64?)
         case stats
-        case subscribe(from: Sequence?)
+        case subscribe(SubscribeOptions)
     }
 
     /// A command, by its number.
@@ -52,13 +52,14 @@ extension ShardCore {
         case .command(let token, let command): perform(token, command)
         case .line(let request, let topic, let connection, let replySlot):
             guard let slot = topic.withUnsafeBytes({ slot(named: $0) }) else {
-                if case .subscribe(let from) = request {
-                    return waitForTopic(topic, connection, .subscribe(from), at: replySlot)
+                if case .subscribe(let options) = request, TopicConfiguration.isValidName(topic) {
+                    return subscribeLater(topic, options, connection, at: replySlot)
                 }
                 return fail(connection, replySlot, .noTopic, noTopicText(topic))
             }
             switch request {
-            case .subscribe(let from): beginSubscription(slot, from, connection, at: replySlot)
+            case .subscribe(let options):
+                beginSubscription(slot, options, connection, at: replySlot)
             case .history(let from, let limit):
                 answerHistory(slot, from, limit, connection, at: replySlot)
             case .stats: answerStats(slot, connection, at: replySlot)

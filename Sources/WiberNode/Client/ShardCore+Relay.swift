@@ -6,8 +6,8 @@ struct Relay {
     enum Purpose {
         /// One request, whose reply goes to the reply slot.
         case request(String)
-        /// A subscription: its lines are passed on.
-        case subscription(GroupID, next: Sequence?)
+        /// A subscription: its lines are passed on, and its `from` advances with each of them.
+        case subscription(SubscribeOptions)
     }
     let session: ConnectionID
     let group: GroupID
@@ -45,9 +45,10 @@ struct Relay {
     /// replica can go on there.
     func question(_ topic: String) -> String {
         switch purpose {
-        case .request(let request): request
-        case .subscription(_, nil): "STATS \(topic)"
-        case .subscription(_, let next?): "SUB \(topic) \(next)"
+        case .request(let request): return request
+        case .subscription(let options):
+            guard let next = options.from else { return "STATS \(topic)" }
+            return "SUB \(topic) \(next)" + (options.format == .json ? " JSON" : "")
         }
     }
 }
@@ -98,7 +99,7 @@ extension ShardCore {
     }
 
     /// Goes on with a subscription elsewhere, whose client was told `OK` here.
-    func follow(_ slot: Int, from next: Sequence?, for session: ConnectionID) {
+    func follow(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
         guard nats.clients[session] == nil else { return }
         guard sessions[session]?.isRelayed != true,
             sessions.count + relays.count < limits.connections
@@ -110,7 +111,7 @@ extension ShardCore {
                 session: session,
                 group: groups[slot].id,
                 replySlot: 0,
-                purpose: .subscription(groups[slot].id, next: next),
+                purpose: .subscription(options),
                 replica: 0,
                 isAnswered: true,
                 since: time.now,
@@ -158,16 +159,11 @@ extension ShardCore {
 
     /// This node alone has a replica: it answers itself, or once it can.
     private func stay(_ relay: Relay, _ slot: Int) {
-        if case .subscription(_, let next) = relay.purpose, !groups[slot].relaysReads {
+        if case .subscription(let options) = relay.purpose, !groups[slot].relaysReads {
             if !relay.isAnswered {
-                let text = "OK subscribed to \(groups[slot].configuration.name)\r\n"
-                complete(relay.session, relay.replySlot, Array(text.utf8))
-                // Messages go out without a turn among the replies.
-                withOut(of: relay.session) { out in
-                    sessions[relay.session]?.replies.drain(into: &out)
-                }
+                confirmSubscription(groups[slot].nameBytes, relay.session, at: relay.replySlot)
             }
-            return subscribe(relay.session, slot, from: next)
+            return subscribe(relay.session, slot, options)
         }
         guard relay.isAnswered || time.now.since(relay.since) < limits.leaderWait else {
             return fail(relay, unreadableText(slot))
@@ -235,18 +231,20 @@ extension ShardCore {
             complete(relay.session, relay.replySlot, line)
             relays[connection] = nil
             emit(.close(connection, reason: "the proxied request completed"))
-        case .subscription(let group, nil):
-            relay.purpose = .subscription(group, next: Self.end(line))
-            ask(relay, connection)
-        case .subscription(let group, let next?):
-            if line.starts(with: "MSG ".utf8) {
+        case .subscription(var options):
+            if options.from == nil {
+                options.from = Self.end(line)
+                relay.purpose = .subscription(options)
+                ask(relay, connection)
+            } else if line.starts(with: "MSG ".utf8) {
                 withOut(of: relay.session) { out in
                     sessions[relay.session]?.replies.drain(into: &out)
                     out += line
                 }
                 counters.delivered += 1
                 touch(relay.session)
-                relay.purpose = .subscription(group, next: Self.sequence(line)?.next ?? next)
+                options.from = Self.sequence(line)?.next ?? options.from
+                relay.purpose = .subscription(options)
             } else if !relay.isAnswered {
                 relay.isAnswered = true
                 complete(relay.session, relay.replySlot, line)

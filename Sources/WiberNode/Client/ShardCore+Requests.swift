@@ -10,7 +10,7 @@ extension ShardCore {
         switch request {
         case .ping: reply(connection, Array("PONG\r\n".utf8))
         case .publish(let publish): handle(publish, connection)
-        case .subscribe(let topic, let from): handleSubscribe(topic, from, connection)
+        case .subscribe(let topic, let options): handleSubscribe(topic, options, connection)
         case .unsubscribe(let topic): handleUnsubscribe(topic, connection)
         case .history(let topic, let from, let limit):
             handleHistory(topic, from, limit, connection)
@@ -41,9 +41,10 @@ extension ShardCore {
         body.id = publish.id
         if let slot = cachedSlot(publish.topic, connection) {
             hear(publish, connection)
-            // A name, too, where the topic's messages have another subject of their own.
-            let isExplicit = groups[slot].configuration.ownSubject != nil
-            if publish.topicIsSubject || isExplicit { body.subject = publish.topic }
+            // The subject is stored unless it is the topic's default, which is usually its name.
+            if !publish.topic.elementsEqual(groups[slot].ownSubject) {
+                body.subject = publish.topic
+            }
             return self.publish(slot, body, from: connection)
         }
         guard !publish.topicIsSubject else {
@@ -58,7 +59,7 @@ extension ShardCore {
         hear(publish, connection)
         let length = publish.payload.count
         let replySlot = sessions[connection]?.replies.add(byteCount: length) ?? 0
-        waitForTopic(Array(publish.topic), connection, .publish(body), at: replySlot)
+        waitForTopic(Array(publish.topic), connection, body, at: replySlot)
     }
 
     /// The slot of a name or subject; the last one a connection named costs no look-up.
@@ -77,61 +78,81 @@ extension ShardCore {
     /// The slot of a topic's name, or of the topic that captures a subject.
     func slot(named name: UnsafeRawBufferPointer) -> Int? {
         if let slot = slotOfName[Array(name)] { return slot }
-        guard name.contains(UInt8(ascii: ".")),
-            let group = meta.group(capturing: text(name))
-        else { return nil }
-        return slotOfGroup[group]
+        return meta.group(capturing: text(name)).flatMap { slotOfGroup[$0] }
     }
 
     func text(_ bytes: UnsafeRawBufferPointer) -> String { String(decoding: bytes, as: UTF8.self) }
 
     private func handleSubscribe(
         _ topic: UnsafeRawBufferPointer,
-        _ from: Sequence?,
+        _ options: SubscribeOptions,
         _ connection: ConnectionID
     ) {
         guard let slot = slot(named: topic) else {
-            return lookUp(topic, .subscribe(from: from), connection)
+            return lookUp(topic, .subscribe(options), connection)
         }
         let replySlot = sessions[connection]?.replies.add() ?? 0
-        beginSubscription(slot, from, connection, at: replySlot)
+        beginSubscription(slot, options, connection, at: replySlot)
     }
 
     func beginSubscription(
         _ slot: Int,
-        _ from: Sequence?,
+        _ options: SubscribeOptions,
         _ connection: ConnectionID,
         at replySlot: UInt64
     ) {
-        guard let session = sessions[connection] else { return }
-        guard session.subscriptions.count < limits.subscriptionsPerConnection else {
-            return fail(
-                connection,
-                replySlot,
-                .limit,
-                "A connection can subscribe to at most \(limits.subscriptionsPerConnection)"
-                    + " topics. UNSUB one first."
-            )
-        }
-        // Who follows a topic anew goes on from another place, wherever it was read before.
+        guard admitSubscription(connection, at: replySlot) else { return }
+        // A second SUB to the same topic replaces the first.
         endRelays(of: connection, groups[slot].id)
         guard !groups[slot].relaysReads else {
             _ = unsubscribe(connection, slot)
-            let purpose = Relay.Purpose.subscription(groups[slot].id, next: from)
-            return relay(purpose, slot, for: connection, at: replySlot)
+            return relay(.subscription(options), slot, for: connection, at: replySlot)
         }
-        let text = "OK subscribed to \(groups[slot].configuration.name)\r\n"
-        complete(connection, replySlot, Array(text.utf8))
-        // Before the first message.
+        confirmSubscription(groups[slot].nameBytes, connection, at: replySlot)
+        subscribe(connection, slot, options)
+    }
+
+    /// Accepts a subscription to a topic that does not exist.
+    ///
+    /// It starts when the topic is created.
+    func subscribeLater(
+        _ topic: [UInt8],
+        _ options: SubscribeOptions,
+        _ connection: ConnectionID,
+        at replySlot: UInt64
+    ) {
+        guard admitSubscription(connection, at: replySlot) else { return }
+        confirmSubscription(topic, connection, at: replySlot)
+        waitingSubscriptions.add(topic, options, for: connection)
+    }
+
+    /// Whether the connection may have another subscription.
+    ///
+    /// If not, the request is refused.
+    private func admitSubscription(_ connection: ConnectionID, at replySlot: UInt64) -> Bool {
+        guard let session = sessions[connection] else { return false }
+        let limit = limits.subscriptionsPerConnection
+        guard session.subscriptions.count + waitingSubscriptions.count(of: connection) < limit
+        else {
+            let text = "A connection can subscribe to at most \(limit) topics. UNSUB one first."
+            fail(connection, replySlot, .limit, text)
+            return false
+        }
+        return true
+    }
+
+    /// Sends `OK` at once, because `MSG` lines do not wait their turn among the replies.
+    func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at replySlot: UInt64) {
+        complete(connection, replySlot, Array("OK subscribed to ".utf8) + topic + [13, 10])
         withOut(of: connection) { out in sessions[connection]?.replies.drain(into: &out) }
-        subscribe(connection, slot, from: from)
     }
 
     private func handleUnsubscribe(_ topic: UnsafeRawBufferPointer, _ connection: ConnectionID) {
         let slot = slot(named: topic)
         let wasHere = slot.map { unsubscribe(connection, $0) } ?? false
         let wasElsewhere = slot.map { endRelays(of: connection, groups[$0].id) } ?? false
-        guard wasHere || wasElsewhere else {
+        let wasWaiting = waitingSubscriptions.remove(Array(topic), of: connection)
+        guard wasHere || wasElsewhere || wasWaiting else {
             return reply(
                 connection,
                 error: .notSubscribed,

@@ -24,6 +24,7 @@ extension ShardCore {
             guard let slot = slotOfGroup[subscription.group] else { continue }
             groups[slot].subscribers.removeAll { $0 == connection }
         }
+        waitingSubscriptions.removeAll(of: connection)
         endRelays(of: connection, nil)
         for id in histories.keys.sorted() where histories[id]?.connection == connection {
             histories[id] = nil

@@ -2,6 +2,7 @@ import WiberBase
 import WiberLog
 import WiberMeta
 import WiberTopic
+import WiberWire
 
 /// A replica that leaves this node.
 struct Departure {
@@ -103,9 +104,10 @@ extension ShardCore {
     func handReplicaOver(_ slot: Int) {
         let group = groups[slot]
         for connection in group.subscribers {
-            let next = sessions[connection]?.subscriptions.first { $0.group == group.id }?.next
+            let current = sessions[connection]?.subscriptions.first { $0.group == group.id }
             _ = unsubscribe(connection, slot)
-            follow(slot, from: next, for: connection)
+            let options = SubscribeOptions(from: current?.next, format: current?.format ?? .text)
+            follow(slot, options, for: connection)
         }
         for id in histories.keys.sorted() {
             guard let job = histories[id], job.group == group.id else { continue }

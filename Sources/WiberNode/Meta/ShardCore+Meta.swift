@@ -209,7 +209,8 @@ extension ShardCore {
 
     func receiveCreateTopic(_ request: CreateTopic, from node: NodeID) {
         guard let topic = try? MetaCommand.decodeTopic(request.topic),
-            TopicConfiguration.isValidName(Array(topic.name.utf8))
+            TopicConfiguration.isValidName(Array(topic.name.utf8)),
+            ReservedSubjects.refusal(ofAny: topic.subjects) == nil
         else { return }
         _ = requestTopicHere(topic)
     }
@@ -330,6 +331,7 @@ extension ShardCore {
             "topic opened",
             [("topic", record.configuration.name), ("group", "\(id)"), ("replica", "\(isReplica)")]
         )
+        forgetLastTopics()
         topicAppeared(groups[slot].nameBytes, slot)
     }
 }

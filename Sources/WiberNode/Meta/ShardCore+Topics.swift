@@ -55,7 +55,7 @@ extension ShardCore {
     }
 
     /// What sessions remember of the topic that they named last may be another one now.
-    private func forgetLastTopics() { topicsVersion &+= 1 }
+    func forgetLastTopics() { topicsVersion &+= 1 }
 
     private func refuseOutbox(_ slot: Int, _ text: String) {
         while let batch = groups[slot].outbox.first {

@@ -18,19 +18,21 @@ extension ShardCore {
         }
         info.urls = clientURLs
         info.isLameDuck = lameDuck != nil
+        info.autoCreatesTopics = configuration.autoCreateTopics
         return info
     }
 
     /// Where clients may go: the nodes that this one reaches, itself included.
     ///
     /// A node that reaches no majority names all of the configuration: who is cut off does not know
-    /// which of the others are there.
+    /// which of the others are there. A node that announced its shutdown is always left out.
     var clientURLs: [String] {
         let peers = presentPeers
         guard peers.count > 1 else { return [] }
         let reached = peers.filter { $0.id == selfID || $0.openLane != nil }
         let known = reached.count * 2 > peers.count ? reached : peers
-        return known.filter { $0.id != selfID || lameDuck == nil }.map { peer in
+        let staying = known.filter { $0.id == selfID ? lameDuck == nil : !$0.saidGoodbye }
+        return staying.map { peer in
             let host = peer.address.host
             return (host.contains(":") ? "[\(host)]" : host) + ":\(peer.address.port)"
         }

@@ -256,6 +256,7 @@ extension ShardCore {
         case .hello, .helloReply: break
         case .goodbye:
             if let place = place(of: node) { peers[place].saidGoodbye = true }
+            lanesChanged()
         case .beat(let beat): receiveBeat(beat, from: node)
         case .raft(let group, let body):
             body.withUnsafeBytes { receiveRaft(group, $0, from: node) }

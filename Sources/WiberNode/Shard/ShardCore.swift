@@ -126,6 +126,7 @@ public final class ShardCore {
     /// Reads that found no leader yet.
     var unaskedReads: [(group: GroupID, context: UInt64)] = []
     var pendingTopics: [[UInt8]: PendingTopic] = [:]
+    var waitingSubscriptions = WaitingSubscriptions()
     /// Who asks for topics that this node does not know.
     var lookups: [UInt64: TopicLookup] = [:]
     /// Topics that this node is to create as the meta leader, oldest first.

@@ -46,6 +46,10 @@ extension ConfigurationParser {
         topic.description = reader.text(fields["description"], "description", limit: 1_024) ?? ""
         topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
         parseSubjects(fields["subjects"], &topic)
+        // Listed subjects were just checked. The default ones are derived from the name.
+        if let refusal = ReservedSubjects.refusal(ofAny: topic.subjects) {
+            reader.error(fields["name"], refusal)
+        }
         parseRetention(fields["retention"], &topic)
         parseDedup(fields["dedup"], &topic)
         topic.deleteAfterIdle = reader.duration(fields["delete_after_idle"], "delete_after_idle")
@@ -195,12 +199,8 @@ extension ConfigurationParser {
                 )
                 continue
             }
-            guard !Self.takesRequests(subject) else {
-                reader.error(
-                    entry,
-                    "'\(ConfigurationReader.shown(subject))' would take in all requests, and acknowledge them"
-                        + " in place of an answer: begin with a word of your own"
-                )
+            if let refusal = ReservedSubjects.refusal(of: subject) {
+                reader.error(entry, refusal)
                 continue
             }
             subjects.append(subject)
@@ -232,12 +232,6 @@ extension ConfigurationParser {
         case "none": topic.dedupKey = .none
         case _: topic.dedupKey = .id
         }
-    }
-
-    /// Whether a topic would capture what clients ask each other, or servers.
-    static func takesRequests(_ subject: String) -> Bool {
-        subject.hasSuffix(">") && subject.allSatisfy { ".*>".contains($0) }
-            || subject.hasPrefix("$JS.") || subject.hasPrefix("$SYS.")
     }
 
     static func isValidPattern(_ subject: String) -> Bool {

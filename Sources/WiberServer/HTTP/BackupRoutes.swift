@@ -161,14 +161,12 @@ struct BackupRoutes: Sendable {
             }
         }
         if let subjects { topic.subjects = subjects }
-        // A backup may have subjects that were allowed once.
-        let areValid =
-            topic.subjects.allSatisfy(ConfigurationParser.isValidPattern)
-            && !(subjects ?? []).contains(where: ConfigurationParser.takesRequests)
-        guard areValid, topic.subjects.count <= 64 else {
+        guard topic.subjects.allSatisfy(ConfigurationParser.isValidPattern),
+            topic.subjects.count <= 64
+        else {
             throw BadParameter(
                 text: "Invalid subjects: use at most 64, each made of tokens separated by"
-                    + " dots, such as orders.*.paid. Reserved subjects are not allowed."
+                    + " dots, such as orders.*.paid."
             )
         }
         return topic

@@ -6,8 +6,8 @@ public enum LineRequest {
     case ping
     /// `PUB <topic> <text>` and `PUBID <topic> <id> <text>`
     case publish(PublishRequest)
-    /// `SUB <topic> [from]`
-    case subscribe(UnsafeRawBufferPointer, from: Sequence?)
+    /// `SUB <topic> [from] [JSON]`
+    case subscribe(UnsafeRawBufferPointer, SubscribeOptions)
     /// `UNSUB <topic>`
     case unsubscribe(UnsafeRawBufferPointer)
     /// `HISTORY <topic> [from] [limit]`; without `from`, or with `-` in its place, the newest.
@@ -24,6 +24,28 @@ public enum LineRequest {
     case relayed
     /// `CONNECT {…}`: the first line of a NATS client.
     case connect
+}
+
+/// The optional arguments of `SUB`.
+public struct SubscribeOptions: Equatable, Sendable {
+    /// The last field of a `MSG` line.
+    public enum Format: Sendable {
+        /// The payload, escaped.
+        case text
+        /// The whole message as a JSON object, as in a reply to `HISTORY`.
+        case json
+    }
+
+    /// The first sequence to deliver; `nil` delivers only new messages.
+    public var from: Sequence?
+    /// How messages are written.
+    public var format: Format
+
+    /// Creates options.
+    public init(from: Sequence?, format: Format) {
+        self.from = from
+        self.format = format
+    }
 }
 
 /// A publish; its parts are borrowed from the line.

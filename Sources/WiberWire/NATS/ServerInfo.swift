@@ -27,6 +27,8 @@ public struct ServerInfo: Sendable {
     public var urls: [String] = []
     /// Whether clients should go elsewhere.
     public var isLameDuck = false
+    /// Whether a publish to a topic name creates the topic if it is missing.
+    public var autoCreatesTopics = true
 
     /// Nothing is known.
     public init() {}
@@ -40,6 +42,8 @@ public struct ServerInfo: Sendable {
             json.field("version", Self.protocolVersion)
             json.field("wiber_version", version)
             json.field("git_commit", "wiber-\(version)")
+            // nats-server names its Go toolchain here, and some clients require the field.
+            json.field("go", "swift6")
             json.field("proto", UInt64(1))
             json.field("host", host)
             json.field("port", UInt64(clamping: port))
@@ -47,6 +51,7 @@ public struct ServerInfo: Sendable {
             json.field("headers", true)
             json.field("max_payload", UInt64(LineLimits.payloadLengthMax))
             json.field("jetstream", false)
+            json.field("auto_create_topics", autoCreatesTopics)
             json.field("client_id", clientID)
             json.field("client_ip", Self.withoutPort(clientAddress))
             json.field("cluster", cluster)

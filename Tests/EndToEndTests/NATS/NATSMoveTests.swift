@@ -35,6 +35,19 @@ extension EndToEnd {
             #expect(try urls(NATSSocket(cluster.nodes[0]).info) == cluster.nodes.map(url))
         }
 
+        @Test func `nodes that shut down cleanly leave connect_urls, even without a quorum`() throws
+        {
+            let cluster = try Cluster.started(nodes: 3)
+            for node in cluster.nodes.suffix(2) { try node.terminate() }
+            try eventually("INFO names only the remaining node") {
+                try urls(NATSSocket(cluster.nodes[0]).info) == [url(cluster.nodes[0])]
+            }
+            try cluster.nodes[1].startAndWait()
+            try eventually("INFO names the restarted node") {
+                try urls(NATSSocket(cluster.nodes[0]).info) == cluster.nodes.prefix(2).map(url)
+            }
+        }
+
         @Test func `in lame duck mode clients are asked to move, then disconnected, then it ends`()
             throws
         {

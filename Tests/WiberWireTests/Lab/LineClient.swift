@@ -6,7 +6,7 @@ import WiberBase
 enum Outcome: Hashable, CustomStringConvertible {
     case ping
     case publish(topic: [UInt8], isSubject: Bool, id: [UInt8]?, payload: [UInt8])
-    case subscribe([UInt8], from: UInt64?)
+    case subscribe([UInt8], from: UInt64?, isJSON: Bool = false)
     case unsubscribe([UInt8])
     case history([UInt8], from: UInt64?, limit: UInt64?)
     case topics
@@ -27,8 +27,9 @@ enum Outcome: Hashable, CustomStringConvertible {
                 id: publish.id.map { Array($0) },
                 payload: Array(publish.payload)
             )
-        case .subscribe(let topic, let from):
-            self = .subscribe(Array(topic), from: from?.rawValue)
+        case .subscribe(let topic, let options):
+            let isJSON = options.format == .json
+            self = .subscribe(Array(topic), from: options.from?.rawValue, isJSON: isJSON)
         case .unsubscribe(let topic): self = .unsubscribe(Array(topic))
         case .history(let topic, let from, let limit):
             self = .history(Array(topic), from: from?.rawValue, limit: limit)
@@ -48,8 +49,9 @@ enum Outcome: Hashable, CustomStringConvertible {
         case .publish(let topic, let isSubject, let id, let payload):
             let kind = isSubject ? "subject" : "topic"
             return "publish \(kind) \(text(topic)) id \(id.map(text) ?? "-") \(text(payload))"
-        case .subscribe(let topic, let from):
-            return "subscribe \(text(topic)) from \(from.map(String.init) ?? "-")"
+        case .subscribe(let topic, let from, let isJSON):
+            let format = isJSON ? " as JSON" : ""
+            return "subscribe \(text(topic)) from \(from.map(String.init) ?? "-")\(format)"
         case .unsubscribe(let topic): return "unsubscribe \(text(topic))"
         case .history(let topic, let from, let limit):
             let numbers = [from, limit].map { $0.map(String.init) ?? "-" }

@@ -44,18 +44,31 @@ enum LineModel {
         if command == "STATS", words.isEmpty { return .stats(nil) }
         guard let topic = words.first else { return .invalid(.badArguments) }
         guard isName(topic) else { return .invalid(.badName) }
-        let most = command == "HISTORY" ? 2 : command == "SUB" ? 1 : 0
+        if command == "SUB" { return subscribe(topic, words.dropFirst()) }
+        let most = command == "HISTORY" ? 2 : 0
         let numbers = words.dropFirst().prefix(most).map(number)
         let hasDash = command == "HISTORY" && words.dropFirst().first == [45]
         if numbers.dropFirst(hasDash ? 1 : 0).contains(nil) { return .invalid(.badNumber) }
         if words.count > 1 + most { return .invalid(.badArguments) }
         let from = numbers.first ?? nil
         switch command {
-        case "SUB": return .subscribe(topic, from: from)
         case "UNSUB": return .unsubscribe(topic)
         case "STATS": return .stats(topic)
         default: return .history(topic, from: from, limit: numbers.count > 1 ? numbers[1] : nil)
         }
+    }
+
+    private static func subscribe(_ topic: [UInt8], _ words: ArraySlice<[UInt8]>) -> Outcome {
+        func isJSON(_ word: [UInt8]?) -> Bool { word?.map { $0 | 32 } == Array("json".utf8) }
+        var words = words
+        var from: UInt64?
+        if !isJSON(words.first), let digits = words.popFirst() {
+            guard let start = number(digits) else { return .invalid(.badNumber) }
+            from = start
+        }
+        let hasFormat = isJSON(words.first)
+        guard words.count == (hasFormat ? 1 : 0) else { return .invalid(.badArguments) }
+        return .subscribe(topic, from: from, isJSON: hasFormat)
     }
 
     private static func publish(_ line: [UInt8], _ command: String) -> Outcome {

@@ -19,6 +19,8 @@ struct LineParserTests {
         ("SUB t", "subscribe t from -"),
         ("SUB t 12", "subscribe t from 12"),
         ("SUB t  0012 ", "subscribe t from 12"),
+        ("SUB t json", "subscribe t from - as JSON"),
+        ("SUB t 12 JSON", "subscribe t from 12 as JSON"),
         ("UNSUB t", "unsubscribe t"),
         ("HISTORY t", "history t from - limit -"),
         ("HISTORY t 5", "history t from 5 limit -"),

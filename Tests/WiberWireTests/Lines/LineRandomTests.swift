@@ -10,7 +10,8 @@ struct LineRandomTests {
         [
             "PUB", "PUBID", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP", "QUIT", "PING",
             "RELAYED",
-            "CONNECT", "pub", "Sub", " ", " ", " ", "  ", "\n", "\n", "\r\n", "\r", "t", "a.b",
+            "CONNECT", "pub", "Sub", "json", " ", " ", " ", "  ", "\n", "\n", "\r\n", "\r", "t",
+            "a.b",
             "a..b",
             "0", "17", "-", "99999999999999999999", "-1", "1e5", "text", "é", "\u{0}", "\t",
             "{\"a\":1}",

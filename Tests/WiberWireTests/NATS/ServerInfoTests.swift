@@ -28,6 +28,7 @@ struct ServerInfoTests {
         #expect(fields["server_name"] as? String == "n\"1")
         #expect(fields["version"] as? String == ServerInfo.protocolVersion)
         #expect(fields["wiber_version"] as? String == "0.1.0")
+        #expect(fields["go"] is String, "the Python client nats-core requires it")
         #expect(fields["proto"] as? Int == 1)
         #expect(fields["headers"] as? Bool == true)
         #expect(fields["max_payload"] as? Int == 1_048_576)

@@ -46,7 +46,7 @@ public struct BackupRun {
             guard stream.status == 200 else {
                 let text = try Self.words(stream.text())
                 guard areOptional, try !Self.allTopics(client).contains(topic) else {
-                    throw ClientError.refused("topic \(topic): " + text)
+                    throw ClientError.refused("Cannot back up topic \(topic). " + text)
                 }
                 deleted.append(topic)
                 continue
@@ -72,12 +72,12 @@ public struct BackupRun {
             }
             guard check.isBetweenTopics, !splitter.hasRest else {
                 throw ClientError.refused(
-                    "the node did not send topic \(topic) to its end: it was stopped, or the topic was"
-                        + " deleted; take the backup again, into a new folder"
+                    "The backup of topic \(topic) is incomplete, because the node stopped or the"
+                        + " topic was deleted. Run the backup again, into a new directory."
                 )
             }
         } catch let error as BackupError {
-            throw ClientError.backup(path: "topic \(topic) as the node sent it", error)
+            throw ClientError.backup(path: "Topic \(topic), as received from the node", error)
         }
     }
 

@@ -2,10 +2,12 @@ import Foundation
 import Glibc
 public import WiberBackup
 
-/// A backup that is read: a folder, or a stream.
+/// A backup to read: a directory, a single file, or standard input.
 public struct BackupSource {
     private enum Place {
         case folder(String)
+        /// A regular file, or a named pipe, which can be read only once.
+        case file(isRegular: Bool)
         case stream(Int32)
     }
 
@@ -13,16 +15,32 @@ public struct BackupSource {
     /// What messages call it.
     public let path: String
 
-    /// A folder, or `-` for standard input.
+    /// The backup at `path`, or on standard input for `-`.
+    ///
+    /// The table of contents of a backup directory stands for the whole directory.
     public init(_ path: String) {
-        place = path == "-" ? .stream(STDIN_FILENO) : .folder(path)
         self.path = path == "-" ? "standard input" : path
+        var status = stat()
+        let kind = stat(path, &status) == 0 ? status.st_mode & S_IFMT : 0
+        let url = URL(filePath: path)
+        if path == "-" {
+            place = .stream(STDIN_FILENO)
+        } else if kind == S_IFDIR {
+            place = .folder(path)
+        } else if url.lastPathComponent == BackupFile.contents {
+            place = .folder(url.deletingLastPathComponent().relativePath)
+        } else {
+            place = .file(isRegular: kind == S_IFREG)
+        }
     }
 
-    /// Whether it can be read again.
-    public var isFolder: Bool {
-        if case .folder = place { return true }
-        return false
+    /// Whether the backup can be read more than once.
+    public var isRereadable: Bool {
+        switch place {
+        case .folder: true
+        case .file(let isRegular): isRegular
+        case .stream: false
+        }
     }
 
     /// Gives every block of the backup, in order and checked, with its bytes; of one topic only, or
@@ -36,6 +54,7 @@ public struct BackupSource {
         do {
             switch place {
             case .folder(let folder): try visitFolder(folder, topic, visit)
+            case .file: try visitFile(visit)
             case .stream(let descriptor):
                 var check = BackupCheck()
                 try Self.visit(descriptor, path, &check, visit)
@@ -43,6 +62,27 @@ public struct BackupSource {
             }
         } catch let error as BackupError {
             throw ClientError.backup(path: path, error)
+        }
+    }
+
+    /// Reads a saved stream, or the file of one topic from a backup directory.
+    private func visitFile(_ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void) throws {
+        var check = BackupCheck()
+        try Self.open(path) { try Self.visit($0, path, &check, visit) }
+        if check.isComplete { return }
+        guard check.isBetweenTopics, check.topics.count == 1 else { throw BackupError.incomplete }
+        // A topic's file has the same bytes as a stream that was interrupted after its first topic.
+        // Only the name tells them apart. A long name ends in `~` and the topic's position.
+        let name = URL(filePath: path).lastPathComponent
+        let expected = BackupFile.name(of: check.topics[0].name, place: 0)
+        guard name.prefix(while: { $0 != "~" }) == expected.prefix(while: { $0 != "~" }) else {
+            throw ClientError.file(
+                path: path,
+                reason: """
+                    The file ends after topic \(check.topics[0].name), so the backup may have been \
+                    interrupted. To use only this topic, rename the file to \(expected).
+                    """
+            )
         }
     }
 
@@ -71,8 +111,8 @@ public struct BackupSource {
             throw ClientError.file(
                 path: path,
                 reason:
-                    "there is no such file, so that this is no whole backup: it was interrupted, or"
-                    + " is elsewhere"
+                    "The file is missing, so this is not a complete backup. Check the path,"
+                    + " or run the backup again."
             )
         }
         var found: ContentsBlock?

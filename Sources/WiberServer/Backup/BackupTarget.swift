@@ -32,7 +32,7 @@ public final class BackupTarget {
         guard names.isEmpty else {
             throw ClientError.file(
                 path: folder,
-                reason: "the folder is not empty, and may hold another backup; give a new one"
+                reason: "The directory is not empty. Choose a new or empty directory."
             )
         }
         place = .folder(folder)

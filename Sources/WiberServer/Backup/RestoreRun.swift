@@ -56,8 +56,11 @@ public struct RestoreRun {
             try take(item, bytes)
         }
         guard !done.isEmpty || !before.isEmpty || !refused.isEmpty else {
-            let what = changes.topic.map { "topic \($0)" } ?? "a topic"
-            throw ClientError.file(path: source.path, reason: "the backup does not have \(what)")
+            let what = changes.topic.map { "topic \($0)" } ?? "any topics"
+            throw ClientError.file(
+                path: source.path,
+                reason: "The backup does not contain \(what)."
+            )
         }
         return done
     }
@@ -175,7 +178,9 @@ public struct RestoreRun {
             guard answer.status == 400 || answer.status == 404 else {
                 throw ClientError.unexpected(text ?? "HTTP \(answer.status)")
             }
-            throw ClientError.refused("topic \(topic): " + (text ?? "HTTP \(answer.status)"))
+            throw ClientError.refused(
+                "Cannot restore topic \(topic). " + (text ?? "HTTP \(answer.status)")
+            )
         }
     }
 

@@ -7,18 +7,21 @@ import WiberServer
 struct ArchiveCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "archive",
-        abstract: "Show what is in an archive, and verify all of it.",
+        abstract: "List and verify the contents of an archive.",
         discussion: """
-            Reads every object that messages are read from, in the directory that `archive:` of the \
-            nodes' configuration names, while they run or not. Exits with 1 and lists what is damaged, \
-            if anything is: bring that back from a copy of the directory. Changes nothing.
+            Reads every object that is in use in the archive directory (`archive:` in the \
+            configuration). The nodes may be running, and nothing is changed. If an object is \
+            damaged, the command lists it and exits with status 1. Restore such objects from a \
+            copy of the directory.
 
-            Example:
+            Examples:
               wiber archive /mnt/share/wiber
             """
     )
-    @Argument(help: "The archive's directory.") var directory: String
-    @Option(help: "text or json") var output: OutputFormat = .text
+    @Argument(help: "The archive directory.") var directory: String
+    @OptionGroup var outputOptions: OutputOptions
+
+    private var output: OutputFormat { outputOptions.format }
 
     func run() throws {
         var topics: [ArchiveCheck.Topic] = []
@@ -28,20 +31,16 @@ struct ArchiveCommand: ParsableCommand {
                 if output == .text { Terminal.say(Self.text(topic)) }
             }
         } catch let error as ClientError {
-            switch output {
-            case .text: Terminal.complain("wiber: \(error)")
-            case .json: Terminal.printJSON(["error": "\(error)"])
-            }
-            throw ExitCode(1)
+            throw output.failure("\(error)")
         }
         let damage = topics.reduce(0) { $0 + $1.damage.count }
         switch output {
         case .text:
             let all =
                 topics.isEmpty
-                ? "nothing is archived in \(directory)"
-                : "\(Plural.of(topics.count, "topic")), no damage"
-            Terminal.say(damage == 0 ? all : "\(damage) damaged")
+                ? "Nothing is archived in \(directory)."
+                : "Checked \(Units.count(topics.count, "topic")): no damage."
+            Terminal.say(damage == 0 ? all : "Found damage in \(Units.count(damage, "place")).")
         case .json:
             Terminal.printJSON(["topics": topics.map(Self.fields), "damaged": damage])
         }
@@ -50,10 +49,14 @@ struct ArchiveCommand: ParsableCommand {
 
     private static func text(_ topic: ArchiveCheck.Topic) -> String {
         var text =
-            "\(topic.name): \(Plural.of(topic.totals.messages, "message")), \(topic.totals.bytes) bytes in"
-            + " \(Plural.of(topic.objects, "object"))"
-        if let first = topic.first, let last = topic.last { text += ", \(first) to \(last)" }
-        if topic.superseded > 0 { text += "; \(topic.superseded) more that later ones replaced" }
+            "\(topic.name): \(Units.count(topic.totals.messages, "message")),"
+            + " \(Units.bytes(topic.totals.bytes)) in \(Units.count(topic.objects, "object"))"
+        if let first = topic.first, let last = topic.last {
+            text += ", sequences \(first) to \(last)"
+        }
+        if topic.superseded > 0 {
+            text += ", \(Units.count(topic.superseded, "superseded object"))"
+        }
         return ([text] + topic.damage).joined(separator: "\n")
     }
 

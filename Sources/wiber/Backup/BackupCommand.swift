@@ -8,41 +8,47 @@ import WiberServer
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
-        abstract: "Back topics up while they are used, or check a backup.",
+        abstract: "Back up topics while they are in use, or verify a backup.",
         discussion: """
-            Each topic is saved as it is at one moment: its configuration and every message with \
-            its sequence, time, subject, headers and id. Publishing goes on. The folder is new, or \
-            empty; a backup that was interrupted has no contents.wbk and is never taken for a whole \
-            one. `wiber restore` brings topics back.
+            Each topic is saved as of one point in time: its configuration, and every message with \
+            its sequence, time, subject, headers and ID. Publishing continues. An interrupted \
+            backup is never mistaken for a complete one. To restore topics, use `wiber restore`.
+
+            --verify accepts a backup directory, one topic-NAME.wbk file from such a directory, or \
+            a file that was written with `--to -`.
 
             Examples:
               wiber backup orders notifications --to backup-monday
               wiber backup --all --to backup-monday
-              wiber backup --all --to - | gzip > backup.wbk.gz
+              wiber backup --all --to - > monday.wbk
               wiber backup --verify backup-monday
+              wiber backup --verify monday.wbk
             """
     )
-    @Argument(help: "The topics.") var topics: [Word] = []
-    @Flag(help: "All topics.") var all = false
-    @Option(help: "A new folder, or - for one stream on standard output.") var to: String?
-    @Option(help: "Only check a backup: a folder, or - for standard input.") var verify: String?
+    @Argument(help: "The topics to back up.") var topics: [Word] = []
+    @Flag(help: "Back up all topics.") var all = false
+    @Option(help: "A new or empty directory, or - for standard output.") var to: String?
+    @Option(help: "Verify this backup: a directory, a file, or - for standard input.") var verify:
+        String?
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
         if verify != nil {
             guard topics.isEmpty, !all, to == nil else {
-                throw ValidationError("--verify goes with no topics, and without --to and --all")
+                throw ValidationError("--verify cannot be combined with topics, --all or --to.")
             }
             return
         }
         guard to != nil else {
-            throw ValidationError("say where the backup goes, with --to FOLDER or --to -")
+            throw ValidationError(
+                "Pass a destination: --to DIRECTORY, or --to - for standard output."
+            )
         }
         guard all != !topics.isEmpty else {
-            throw ValidationError("name the topics, or give --all, and not both")
+            throw ValidationError("Pass either topic names or --all.")
         }
         guard Set(topics.map(\.text)).count == topics.count else {
-            throw ValidationError("name each topic once")
+            throw ValidationError("A topic is listed twice. Pass each topic only once.")
         }
     }
 
@@ -56,18 +62,22 @@ struct BackupCommand: ParsableCommand {
     private func backUp(to place: String) throws {
         let isStream = place == "-"
         guard !isStream || isatty(STDOUT_FILENO) == 0 else {
-            throw ValidationError("standard output is a terminal; send it to a file or a command")
+            throw ClientError.refused(
+                "Cannot write a backup to a terminal. Redirect it to a file or a command."
+            )
         }
         let line = try LineClient(servers: client.server)
         let names = all ? try BackupRun.allTopics(line) : topics.map(\.text)
-        guard !names.isEmpty else { throw ClientError.refused("there are no topics to back up") }
+        guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target =
             isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: place)
-        var report = BackupReport(doing: "backing up")
+        var report = BackupReport(doing: "Backing up")
         var run = BackupRun(client: line, target: target) { report.show($0) }
         let saved = try run.run(names, areOptional: all)
-        for name in run.deleted { Terminal.complain("topic \(name) was deleted meanwhile") }
-        let summary = report.summary("backed up", saved, to: isStream ? nil : place)
+        for name in run.deleted {
+            Terminal.complain("Skipped topic \(name), which was deleted during the backup.")
+        }
+        let summary = report.summary("Backed up", saved, to: isStream ? nil : place)
         if isStream {
             Terminal.complain(summary.text)
         } else {
@@ -76,7 +86,7 @@ struct BackupCommand: ParsableCommand {
     }
 
     private func check(_ source: BackupSource) throws {
-        var report = BackupReport(doing: "checking")
+        var report = BackupReport(doing: "Verifying")
         var found: [(topic: String, totals: BackupTotals)] = []
         try source.forEachBlock { item, _ in
             report.show(item)
@@ -84,7 +94,7 @@ struct BackupCommand: ParsableCommand {
                 found.append((entry.name, entry.totals))
             }
         }
-        say(report.summary("whole and undamaged:", found, to: nil))
+        say(report.summary("The backup is intact. Verified", found, to: nil))
     }
 
     private func say(_ summary: BackupReport.Summary) {

@@ -18,9 +18,11 @@ struct BackupReport {
         let now = ContinuousClock.now
         guard now - shownAt >= .seconds(1) else { return }
         shownAt = now
+        let messages =
+            "\(Units.count(progress.messages.done)) of \(Units.count(progress.messages.all))"
+        let bytes = "\(Units.bytes(progress.bytes.done)) of \(Units.bytes(progress.bytes.all))"
         Terminal.complain(
-            "\(verb) \(progress.topic): \(progress.messages.done) of \(progress.messages.all) messages, "
-                + "\(progress.bytes.done) of \(progress.bytes.all) bytes, \(progress.percentage) %"
+            "\(verb) \(progress.topic): \(messages) messages, \(bytes) (\(progress.percentage)%)"
         )
     }
 
@@ -48,13 +50,15 @@ struct BackupReport {
         let bytes = topics.reduce(0) { $0 + $1.totals.bytes }
         let seconds = (ContinuousClock.now - start) / .seconds(1)
         var lines = topics.map {
-            "\($0.topic): \(Plural.of($0.totals.messages, "message")), \($0.totals.bytes) bytes"
+            "\($0.topic): \(Units.count($0.totals.messages, "message")), "
+                + Units.bytes($0.totals.bytes)
         }
-        let rate = Int(Double(messages) / max(seconds, 0.001))
+        let rate = Units.rate(Double(messages) / max(seconds, 0.001))
+        let size = "\(Units.count(messages, "message")), \(Units.bytes(bytes))"
+        let destination = place.map { " to \($0)" } ?? ""
         lines.append(
-            "\(what) \(Plural.of(topics.count, "topic")), \(Plural.of(messages, "message")),"
-                + " \(bytes) bytes in \(String(format: "%.1f", seconds)) s (\(rate) messages/s)"
-                + (place.map { " to \($0)" } ?? "")
+            "\(what) \(Units.count(topics.count, "topic")) (\(size))\(destination)"
+                + " in \(String(format: "%.1f", seconds))s, \(rate) messages/s."
         )
         let list = topics.map { entry -> [String: Any] in
             [

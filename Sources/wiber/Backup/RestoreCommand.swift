@@ -5,43 +5,45 @@ import WiberServer
 struct RestoreCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Bring topics of a backup back, here or in another cluster.",
+        abstract: "Restore topics from a backup, into any cluster.",
         discussion: """
-            Each topic is made with its saved configuration, and gets all messages with the \
-            sequences, times, subjects, headers and ids that they had. A topic that there is \
-            already is left alone, and the command says so and fails in the end. Until it is \
-            whole, a topic takes no publish and nothing leaves it; if the command is interrupted, \
-            give it again, and it goes on.
+            Each topic is created with its saved configuration. Its messages keep their sequences, \
+            times, subjects, headers and IDs. An existing topic is never overwritten: the command \
+            restores the others and then fails.
 
-            A subject belongs to one topic: beside the topic that was backed up, give other \
-            subjects or none. Once a topic is whole its limits hold: messages older than its \
-            max_age go at once, unless --keep-all is given.
+            A topic accepts no publishes and deletes no messages until its restore is complete. To \
+            resume an interrupted restore, run the command again. Afterwards the topic's limits \
+            apply, so messages older than its maximum age are deleted immediately unless you pass \
+            --keep-all.
+
+            Only one topic can capture a subject. To restore a copy next to the original, pass \
+            --subject or --no-subjects.
 
             Examples:
               wiber restore backup-monday
-              wiber restore backup-monday --topic orders --as orders-old --no-subjects
-              wiber restore backup-monday --topic orders --replicas 1
-              wiber restore backup-monday --keep-all
-              gunzip < backup.wbk.gz | wiber restore -
+              wiber restore backup-monday/topic-orders.wbk
+              wiber restore monday.wbk --topic orders --replicas 1 --keep-all
+              wiber restore monday.wbk --topic orders --as orders-old --no-subjects
+              gunzip < monday.wbk.gz | wiber restore -
             """
     )
-    @Argument(help: "The backup: a folder, or - for standard input.") var source: String
-    @Option(help: "Only this topic.") var topic: Word?
-    @Option(name: .customLong("as"), help: "Another name for it.") var name: Word?
-    @Option(help: "A subject in place of the saved ones; may be repeated.")
+    @Argument(help: "The backup: a directory, a file, or - for standard input.") var source: String
+    @Option(help: "Restore only this topic.") var topic: Word?
+    @Option(name: .customLong("as"), help: "Restore the topic under this name.") var name: Word?
+    @Option(help: "Capture this subject instead of the saved ones. Can be repeated.")
     var subject: [String] = []
-    @Flag(help: "Let it capture no subject.") var noSubjects = false
-    @Option(help: "How many nodes hold it, in place of the saved number.") var replicas: Int?
-    @Flag(help: "Keep every message, whatever the topic's limits say, until keep_from is lifted.")
+    @Flag(help: "Capture no subjects.") var noSubjects = false
+    @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
+    @Flag(help: "Keep all messages until you run `wiber topic edit TOPIC --keep-from none`.")
     var keepAll = false
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
         guard topic != nil || name == nil && subject.isEmpty && !noSubjects else {
-            throw ValidationError("--as, --subject and --no-subjects need --topic")
+            throw ValidationError("--as, --subject and --no-subjects require --topic.")
         }
         guard subject.isEmpty || !noSubjects else {
-            throw ValidationError("give --subject or --no-subjects, not both")
+            throw ValidationError("Pass --subject or --no-subjects, not both.")
         }
     }
 
@@ -54,24 +56,26 @@ struct RestoreCommand: ParsableCommand {
             changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
             changes.replicas = replicas
             changes.keepsAll = keepAll
-            if backup.isFolder {
-                // Nothing is begun with a backup that is damaged.
-                var report = BackupReport(doing: "checking")
+            if backup.isRereadable {
+                // Verify first, so that a damaged backup creates no topic.
+                var report = BackupReport(doing: "Verifying")
                 try backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
             }
-            var report = BackupReport(doing: "restoring")
+            var report = BackupReport(doing: "Restoring")
             var run = RestoreRun(servers: client.server, changes: changes) { report.show($0) }
             let restored = try run.run(backup)
             for topic in run.before {
-                Terminal.complain("\(topic) was restored from this backup before")
+                Terminal.complain(
+                    "Skipped topic \(topic), which was already restored from this backup."
+                )
             }
-            let summary = report.summary("restored", restored, to: nil)
+            let summary = report.summary("Restored", restored, to: nil)
             switch client.output {
             case .text: Terminal.say(summary.text)
             case .json: Terminal.printJSON(summary.fields)
             }
             guard run.refused.isEmpty else {
-                throw ClientError.refused("not restored: " + run.refused.joined(separator: "; "))
+                throw ClientError.refused(run.refused.joined(separator: "\n"))
             }
         }
     }

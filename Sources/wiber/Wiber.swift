@@ -6,20 +6,56 @@ import WiberServer
 struct Wiber: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "wiber",
-        abstract: "A distributed messaging system: topics that several nodes keep with Raft.",
+        abstract: "A distributed messaging system with durable topics, replicated by Raft.",
         discussion: """
             Examples:
-              wiber cluster up                       three nodes on this machine
-              wiber pub notifications "hello" --server nats://127.0.0.1:9101
-              wiber history notifications --server nats://127.0.0.1:9102
-              wiber shell --server nats://127.0.0.1:9101
+              wiber cluster up                    Start three nodes on this machine.
+              wiber pub notifications "hello"     Publish a message.
+              wiber sub notifications             Print messages as they arrive.
+              wiber topic view notifications      Read stored messages.
+              wiber topic ls                      List the topics.
+              wiber cluster status                Check the nodes and the topics.
             """,
         version: Version.current,
-        subcommands: [
-            Serve.self, ClusterCommand.self, ConfigCommand.self, DataCommand.self, Ping.self,
-            Pub.self, Sub.self, Req.self, Reply.self, History.self, Topics.self, TopicCommand.self,
-            BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, UpgradeCommand.self,
-            Stats.self, Shell.self, BenchCommand.self, SimCommand.self,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "Messaging",
+                subcommands: [Pub.self, Sub.self, Req.self, Reply.self, History.self, Shell.self]
+            ),
+            CommandGroup(name: "Topic", subcommands: [TopicCommand.self, Topics.self, Stats.self]),
+            CommandGroup(
+                name: "Cluster",
+                subcommands: [
+                    Serve.self, ClusterCommand.self, Ping.self, ConfigCommand.self,
+                    UpgradeCommand.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Storage",
+                subcommands: [
+                    BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, DataCommand.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Other",
+                subcommands: [
+                    BenchCommand.self, SimCommand.self, CompletionCommand.self, VersionCommand.self,
+                ]
+            ),
         ]
     )
+
+    // ArgumentParser starts its usage errors with this, so they look like all other errors.
+    // swift-format-ignore: NoLeadingUnderscores
+    static var _errorPrefix: String { "wiber: " }
+
+    static func main() async {
+        do {
+            let typed = Array(CommandLine.arguments.dropFirst())
+            await main(try Invocation.arguments(from: typed, root: Wiber.self))
+        } catch {
+            Terminal.complain("wiber: \(error)")
+            exit(withError: ExitCode.validationFailure)
+        }
+    }
 }

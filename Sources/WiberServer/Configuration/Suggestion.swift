@@ -1,5 +1,5 @@
 /// Finds what somebody may have meant.
-enum Suggestion {
+public enum Suggestion {
     /// The end of an error message: the closest known word, or a list of all of them.
     static func text(for word: String, among known: [String]) -> String {
         let best = known.map { ($0, distance(word.lowercased(), $0.lowercased())) }
@@ -10,7 +10,7 @@ enum Suggestion {
 
     /// How many letters must be added, removed, replaced or swapped with their neighbour
     /// (optimal string alignment), of the first 64.
-    static func distance(_ left: String, _ right: String) -> Int {
+    public static func distance(_ left: String, _ right: String) -> Int {
         let (left, right) = (Array(left.prefix(64)), Array(right.prefix(64)))
         var before: [Int] = []
         var above = Array(0...right.count)

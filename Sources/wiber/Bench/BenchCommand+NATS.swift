@@ -6,7 +6,11 @@ extension BenchCommand {
     struct Publish: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "pub",
-            abstract: "Publish as fast as the server reads, without acknowledgements."
+            abstract: "Publish at full speed, without acknowledgements.",
+            discussion: """
+                Examples:
+                  wiber bench pub load --messages 10000000 --clients 4
+                """
         )
         @OptionGroup var options: BenchOptions
 
@@ -18,7 +22,13 @@ extension BenchCommand {
     struct Subscribe: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "sub",
-            abstract: "Receive what others publish: so many messages for each client."
+            abstract: "Receive messages from a separate publisher.",
+            discussion: """
+                Each client waits for the number of messages that --messages sets.
+
+                Examples:
+                  wiber bench sub load --messages 1000000
+                """
         )
         @OptionGroup var options: BenchOptions
 
@@ -31,14 +41,20 @@ extension BenchCommand {
     struct PublishAndSubscribe: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "pubsub",
-            abstract: "Publish to subscribers of its own, each of which gets every message."
+            abstract: "Publish and subscribe in one process.",
+            discussion: """
+                Every subscriber receives every message.
+
+                Examples:
+                  wiber bench pubsub load --subscribers 8
+                """
         )
         @OptionGroup var options: BenchOptions
-        @Option(help: "How many connections receive.") var subscribers = 1
+        @Option(help: "Number of subscriber connections.") var subscribers = 1
 
         func validate() throws {
             guard (1...1_000).contains(subscribers) else {
-                throw ValidationError("--subscribers 1 to 1000")
+                throw ValidationError("--subscribers must be from 1 to 1000.")
             }
         }
 
@@ -52,14 +68,19 @@ extension BenchCommand {
     struct Request: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "request",
-            abstract: "Send requests one after the other, and measure the time to each answer."
+            abstract: "Send requests one at a time, and measure their latency.",
+            discussion: """
+                Examples:
+                  wiber bench request echo --messages 10000
+                """
         )
         @OptionGroup var options: BenchOptions
-        @Option(help: "How many connections of its own answer; 0: others do.") var services = 1
+        @Option(help: "Number of connections that reply. Use 0 for a separate service.")
+        var services = 1
 
         func validate() throws {
             guard (0...1_000).contains(services) else {
-                throw ValidationError("--services 0 to 1000")
+                throw ValidationError("--services must be from 0 to 1000.")
             }
         }
 
@@ -73,7 +94,11 @@ extension BenchCommand {
     struct Service: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "service",
-            abstract: "Answer the requests of `wiber bench request --services 0`."
+            abstract: "Answer the requests of `wiber bench request --services 0`.",
+            discussion: """
+                Examples:
+                  wiber bench service echo --messages 10000
+                """
         )
         @OptionGroup var options: BenchOptions
 
@@ -85,21 +110,26 @@ extension BenchCommand {
     struct Topic: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "topic",
-            abstract: "Publish to a topic or a stream, and wait until each message is stored.",
+            abstract: "Publish to a topic or a JetStream stream, with acknowledgements.",
             discussion: """
-                Latency is the time from sending a message to its acknowledgement, which a node \
-                of Wiber gives once a majority has it on disk.
+                Latency is the time from sending a message to its acknowledgement. Wiber \
+                acknowledges a message once a majority of the replicas has it on disk.
+
+                Examples:
+                  wiber bench topic orders.new --window 1000
                 """
         )
         @OptionGroup var options: BenchOptions
-        @Option(help: "How many may wait for their acknowledgement; 1: one after the other.")
+        @Option(help: "Maximum number of unacknowledged messages.")
         var window = 1_000
-        @Option(help: "Publish to so many subjects by chance: SUBJECT.1, SUBJECT.2 and so on.")
+        @Option(help: "Publish at random to this many subjects: SUBJECT.1, SUBJECT.2 and so on.")
         var subjects = 1
 
         func validate() throws {
             guard (1...65_536).contains(window), (1...1_000_000_000).contains(subjects) else {
-                throw ValidationError("--window 1 to 65536, --subjects 1 to 10^9")
+                throw ValidationError(
+                    "--window must be from 1 to 65536, and --subjects from 1 to 1000000000."
+                )
             }
         }
 

@@ -6,7 +6,7 @@ import WiberServer
 struct BenchCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "bench",
-        abstract: "Measure a server: this one or any other that speaks NATS.",
+        abstract: "Measure the throughput and latency of Wiber or any NATS server.",
         discussion: """
             Examples:
               wiber bench pub load --messages 10000000
@@ -29,20 +29,34 @@ enum BenchOutput: String, ExpressibleByArgument, CaseIterable {
 /// What the measurements over NATS have in common.
 struct BenchOptions: ParsableArguments {
     @Argument(help: "The subject.") var subject: Word
-    @Option(name: [.customLong("messages"), .customLong("msgs")], help: "How many messages.")
+    @Option(name: [.customLong("messages"), .customLong("msgs")], help: "Number of messages.")
     var messages = 100_000
-    @Option(help: "Bytes of payload in each.") var size = 128
-    @Option(help: "How many connections share the work.") var clients = 1
-    @Flag(help: "Show no progress bar.") var noProgress = false
-    @Option(help: "The server, or several with commas between; else as WIBER_SERVER says.")
-    var server = ProcessInfo.processInfo.environment["WIBER_SERVER"] ?? "nats://127.0.0.1:4222"
-    @Option(help: "text, json or csv") var output: BenchOutput = .text
+    @Option(help: "Payload size in bytes.") var size = 128
+    @Option(help: "Number of client connections.") var clients = 1
+    @Flag(help: "Hide the progress bar.") var noProgress = false
+    // These mirror `ClientOptions`, which has no CSV format.
+    @Option(
+        name: [.short, .long],
+        help: ArgumentHelp(
+            "Server URLs, separated by commas. The default is as for `wiber pub`.",
+            valueName: "urls"
+        )
+    )
+    var server: String?
+    @Option(name: [.customShort("o"), .customLong("output")], help: "Output format.")
+    var format: BenchOutput = .text
+    @Flag(help: "Same as --output json.") var json = false
+
+    private var output: BenchOutput { json ? .json : format }
 
     func validate() throws {
         guard (1...1_000_000_000).contains(messages), (0...1 << 26).contains(size),
             (1...1_000).contains(clients)
         else {
-            throw ValidationError("--messages 1 to 10^9, --size 0 to 67108864, --clients 1 to 1000")
+            throw ValidationError(
+                "--messages must be from 1 to 1000000000, --size from 0 to 67108864,"
+                    + " and --clients from 1 to 1000."
+            )
         }
     }
 
@@ -53,8 +67,11 @@ struct BenchOptions: ParsableArguments {
         _ body: (BenchLoad, BenchProgress) throws -> [BenchResult]
     ) throws {
         do {
+            let environment = ProcessInfo.processInfo.environment
             let load = BenchLoad(
-                servers: try ServerAddress.list(server),
+                servers: try ServerAddress.list(
+                    server ?? DefaultServers.find(environment: environment)
+                ),
                 subject: subject.text,
                 messages: messages,
                 size: size,
@@ -73,12 +90,7 @@ struct BenchOptions: ParsableArguments {
             case .csv: Terminal.say(report.csv)
             }
         } catch let error as ClientError {
-            if output == .json {
-                Terminal.printJSON(["error": "\(error)"])
-            } else {
-                Terminal.complain("wiber: \(error)")
-            }
-            throw ExitCode(1)
+            throw (output == .json ? OutputFormat.json : .text).failure("\(error)")
         }
     }
 }

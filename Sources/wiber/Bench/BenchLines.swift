@@ -7,22 +7,22 @@ extension BenchCommand {
     struct Lines: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "lines",
-            abstract: "Publish to a topic over the line protocol, and count acknowledgements.",
+            abstract: "Publish to a topic over the text protocol, with acknowledgements.",
             discussion: """
-                Latency is the time from sending a message to its acknowledgement, which comes \
-                once a majority has it on disk; a small --window shows the latency of a quiet \
-                server, a large one the rate.
+                Latency is the time from sending a message to its acknowledgement. A message is \
+                acknowledged once a majority of the replicas has it on disk. Use a small --window \
+                to measure latency, and a large one to measure throughput.
 
                 Examples:
-                  wiber bench lines load --messages 500000 --server nats://127.0.0.1:9101
-                  wiber bench lines load --size 1024 --window 100 --output json
+                  wiber bench lines load --messages 500000
+                  wiber bench lines load --size 1024 --window 100 --json
                   wiber bench lines load --messages 1000 --window 1
                 """
         )
         @Argument(help: "The topic.") var topic: Word
-        @Option(help: "How many messages.") var messages = 100_000
-        @Option(help: "Bytes of text in each.") var size = 128
-        @Option(help: "How many may wait for their answer.") var window = 5_000
+        @Option(help: "Number of messages.") var messages = 100_000
+        @Option(help: "Payload size in bytes.") var size = 128
+        @Option(help: "Maximum number of unacknowledged messages.") var window = 5_000
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
@@ -30,7 +30,8 @@ extension BenchCommand {
                 (1...65_536).contains(window)
             else {
                 throw ValidationError(
-                    "--messages 1 to 10^9, --size 1 to 1048576, --window 1 to 65536"
+                    "--messages must be from 1 to 1000000000, --size from 1 to 1048576,"
+                        + " and --window from 1 to 65536."
                 )
             }
         }
@@ -75,12 +76,14 @@ extension BenchCommand {
                         + String(format: "%.1f MB/s", rate * Double(size) / 1e6)
                 )
                 let times = latencies.map { "\($0.0) " + String(format: "%.2f ms", $0.1) }
-                Terminal.say("latency, \(window) under way: " + times.joined(separator: ", "))
+                Terminal.say(
+                    "Latency with up to \(window) in flight: " + times.joined(separator: ", ")
+                )
                 guard let flushes else { return }
                 Terminal.say(
-                    String(format: "%.0f flushes/s of this node's log, ", flushes / seconds)
+                    String(format: "Log of this node: %.0f flushes/s, ", flushes / seconds)
                         + String(
-                            format: "%.0f messages a flush",
+                            format: "%.0f messages per flush",
                             Double(messages) / max(1, flushes)
                         )
                 )

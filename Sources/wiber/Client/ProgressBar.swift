@@ -31,7 +31,7 @@ struct ProgressBar {
                 withPad: ".",
                 startingAt: 0
             )
-            text = "[\(bar)] \(Int(share * 100)) %  \(text), \(Int(Double(goal - count) / rate)) s"
+            text = "[\(bar)] \(Int(share * 100))%  \(text), \(Int(Double(goal - count) / rate)) s"
         }
         Terminal.write("\r" + text + "\u{1B}[K")
     }

@@ -44,7 +44,7 @@ enum Terminal {
         do {
             try FileHandle.standardOutput.write(contentsOf: Data((text + "\n").utf8))
         } catch {
-            complain("wiber: standard output takes no more: what is there is not all")
+            complain("wiber: Cannot write to standard output. The output is incomplete.")
             exit(1)
         }
     }
@@ -72,40 +72,15 @@ enum Terminal {
         return object as? [[String: Any]] ?? []
     }
 
-    /// Columns as wide as their widest cell.
+    /// Prints rows of text as a ``Table``.
     static func table(_ rows: [[String]]) {
-        let columns = rows.map(\.count).max() ?? 0
-        let widths = (0..<columns).map { column in
-            rows.map { column < $0.count ? $0[column].count : 0 }.max() ?? 0
-        }
-        for row in rows {
-            let cells = row.enumerated().map { place, cell in
-                cell + String(repeating: " ", count: widths[place] - cell.count)
-            }
-            var line = cells.joined(separator: "  ")
-            while line.hasSuffix(" ") { line.removeLast() }
-            say(line)
-        }
+        let count = rows.map(\.count).max() ?? 0
+        Table(columns: Array(repeating: .text, count: count), rows: rows).print()
     }
 
+    /// Prints the objects of `/api/topics` as a ``TopicTable``.
     static func topics(_ topics: [[String: Any]]) {
-        guard !topics.isEmpty else {
-            return say("no topics yet: wiber pub NAME TEXT makes one")
-        }
-        var rows = [
-            ["TOPIC", "LEADER", "MESSAGES", "BYTES", "FIRST", "LAST", "RATE/S", "REPLICAS"]
-        ]
-        for topic in topics {
-            let replicas = (topic["replicas"] as? [[String: Any]] ?? []).map {
-                "\($0["node"] ?? "")"
-            }
-            rows.append([
-                text(topic["name"]), text(topic["leader"]), text(topic["messages"]),
-                text(topic["bytes"]), text(topic["first_sequence"]), text(topic["last_sequence"]),
-                text(topic["publish_rate"]), replicas.joined(separator: ","),
-            ])
-        }
-        table(rows)
+        TopicTable.print(topics.map { TopicOverview($0) })
     }
 
     static func text(_ value: Any?) -> String {
@@ -115,18 +90,5 @@ enum Terminal {
         }
         guard let value, !(value is NSNull) else { return "-" }
         return "\(value)"
-    }
-
-    /// The messages of a HISTORY reply, one a line, with the subjects that are not the topic's name.
-    static func history(_ json: String) throws {
-        let reply = try object(json)
-        let topic = reply["topic"] as? String
-        for message in reply["messages"] as? [[String: Any]] ?? [] {
-            let data = message["data"] as? String
-            let shown = data.map(safe) ?? "base64:\(text(message["data_base64"]))"
-            let subject = message["subject"] as? String
-            let column = subject == topic ? "" : subject.map { safe($0) + "  " } ?? ""
-            say("\(text(message["sequence"]))  \(text(message["time"]))  \(column)\(shown)")
-        }
     }
 }

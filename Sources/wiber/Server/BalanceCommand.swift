@@ -5,11 +5,11 @@ import WiberServer
 extension ClusterCommand {
     struct Balance: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Let every node lead about as many topics as the others.",
+            abstract: "Spread topic leaders evenly over the nodes.",
             discussion: """
-                After failures and restarts some nodes lead more than others; a cluster does not \
-                change that by itself. Each change of a leader costs some milliseconds, as \
-                `wiber cluster transfer` does. No data moves.
+                After failures and restarts, some nodes lead more topics than others. The cluster \
+                does not rebalance by itself. Each leader change pauses its topic for a few \
+                milliseconds, like `wiber cluster transfer`. No data is moved.
 
                 Examples:
                   wiber cluster balance
@@ -18,7 +18,7 @@ extension ClusterCommand {
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            try client.post("/api/cluster/balance", [:], saying: "leaders are spread evenly")
+            try client.post("/api/cluster/balance", [:]) { _ in "The leaders are spread evenly." }
         }
     }
 }

@@ -7,7 +7,7 @@ import WiberServer
 struct ClusterCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Run a cluster on this machine, or look at one.",
+        abstract: "Start a local cluster, or inspect and manage a running one.",
         subcommands: [
             Up.self, Status.self, Transfer.self, Balance.self, Drain.self, AddNode.self,
             RemoveNode.self, ReplaceNode.self,
@@ -16,34 +16,40 @@ struct ClusterCommand: AsyncParsableCommand {
 
     struct Up: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Run every node of a cluster as a child process.",
+            abstract: "Run all nodes of a cluster on this machine.",
             discussion: """
-                Without a configuration: nodes n1, n2, … on 127.0.0.1, client ports from 9101 on, or \
-                those that the folder of the data has from an earlier call. Ctrl-C stops all nodes.
+                Each node is a child process. Ctrl-C stops them all. Without --config, the nodes \
+                are n1, n2, n3 and so on, on 127.0.0.1 with client ports from 9101. If the data \
+                directory already contains such a cluster, that cluster is started again.
 
                 Examples:
                   wiber cluster up
                   wiber cluster up --nodes 5
-                  wiber cluster up --config cluster.yaml --data /tmp/demo --restart
+                  wiber cluster up --config cluster.yaml --data demo-data --restart
                 """
         )
-        @Option(help: "The cluster's YAML file.") var config: String?
-        @Option(help: "Where the data goes: DIR/<node>/.") var data: String?
-        @Option(help: "How many nodes, without a configuration.") var nodes: Int?
-        @Flag(help: "Start a node again when it ends.") var restart = false
+        @Option(help: "The cluster's configuration file (YAML).") var config: String?
+        @Option(help: "The data directory. Each node uses the subdirectory with its ID.") var data:
+            String?
+        @Option(help: "Number of nodes, if there is no --config. (default: 3)") var nodes: Int?
+        @Flag(help: "Restart a node when it exits.") var restart = false
 
         func run() async throws {
             let cluster: ClusterConfiguration
             let path: String
             if let config {
                 if nodes != nil {
-                    throw ValidationError("--nodes goes without --config: the file has the nodes")
+                    throw ValidationError(
+                        "Pass --nodes or --config, not both. The file lists the nodes."
+                    )
                 }
                 cluster = try readConfiguration(config)
                 path = config
                 let there = nodes(in: data ?? cluster.dataDirectory)
                 if !there.isSubset(of: cluster.nodes.map(\.name)) {
-                    Terminal.complain("warning: " + difference(cluster, there))
+                    Terminal.complain(
+                        "Warning: " + difference(cluster, there, in: data ?? cluster.dataDirectory)
+                    )
                 }
             } else {
                 (cluster, path) = try ownConfiguration()
@@ -71,7 +77,7 @@ struct ClusterCommand: AsyncParsableCommand {
         /// What an earlier call has left in the folder, or a new cluster's.
         private func ownConfiguration() throws -> (ClusterConfiguration, path: String) {
             guard (1...15).contains(nodes ?? 3) else {
-                throw ValidationError("--nodes must be from 1 to 15; best are 3 and 5")
+                throw ValidationError("--nodes must be from 1 to 15. Most clusters have 3 or 5.")
             }
             let new = ClusterConfiguration.local(nodes: nodes ?? 3)
             let folder = data ?? new.dataDirectory
@@ -81,8 +87,9 @@ struct ClusterCommand: AsyncParsableCommand {
                 let isUsed = !self.nodes(in: folder).isEmpty
                 guard nodes == nil || nodes == found.nodes.count || !isUsed else {
                     throw ValidationError(
-                        "\(folder) has a cluster of \(Plural.of(found.nodes.count, "node")): leave --nodes"
-                            + " out, or give another --data; `wiber cluster add-node` makes one larger"
+                        "\(folder) belongs to a cluster of \(Plural.of(found.nodes.count, "node"))."
+                            + " Omit --nodes to start it, or use another --data. To grow it, use"
+                            + " `wiber cluster add-node`."
                     )
                 }
                 try refuseLoneNode(of: found, in: folder)
@@ -90,7 +97,7 @@ struct ClusterCommand: AsyncParsableCommand {
             }
             let there = self.nodes(in: folder)
             guard there.isEmpty || there == Set(new.nodes.map(\.name)) else {
-                throw ValidationError(difference(new, there))
+                throw ValidationError(difference(new, there, in: folder))
             }
             return (new, try write(new, into: folder))
         }
@@ -105,10 +112,18 @@ struct ClusterCommand: AsyncParsableCommand {
             FileManager.default.fileExists(atPath: folder + "/\(node)/super")
         }
 
-        private func difference(_ cluster: ClusterConfiguration, _ there: Set<String>) -> String {
-            "there are data of \(there.sorted().joined(separator: ", ")), and"
-                + " \(cluster.nodes.map(\.name).joined(separator: ", ")) are to run: only `wiber cluster"
-                + " add-node` and `remove-node` change a cluster; for a new one give another --data"
+        private func difference(
+            _ cluster: ClusterConfiguration,
+            _ there: Set<String>,
+            in folder: String
+        ) -> String {
+            let found = there.sorted().joined(separator: ", ")
+            let requested = cluster.nodes.map(\.name).joined(separator: ", ")
+            return """
+                \(folder) contains the data of \(found), but the requested nodes are \
+                \(requested). For a new cluster, use another --data. To change this cluster, use \
+                `wiber cluster add-node` or `remove-node`.
+                """
         }
 
         /// A node that ran alone has a cluster of its own, which the others would not belong to.
@@ -117,9 +132,12 @@ struct ClusterCommand: AsyncParsableCommand {
                 return
             }
             throw ValidationError(
-                "\(folder) has the data of a node that `wiber serve` or another configuration runs:"
-                    + " go on with that, or give another --data; a cluster that has just grown starts"
-                    + " with --config \(folder)/cluster.yaml --data \(folder)"
+                """
+                \(folder) belongs to a one-node cluster (\(cluster.nodes[0].name)), but \
+                \(cluster.nodes.count) nodes were requested. Start that node with `wiber serve`, \
+                or use another --data. If you have just added nodes to it, pass \
+                --config \(folder)/cluster.yaml --data \(folder).
+                """
             )
         }
 
@@ -136,78 +154,6 @@ struct ClusterCommand: AsyncParsableCommand {
             let path = folder + "/cluster.yaml"
             try Data(yaml.utf8).write(to: URL(filePath: path), options: .atomic)
             return path
-        }
-    }
-
-    struct Status: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Say which nodes are up and who leads which topic.",
-            discussion: """
-                Examples:
-                  wiber cluster status
-                  wiber cluster status --server nats://127.0.0.1:9101 --output json
-                """
-        )
-        @OptionGroup var client: ClientOptions
-
-        func run() throws {
-            try client.guarded {
-                let line = try LineClient(servers: client.server)
-                let topics = try line.request("TOPICS")
-                let cluster = try line.get("/api/cluster")
-                switch client.output {
-                case .json: Terminal.say("{\"cluster\":\(cluster),\"topics\":\(topics)}")
-                case .text: try show(cluster, topics)
-                }
-            }
-        }
-
-        private func show(_ cluster: String, _ topics: String) throws {
-            let cluster = try Terminal.object(cluster)
-            let nodes = cluster["nodes"] as? [[String: Any]] ?? []
-            Terminal.say(
-                "cluster \(cluster["cluster"] ?? ""),"
-                    + " meta leader \(cluster["meta_leader"] as? String ?? "none"),"
-                    + " feature level \(Terminal.text(cluster["feature_level"]))"
-            )
-            if let reason = cluster["feature_level_waits_for"] as? String {
-                Terminal.say("the next feature level waits: \(Terminal.safe(reason))")
-            }
-            var rows = [
-                [
-                    "NODE", "STATE", "SINCE", "CLIENTS", "HTTP", "META", "HOLDS", "LEADS", "RTT",
-                    "TAGS", "VERSION", "LEVELS",
-                ]
-            ]
-            for node in nodes {
-                let rtt = (node["rtt_ms"] as? Double).map { String(format: "%.2f ms", $0) } ?? "-"
-                rows.append([
-                    "\(node["id"] ?? "")",
-                    Self.state(node),
-                    "\(node["since"] ?? "")",
-                    "\(node["host"] ?? ""):\(node["port"] ?? "")", "\(node["http_port"] ?? "")",
-                    "\(node["meta"] ?? "")",
-                    "\(node["replicas"] ?? "")", "\(node["leaders"] ?? "")", rtt,
-                    (node["tags"] as? [String] ?? []).joined(separator: " "),
-                    Terminal.safe(Terminal.text(node["version"])), Self.levels(node),
-                ])
-            }
-            Terminal.table(rows)
-            Terminal.say("")
-            Terminal.topics(try Terminal.list(topics))
-        }
-
-        private static func levels(_ node: [String: Any]) -> String {
-            guard let low = node["feature_level_min"], let high = node["feature_level_max"] else {
-                return "-"
-            }
-            return "\(low)" == "\(high)" ? "\(low)" : "\(low)-\(high)"
-        }
-
-        private static func state(_ node: [String: Any]) -> String {
-            let state = "\(node["state"] ?? "")"
-            if node["leaving"] as? Bool == true { return state + ", leaving" }
-            return node["drained"] as? Bool == true ? state + ", drained" : state
         }
     }
 }

@@ -7,26 +7,34 @@ import WiberServer
 struct ConfigCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config",
-        abstract: "Look at configuration files.",
+        abstract: "Check configuration files.",
         subcommands: [Check.self]
     )
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Say everything that is wrong in a configuration, with its place.",
+            abstract: "List all errors in a configuration file.",
             discussion: """
+                Each error has its line and column. The command exits with status 1 if there is an \
+                error.
+
                 Examples:
                   wiber config check cluster.yaml
-                  wiber config check cluster.yaml --output json
+                  wiber config check cluster.yaml --json
                 """
         )
-        @Argument(help: "The YAML file.") var file: String?
-        @Option(name: .long, help: "The same, as an option.") var config: String?
-        @Option(help: "text or json") var output: OutputFormat = .text
+        @Argument(help: "The configuration file (YAML).") var file: String?
+        @Option(name: .long, help: "The configuration file, as an alternative to the argument.")
+        var config: String?
+        @OptionGroup var outputOptions: OutputOptions
+
+        private var output: OutputFormat { outputOptions.format }
 
         func run() throws {
             guard let path = file ?? config, file == nil || config == nil else {
-                throw ValidationError("name one file: wiber config check cluster.yaml")
+                throw ValidationError(
+                    "Pass exactly one file, as in `wiber config check cluster.yaml`."
+                )
             }
             do {
                 let cluster = try ClusterConfiguration.read(path)
@@ -35,7 +43,7 @@ struct ConfigCommand: ParsableCommand {
                     for warning in cluster.warnings { Terminal.say(warning) }
                     let nodes = Plural.of(cluster.nodes.count, "node")
                     let topics = Plural.of(cluster.topics.count, "topic")
-                    Terminal.say("\(path) is good: \(nodes), \(topics)")
+                    Terminal.say("\(path) is valid: \(nodes), \(topics).")
                 case .json:
                     Terminal.printJSON([
                         "good": true, "nodes": cluster.nodes.map(\.name),

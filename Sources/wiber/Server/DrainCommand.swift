@@ -5,11 +5,12 @@ import WiberServer
 extension ClusterCommand {
     struct Drain: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Move all topics and leaders off a node, for maintenance or good.",
+            abstract: "Move all replicas and leaders off a node.",
             discussion: """
-                Other nodes lead what it leads, and hold what it holds as far as there are enough of \
-                them: a topic keeps as many replicas as it has. New topics are not placed on it. The \
-                node itself stays up, and serves clients.
+                Use this before maintenance. Other nodes take over the node's leaders. They also \
+                take over its replicas if there are enough nodes, because a topic never loses a \
+                replica. New topics are not placed on a drained node. The node stays up and serves \
+                clients.
 
                 Examples:
                   wiber cluster drain n2
@@ -17,7 +18,7 @@ extension ClusterCommand {
                 """
         )
         @Argument(help: "The node.") var node: Word
-        @Flag(help: "Let it lead and hold topics again.") var undo = false
+        @Flag(help: "Allow replicas and leaders on the node again.") var undo = false
         @Flag(inversion: .prefixedNo, help: "Wait until nothing more can move.") var wait = true
         @OptionGroup var client: ClientOptions
 
@@ -26,14 +27,16 @@ extension ClusterCommand {
                 let line = try LineClient(servers: client.server)
                 let body = "{\"drained\":\(!undo)}"
                 try line.post("/api/nodes/\(node.inPath)/drain", json: body)
-                guard !undo else { return say("\(node) is in use again", ["done": true]) }
-                guard wait else { return say("\(node) is being drained", ["done": false]) }
+                guard !undo else {
+                    return say("Node \(node) is no longer drained.", ["done": true])
+                }
+                guard wait else { return say("Started draining \(node).", ["done": false]) }
                 let left = try settled(line)
                 say(
                     left == 0
-                        ? "\(node) holds no topic and leads none"
-                        : "\(node) leads no topic, and still holds \(Plural.of(left, "topic")), because"
-                            + " there are no more nodes that could",
+                        ? "Drained \(node). It has no replicas and leads no topics."
+                        : "Drained \(node). It leads no topics, but keeps"
+                            + " \(Plural.of(left, "replica")) that no other node can take.",
                     ["done": left == 0, "topics_left": left]
                 )
             }
@@ -55,7 +58,7 @@ extension ClusterCommand {
             var unchanged = 0
             while true {
                 let rest = try Rest(of: node.text, line)
-                let text = "\(node) \(rest)"
+                let text = "Node \(node) \(rest)."
                 if text != last {
                     if client.output == .text { Terminal.say(text) }
                     leastLacking = .max
@@ -68,14 +71,15 @@ extension ClusterCommand {
                 if rest.holds == 0 && rest.leads == 0 || isAtRest { return rest.holds }
                 if unchanged == 60 && rest.moving == 0 || unchanged == 1_200 {
                     throw ClientError.refused(
-                        "nothing moves any more: \(text). No other node may hold or lead the rest, or some"
-                            + " are down: `wiber cluster status`; the drain goes on by itself"
+                        "The drain is stuck. \(text) Either no other node can take the rest, or a"
+                            + " node is down. Run `wiber cluster status` to check. The drain"
+                            + " continues in the background."
                     )
                 }
                 if unchanged == 60 {
                     Terminal.complain(
-                        "nothing has changed for 30 s: is a node down? `wiber cluster status` shows it. The"
-                            + " drain goes on by itself, also if this command ends"
+                        "No progress for 30s. Run `wiber cluster status` to check for a node that"
+                            + " is down. The drain continues if you interrupt this command."
                     )
                 }
                 Thread.sleep(forTimeInterval: 0.5)
@@ -119,7 +123,8 @@ extension ClusterCommand {
             }
 
             var description: String {
-                "holds \(Plural.of(holds, "topic")) and leads \(leads); \(moving) are moving"
+                "has \(Plural.of(holds, "replica")) (\(moving) moving)"
+                    + " and leads \(Plural.of(leads, "topic"))"
             }
         }
     }

@@ -4,16 +4,17 @@ import WiberServer
 
 /// Where a node is, as options.
 struct NodeOptions: ParsableArguments {
-    @Option(help: "What others dial.") var host: String?
-    @Option(help: "Its client port.") var port: Int?
-    @Option(help: "Its port for nodes; else the client port + 1000.") var rpcPort: Int?
-    @Option(help: "Its HTTP port; else the client port + 4000.") var httpPort: Int?
+    @Option(help: "The host name or address at which others reach the node.") var host: String?
+    @Option(help: "The node's client port.") var port: Int?
+    @Option(help: "The port for traffic between nodes. (default: client port + 1000)") var rpcPort:
+        Int?
+    @Option(help: "The HTTP port. (default: client port + 4000)") var httpPort: Int?
 
     /// The API's request for a node of a name; `nil` if nothing was said of where it is.
     func request(_ id: String) throws -> [String: Any]? {
         guard host != nil || port != nil || rpcPort != nil || httpPort != nil else { return nil }
         guard let host, let port else {
-            throw ValidationError("give both --host and --port: what others dial, and for clients")
+            throw ValidationError("The node's address is incomplete. Pass both --host and --port.")
         }
         var request: [String: Any] = ["id": id, "host": host, "port": port]
         request["rpc_port"] = rpcPort
@@ -30,25 +31,25 @@ extension ClusterCommand {
     struct AddNode: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add-node",
-            abstract: "Let a node join the cluster.",
+            abstract: "Add a node to the cluster.",
             discussion: """
-                The node may be started before or afterwards, with an empty data directory and a \
-                configuration whose nodes: has the node itself and one of the others at least. It \
-                gets the cluster's log and then takes new topics; `wiber topic move` and \
-                `wiber topic replicas` give it topics that there are.
+                Start the node before or after this command, with --join and an empty data \
+                directory. Its configuration must list the node itself and at least one existing \
+                node. New topics can then be placed on it. To put existing topics on it, use \
+                `wiber topic move` or `wiber topic replicas`.
 
                 Examples:
                   wiber cluster add-node n4 --host 10.0.0.4 --port 4222
                   wiber serve --node n4 --config cluster.yaml --join
                 """
         )
-        @Argument(help: "The node's id.") var node: Word
+        @Argument(help: "The new node's ID.") var node: Word
         @OptionGroup var address: NodeOptions
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
             if try address.request(node.text) == nil {
-                throw ValidationError("say where the node is, with --host and --port")
+                throw ValidationError("Pass the node's address with --host and --port.")
             }
         }
 
@@ -60,9 +61,11 @@ extension ClusterCommand {
                 switch client.output {
                 case .json: Terminal.printJSON(["node": node.text, "added": true])
                 case .text:
-                    Terminal.say("\(node) belongs to the cluster; start it, unless it runs:")
+                    Terminal.say(
+                        "Added \(node) to the cluster. If it is not running yet, start it:"
+                    )
                     Terminal.say("  wiber serve --node \(node) --config FILE --join")
-                    Terminal.say("where nodes: in FILE lists it and one other node at least, as")
+                    Terminal.say("Under `nodes:`, FILE must list at least one existing node and:")
                     Terminal.say(
                         "  - { id: \(node), host: \(address.host ?? ""), port: \(address.port ?? 0) }"
                     )
@@ -74,21 +77,27 @@ extension ClusterCommand {
     struct RemoveNode: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "remove-node",
-            abstract: "Let a node leave the cluster for good.",
+            abstract: "Remove a node from the cluster permanently.",
             discussion: """
-                What it holds goes to other nodes first, as far as it can be had; it may be down. \
-                Then it is forgotten: its process stops, and its data directory is of no more use. \
-                Refused while a topic has more replicas than there would be nodes.
+                The node's replicas move to other nodes first. The node may be down. After the \
+                removal, its process stops and its data directory cannot be used again. The \
+                command fails if a topic has more replicas than there would be nodes.
 
                 Examples:
                   wiber cluster remove-node n4
+                  wiber cluster remove-node n4 --yes --no-wait
                 """
         )
         @Argument(help: "The node.") var node: Word
-        @Flag(inversion: .prefixedNo, help: "Wait until it is gone.") var wait = true
+        @Flag(inversion: .prefixedNo, help: "Wait until the node has left.") var wait = true
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func run() throws {
+            try confirmation.require(
+                to: "permanently remove node \(node) from the cluster",
+                output: client.output
+            )
             try client.guarded {
                 let line = try LineClient(servers: client.server)
                 try line.post("/api/nodes/\(node.inPath)", json: "{}", method: "DELETE")
@@ -100,31 +109,40 @@ extension ClusterCommand {
     struct ReplaceNode: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "replace-node",
-            abstract: "Let a node with an empty disk, or another one, take a node's place.",
+            abstract: "Replace a node that lost its disk, or move it to another machine.",
             discussion: """
-                For a node whose disk is lost: stop it, give this command, and start it as always, on \
-                an empty data directory. For another machine: say where it is; the old one may be up \
-                or down. The new node gets all that the old one holds; then the old one is forgotten, \
-                and the command ends. In a script, start the new node after it with --no-wait.
+                After a lost disk, stop the node, run this command, and start the node as usual \
+                with an empty data directory. For another machine, pass its address. The old node \
+                may then be up or down.
+
+                The new node receives all replicas of the old node, and the old node is removed \
+                permanently. The command waits for that, so a script that starts the new node \
+                afterwards needs --no-wait.
 
                 Examples:
-                  wiber cluster replace-node n2 --no-wait
+                  wiber cluster replace-node n2 --yes --no-wait
                   wiber cluster replace-node n2 --by n4 --host 10.0.0.4 --port 4222
                 """
         )
-        @Argument(help: "The node that leaves.") var node: Word
-        @Option(help: "The id of the one that comes; else the same.") var by: Word?
+        @Argument(help: "The node to replace.") var node: Word
+        @Option(help: "The new node's ID. (default: the old node's ID)") var by: Word?
         @OptionGroup var address: NodeOptions
-        @Flag(inversion: .prefixedNo, help: "Wait until the old one is gone.") var wait = true
+        @Flag(inversion: .prefixedNo, help: "Wait until the old node has left.") var wait = true
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func validate() throws {
             if try address.request(node.text) == nil, by != nil {
-                throw ValidationError("say where \(by?.text ?? "") is, with --host and --port")
+                throw ValidationError("Pass the new node's address with --host and --port.")
             }
         }
 
         func run() throws {
+            let successor = by.map { "node \($0)" } ?? "a new, empty node"
+            try confirmation.require(
+                to: "permanently replace node \(node) with \(successor)",
+                output: client.output
+            )
             try client.guarded {
                 let line = try LineClient(servers: client.server)
                 let request = try address.request(by?.text ?? node.text) ?? [:]
@@ -132,7 +150,7 @@ extension ClusterCommand {
                 try line.post(path, json: try NodeOptions.json(request))
                 if client.output == .text {
                     Terminal.say(
-                        "start \(by?.text ?? node.text) on an empty data directory, unless it runs"
+                        "Start \(by ?? node) with an empty data directory, unless it is running."
                     )
                 }
                 try NodeProgress(client: client, node: node).run(line, waits: wait)
@@ -153,21 +171,23 @@ struct NodeProgress {
             let topics = try ask { try Terminal.list(try line.readAll("/api/topics")) }
             let moving = topics.filter { $0["moving_to"] is [String] }.count
             let held = leaving["replicas"] as? Int ?? 0
-            let part = leaving["meta"] as? String == "voter" ? ", and votes in meta" : ""
-            let text = "\(node) holds \(Plural.of(held, "topic"))\(part); \(moving) are moving"
+            let part = leaving["meta"] as? String == "voter" ? " and is still a meta voter" : ""
+            let text =
+                "Node \(node) has \(Plural.of(held, "replica"))\(part). Topics moving: \(moving)."
             if text != last, client.output == .text { Terminal.say(text) }
             unchanged = text == last ? unchanged + 1 : 0
             last = text
             if unchanged == 20 {
                 Terminal.complain(
-                    "nothing has changed for 10 s; `wiber cluster status` says whether a node is down or"
-                        + " was not started. It goes on by itself, also if this command ends"
+                    "No progress for 10s. Run `wiber cluster status` to check for a node that is"
+                        + " down or not started. The change continues in the background."
                 )
             }
             Thread.sleep(forTimeInterval: 0.5)
         }
         switch client.output {
-        case .text: Terminal.say(waits ? "\(node) has left the cluster" : "\(node) is leaving")
+        case .text:
+            Terminal.say(waits ? "Node \(node) has left the cluster." : "Node \(node) is leaving.")
         case .json: Terminal.printJSON(["node": node.text, "done": waits])
         }
     }
@@ -178,8 +198,8 @@ struct NodeProgress {
             return try question()
         } catch let error as ClientError {
             throw ClientError.refused(
-                "\(error). It is on its way all the same: `wiber cluster status` of another node says how"
-                    + " far \(node) is"
+                "Node \(node) is still leaving, but its progress cannot be read. Run"
+                    + " `wiber cluster status` against another node. Cause: \(error)"
             )
         }
     }

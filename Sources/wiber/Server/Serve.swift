@@ -25,7 +25,8 @@ struct Serve: AsyncParsableCommand {
 
     @Option(help: "The cluster's configuration file (YAML).") var config: String?
     @Option(help: "The ID of this node in the configuration.") var node: String?
-    @Option(help: "The data directory. The node uses the subdirectory with its ID.") var data: String?
+    @Option(help: "The data directory. The node uses the subdirectory with its ID.") var data:
+        String?
     @Option(help: "The client port, if there is no --config. (default: 4222)") var port: Int?
     @Flag(help: "Join an existing cluster, and never form a new one.") var join = false
     @Option(help: "The format of log lines.") var logFormat: OutputFormat = .text
@@ -96,7 +97,7 @@ struct Serve: AsyncParsableCommand {
         guard config == nil, FileManager.default.fileExists(atPath: folder + "/n2") else { return }
         throw ValidationError(
             "\(folder) contains the data of several nodes. Start them with `wiber cluster up`, or"
-                + " one of them with --config and --node. For a new single node, use another --data."
+                + " one of them with --config and --node. For a new node, use another --data."
         )
     }
 

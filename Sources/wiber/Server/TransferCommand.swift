@@ -5,19 +5,18 @@ import WiberServer
 extension ClusterCommand {
     struct Transfer: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Let another replica lead a topic.",
+            abstract: "Transfer a topic's leadership to another replica.",
             discussion: """
-                The leader takes no publishes until the other node has all that it has, which is a \
-                matter of milliseconds, and for 800 ms at most; publishes wait meanwhile. Those \
-                under way at the change may be answered with ERR UNKNOWN.
+                Publishes wait until the new leader has caught up. That usually takes a few \
+                milliseconds, and at most 800 ms. A publish that is in flight during the transfer \
+                may fail with ERR UNKNOWN.
 
                 Examples:
                   wiber cluster transfer notifications n2
-                  wiber cluster transfer notifications n2 --server nats://127.0.0.1:9101
                 """
         )
         @Argument(help: "The topic.") var topic: Word
-        @Argument(help: "The node that shall lead.") var node: Word
+        @Argument(help: "The node that becomes the leader.") var node: Word
         @OptionGroup var client: ClientOptions
 
         func run() throws {
@@ -29,7 +28,7 @@ extension ClusterCommand {
                     json: String(decoding: body, as: UTF8.self)
                 )
                 switch client.output {
-                case .text: Terminal.say("\(node.text) leads \(topic.text)")
+                case .text: Terminal.say("Node \(node) now leads \(topic).")
                 case .json: Terminal.printJSON(["topic": topic.text, "leader": node.text])
                 }
             }

@@ -6,21 +6,24 @@ import WiberServer
 struct UpgradeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "upgrade",
-        abstract: "Look whether a cluster can go over to this binary.",
+        abstract: "Prepare an upgrade or a downgrade.",
         subcommands: [Check.self]
     )
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Say whether a running cluster's nodes can be started with this binary.",
+            abstract: "Check that a running cluster can switch to this binary.",
             discussion: """
-                Asks one node: all nodes must be up, none leaving, no topic moving or incomplete, and \
-                this binary must know the cluster's feature level and speak with its nodes. So it is \
-                for upgrades and downgrades alike: run it with the binary to go to, and again before \
-                each node. Exit code 0: nothing is in the way; 1: something is, or no node answers.
+                All nodes must be up, no node may be leaving, and no topic may be moving or \
+                incomplete. This binary must support the cluster's feature level and its protocol \
+                between nodes.
+
+                Run the check with the binary that you want to switch to, and again before you \
+                restart each node. It applies to upgrades and downgrades. The command exits with \
+                status 1 if it finds a problem or no node answers.
 
                 Examples:
-                  ./wiber-new upgrade check --server nats://10.0.0.1:4222
+                  ./wiber-new upgrade check
                 """
         )
         @OptionGroup var client: ClientOptions
@@ -49,15 +52,15 @@ struct UpgradeCommand: ParsableCommand {
             case .text:
                 Terminal.say(Terminal.safe(check.summary))
                 Terminal.say(
-                    "this binary: wiber \(Version.current), feature levels \(LevelRange.supported),"
+                    "This binary: wiber \(Version.current), feature levels \(LevelRange.supported),"
                         + " protocol between nodes \(WireVersions.supported)"
                 )
-                for problem in check.problems { Terminal.say("problem: \(Terminal.safe(problem))") }
-                for note in check.notes { Terminal.say("note: \(Terminal.safe(note))") }
+                for problem in check.problems { Terminal.say("Problem: \(Terminal.safe(problem))") }
+                for note in check.notes { Terminal.say("Note: \(Terminal.safe(note))") }
                 Terminal.say(
                     check.isReady
-                        ? "the nodes can be started with this binary, one after another"
-                        : "the nodes cannot be started with this binary as it is now"
+                        ? "Ready. Restart the nodes with this binary, one at a time."
+                        : "Not ready. Fix the problems above before you switch to this binary."
                 )
             }
         }

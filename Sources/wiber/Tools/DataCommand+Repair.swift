@@ -5,27 +5,34 @@ import WiberLog
 extension DataCommand {
     struct Repair: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Repair what a stopped node's directory can repair alone.",
+            abstract: "Repair a stopped node's data directory, without other replicas.",
             discussion: """
-                Writes headers, footers and copies of slots again that follow from what is \
-                intact; the next start would do the same. What is overwritten is kept in the \
-                directory's quarantine. Then it lists what is left: what the next start fetches \
-                from the other replicas, and what nothing helps against here. Exits with 1 if \
-                anything of the last kind is left.
+                Rewrites the damaged headers, footers and slot copies that can be derived from \
+                intact data, as the next start would. The overwritten bytes are kept in the \
+                directory's quarantine.
+
+                The command then lists the remaining damage. The node fetches some of it from \
+                other replicas when it starts. If any damage would prevent the start, the command \
+                exits with status 1.
 
                 Examples:
                   wiber data repair wiber-data/n1
-                  wiber data repair wiber-data/n1 --output json
+                  wiber data repair wiber-data/n1 --yes --json
                 """
         )
-        @Argument(help: "A node's directory, or one that holds several.") var directory: String
-        @Option(help: "text or json") var output: OutputFormat = .text
+        @Argument(help: "A node's data directory, or the parent of several.") var directory: String
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var outputOptions: OutputOptions
+
+        private var output: OutputFormat { outputOptions.format }
 
         func run() throws {
+            let paths = try DataDirectories.find(directory, output)
+            try confirmation.require(to: "rewrite damaged files in \(directory)", output: output)
             var repaired: [String] = []
             var remaining: [[String: Any]] = []
             var isHopeless = false
-            for path in try DataDirectories.find(directory, output) {
+            for path in paths {
                 let report = try DataDirectories.use(path, output) { try LogRepair.run($0) }
                 repaired += report.repaired.map { "\(path)/\($0)" }
                 for found in report.remaining {
@@ -38,8 +45,11 @@ extension DataCommand {
             }
             switch output {
             case .text:
-                for what in repaired { Terminal.say("repaired: \(what)") }
-                Terminal.say("\(repaired.count) repaired, \(remaining.count) left")
+                for what in repaired { Terminal.say("Repaired: \(what)") }
+                Terminal.say(
+                    "Repaired \(Units.count(repaired.count, "problem")),"
+                        + " \(remaining.count) remaining."
+                )
             case .json: Terminal.printJSON(["repaired": repaired, "remaining": remaining])
             }
             if isHopeless { throw ExitCode(1) }

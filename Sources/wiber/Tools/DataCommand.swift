@@ -7,25 +7,28 @@ import WiberServer
 struct DataCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "data",
-        abstract: "Look at data directories, and repair what can be repaired alone.",
+        abstract: "Check or repair a stopped node's data directory.",
         subcommands: [Check.self, Repair.self]
     )
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Verify every checksum of a stopped node's directory.",
+            abstract: "Verify every checksum in a stopped node's data directory.",
             discussion: """
-                Exits with 1 and lists what is damaged, if anything is, each with what helps: \
-                the next start alone, the other replicas, or nothing here. Changes nothing. A \
-                directory that a running node has is not checked.
+                The command changes nothing. If it finds damage, it lists each problem and exits \
+                with status 1. Each line says whether the next start repairs the problem, needs \
+                other replicas for it, or fails. The directory of a running node cannot be \
+                checked.
 
                 Examples:
                   wiber data check wiber-data/n1
-                  wiber data check wiber-data --output json
+                  wiber data check wiber-data --json
                 """
         )
-        @Argument(help: "A node's directory, or one that holds several.") var directory: String
-        @Option(help: "text or json") var output: OutputFormat = .text
+        @Argument(help: "A node's data directory, or the parent of several.") var directory: String
+        @OptionGroup var outputOptions: OutputOptions
+
+        private var output: OutputFormat { outputOptions.format }
 
         func run() throws {
             var damage: [[String: Any]] = []
@@ -47,12 +50,13 @@ struct DataCommand: ParsableCommand {
             }
             switch output {
             case .text:
-                for note in notes { Terminal.say("\(note) (no damage: the next start mends it)") }
+                for note in notes { Terminal.say("\(note) (harmless: the next start fixes it)") }
                 let what = Plural.of(paths.count, "directory", "directories")
                 Terminal.say(
                     damage.isEmpty
-                        ? "\(what) checked, \(Plural.of(files, "file")), \(entries) entries: no damage"
-                        : "\(damage.count) damaged"
+                        ? "Checked \(what), \(Units.count(files, "file")) and"
+                            + " \(Plural.of(entries, "entry", "entries")): no damage."
+                        : "Found damage in \(Units.count(damage.count, "place"))."
                 )
             case .json:
                 Terminal.printJSON([

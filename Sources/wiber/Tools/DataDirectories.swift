@@ -1,4 +1,3 @@
-import ArgumentParser
 import CWiber
 import Foundation
 import Glibc
@@ -15,7 +14,9 @@ enum DataDirectories {
         let nodes = names.sorted().map { directory + "/" + $0 }
             .filter { manager.fileExists(atPath: $0 + "/super") }
         guard !nodes.isEmpty else {
-            throw failure("\(directory) is no data directory: name DATA/<node>", output)
+            throw output.failure(
+                "\(directory) is not a data directory. Pass a path such as wiber-data/n1."
+            )
         }
         return nodes
     }
@@ -29,13 +30,13 @@ enum DataDirectories {
         let lock = open(path + "/lock", O_RDONLY | O_CLOEXEC)
         defer { if lock >= 0 { close(lock) } }
         if lock >= 0, wiber_lock(lock) != 0 {
-            let process = DataDirectory.processID(in: path).map { ", process \($0)," } ?? ""
-            throw failure("a running node\(process) has \(path): stop it first", output)
+            let process = DataDirectory.processID(in: path).map { " (process \($0))" } ?? ""
+            throw output.failure("\(path) is in use by a running node\(process). Stop it first.")
         }
         do {
             return try body(PosixDisk(root: path))
         } catch {
-            throw failure("\(error)", output)
+            throw output.failure("\(error)")
         }
     }
 
@@ -45,13 +46,5 @@ enum DataDirectories {
             "path": path + "/" + found.damage.path, "offset": found.damage.offset ?? -1,
             "what": found.damage.what, "remedy": found.remedy.rawValue,
         ]
-    }
-
-    private static func failure(_ text: String, _ output: OutputFormat) -> ExitCode {
-        switch output {
-        case .text: Terminal.complain("wiber: \(text)")
-        case .json: Terminal.printJSON(["error": text])
-        }
-        return ExitCode(1)
     }
 }

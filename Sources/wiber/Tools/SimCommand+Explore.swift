@@ -4,12 +4,12 @@ import WiberSim
 extension SimCommand {
     struct Explore: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "See all that can happen to a small cluster, within bounds.",
+            abstract: "Explore every state of a small cluster, within bounds.",
             discussion: """
-                Raft scenarios are of the core as it is: new-cluster, takeover, disorder. Storage \
-                scenarios are of a model of the storage rules: votes, failed-votes, entries, \
-                repairs, caches, failed-syncs, interval. Without any, all are explored. Exits \
-                with 1 if a promise was broken; the way there is a shortest one.
+                The scenarios new-cluster, takeover and disorder run the real Raft code. The \
+                scenarios votes, failed-votes, entries, repairs, caches, failed-syncs and interval \
+                run a model of the storage rules. If an invariant is violated, the command prints \
+                a shortest path to the violation and exits with status 1.
 
                 Examples:
                   wiber sim explore
@@ -17,30 +17,30 @@ extension SimCommand {
                   wiber sim explore repairs --breaking holeMarkedUntilSynced
                 """
         )
-        @Argument(help: "The scenarios.") var scenarios: [String] = []
-        @Option(help: "A rule of storage that is broken, to see what it is for.")
+        @Argument(help: "The scenarios to explore. (default: all)") var scenarios: [String] = []
+        @Option(help: "Break this storage rule on purpose, to see what it prevents.")
         var breaking: String?
-        @Option(help: "After so many states a scenario is given up.") var statesMax: Int?
-        @Option(help: "The highest term.") var terms: Int?
-        @Option(help: "The longest log to which something is proposed.") var entries: Int?
-        @Option(help: "How often a process ends.") var crashes: Int?
-        @Option(help: "How often the power fails; storage only.") var powerCuts: Int?
-        @Option(help: "How often something rots; storage only.") var rots: Int?
-        @Option(help: "How often an fsync fails; storage only.") var failedSyncs: Int?
+        @Option(help: "Stop a scenario after this many states.") var statesMax: Int?
+        @Option(help: "Maximum Raft term.") var terms: Int?
+        @Option(help: "Maximum log length at which entries are still proposed.") var entries: Int?
+        @Option(help: "Maximum number of process crashes.") var crashes: Int?
+        @Option(help: "Maximum number of power cuts (storage only).") var powerCuts: Int?
+        @Option(help: "Maximum number of corruptions (storage only).") var rots: Int?
+        @Option(help: "Maximum number of failed fsyncs (storage only).") var failedSyncs: Int?
 
         func validate() throws {
             let known = ExplorationBounds.named.map(\.name) + StorageBounds.named.map(\.name)
             for scenario in scenarios where !known.contains(scenario) {
                 let list = known.joined(separator: ", ")
-                throw ValidationError("there is no scenario \(scenario): name some of \(list)")
+                throw ValidationError("Unknown scenario '\(scenario)'. Choose from: \(list).")
             }
             if let breaking, StorageRule(rawValue: breaking) == nil {
                 let list = StorageRule.allCases.map(\.rawValue).joined(separator: ", ")
-                throw ValidationError("there is no rule \(breaking): name one of \(list)")
+                throw ValidationError("Unknown rule '\(breaking)'. Choose from: \(list).")
             }
             let numbers = [statesMax, terms, entries, crashes, powerCuts, rots, failedSyncs]
             guard numbers.compactMap(\.self).allSatisfy({ (0...1_000_000_000).contains($0) }) else {
-                throw ValidationError("bounds are 0 to 10^9")
+                throw ValidationError("Each bound must be from 0 to 1000000000.")
             }
         }
 

@@ -7,20 +7,33 @@ import WiberSim
 extension SimCommand {
     struct Many: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Run many seeds, on all cores.",
-            discussion: "A failing seed prints the command that replays it."
+            abstract: "Run many seeds on all cores.",
+            discussion: """
+                For each seed that fails, the command prints how to replay it.
+
+                Examples:
+                  wiber sim many --from 1 --count 2000
+                """
         )
         @Option(help: "The first seed.") var from: UInt64 = 1
-        @Option(help: "How many seeds.") var count: UInt64 = 100
-        @Option(help: "What faults are drawn from.") var scenario: Scenario = .swarm
-        @Option(help: "How many run side by side; default: one a core.") var jobs: Int?
-        @Option(help: "text or json") var output: OutputFormat = .text
+        @Option(help: "Number of seeds.") var count: UInt64 = 100
+        @Option(help: "The set of faults to inject.") var scenario: Scenario = .swarm
+        @Option(help: "Number of seeds to run in parallel. (default: one per core)") var jobs: Int?
+        @OptionGroup var outputOptions: OutputOptions
+
+        private var output: OutputFormat { outputOptions.format }
 
         func validate() throws {
             guard (1...100_000_000).contains(count), jobs.map({ (1...256).contains($0) }) ?? true
-            else { throw ValidationError("--count is 1 to 10^8, --jobs 1 to 256") }
+            else {
+                throw ValidationError(
+                    "--count must be from 1 to 100000000, and --jobs from 1 to 256."
+                )
+            }
             guard from <= .max - count else {
-                throw ValidationError("--from is \(UInt64.max - count) at most for so many seeds")
+                throw ValidationError(
+                    "With this --count, --from must be at most \(UInt64.max - count)."
+                )
             }
         }
 
@@ -60,19 +73,23 @@ extension SimCommand {
             ]
             switch output {
             case .text:
+                let speed = Int(simulated / max(0.001, seconds))
+                let perHour = Int(Double(outcomes.count) * 3_600 / max(0.001, seconds))
+                func total(_ value: (SeedOutcome) -> Int) -> String {
+                    Units.count(outcomes.map(value).reduce(0, +))
+                }
                 Terminal.say(
-                    "\(outcomes.count) seeds, \(failed.count) violated,"
-                        + " \(Int(simulated)) s simulated in \(Int(seconds)) s: \(Int(simulated / max(0.001, seconds)))"
-                        + " times real time, \(Int(Double(outcomes.count) * 3_600 / max(0.001, seconds))) seeds an hour"
-                )
-                Terminal.say(
-                    "medians a seed: \(medians["operations"] ?? 0) requests answered,"
-                        + " \(medians["faults"] ?? 0) faults,"
-                        + " \(medians["leader_changes"] ?? 0) changes of leader;"
-                        + " \(outcomes.reduce(0) { $0 + $1.acknowledged }) publishes acknowledged,"
-                        + " \(outcomes.reduce(0) { $0 + $1.refusals }) damaged nodes refused to start,"
-                        + " \(outcomes.reduce(0) { $0 + $1.snapshots }) snapshots installed,"
-                        + " \(outcomes.reduce(0) { $0 + $1.membershipChanges }) membership changes"
+                    """
+                    \(outcomes.count) seeds, \(failed.count) failed. Simulated \(Int(simulated))s \
+                    in \(Int(seconds))s (\(speed) times real time, \(perHour) seeds per hour).
+                    Median per seed: \(medians["operations"] ?? 0) requests answered, \
+                    \(medians["faults"] ?? 0) faults, \
+                    \(medians["leader_changes"] ?? 0) leader changes.
+                    Total: \(total(\.acknowledged)) publishes acknowledged, \
+                    \(total(\.refusals)) damaged nodes refused to start, \
+                    \(total(\.snapshots)) snapshots installed, \
+                    \(total(\.membershipChanges)) membership changes.
+                    """
                 )
             case .json:
                 Terminal.printJSON([

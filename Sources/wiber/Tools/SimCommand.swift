@@ -7,14 +7,13 @@ import WiberSim
 struct SimCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sim",
-        abstract: "Run whole clusters on a simulated clock, network and disk, with faults.",
+        abstract: "Test clusters in a deterministic simulator that injects faults.",
         discussion: """
-            A seed decides everything: the same seed is the same story, on every machine. Exits \
-            with 1 if anything that must hold did not.
+            The clock, the network and the disks are simulated. The same seed produces the same \
+            run on every machine. The command exits with status 1 if an invariant is violated.
 
             Examples:
               wiber sim run --seed 42
-              wiber sim run --seed 42 --trace story.ndjson
               wiber sim many --from 1 --count 2000
               wiber sim shrink --seed 42
               wiber sim explore
@@ -25,20 +24,20 @@ struct SimCommand: ParsableCommand {
     /// What leaves out parts of a seed's story.
     struct Story: ParsableArguments {
         @Option(help: "The seed.") var seed: UInt64
-        @Option(help: "What faults are drawn from.") var scenario: Scenario = .swarm
-        @Option(help: "Numbers of faults that are left out, with commas between.")
+        @Option(help: "The set of faults to inject.") var scenario: Scenario = .swarm
+        @Option(help: "Skip the faults with these numbers, separated by commas.")
         var without = ""
-        @Option(help: "No fault begins after this many simulated seconds.")
+        @Option(help: "Start no fault after this many simulated seconds.")
         var faultsUntil: Double?
-        @Option(help: "The same faults with another chance beside them: any number.")
+        @Option(help: "Keep the faults, but vary all other random choices by this number.")
         var variation: UInt64 = 0
 
         func validate() throws {
             guard faultsUntil.map({ (0...1e6).contains($0) }) ?? true else {
-                throw ValidationError("--faults-until is 0 to 1000000 seconds")
+                throw ValidationError("--faults-until must be from 0 to 1000000 seconds.")
             }
             guard without.split(separator: ",").allSatisfy({ Int($0) != nil }) else {
-                throw ValidationError("--without takes numbers, as in 3,7,9")
+                throw ValidationError("--without takes fault numbers, such as 3,7,9.")
             }
         }
 
@@ -54,12 +53,20 @@ struct SimCommand: ParsableCommand {
     struct Run: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Run one seed.",
-            discussion: "The trace has one JSON object a line, in the form of a node's JSON log."
+            discussion: """
+                The trace has one JSON object per line, in the format of a node's JSON log.
+
+                Examples:
+                  wiber sim run --seed 42
+                  wiber sim run --seed 42 --trace trace.ndjson
+                """
         )
         @OptionGroup var story: Story
-        @Option(help: "A file for what happens, a JSON object a line; - is standard output.")
+        @Option(help: "Write the trace to this file, or to standard output with -.")
         var trace: String?
-        @Option(help: "text or json") var output: OutputFormat = .text
+        @OptionGroup var outputOptions: OutputOptions
+
+        private var output: OutputFormat { outputOptions.format }
 
         func run() throws {
             let file = try traceFile()
@@ -93,7 +100,9 @@ struct SimCommand: ParsableCommand {
             guard FileManager.default.createFile(atPath: trace, contents: nil),
                 let file = FileHandle(forWritingAtPath: trace)
             else {
-                throw ValidationError("cannot write \(trace): name a file in a folder of yours")
+                throw ValidationError(
+                    "Cannot write \(trace). Choose a file in a writable directory."
+                )
             }
             return file
         }
@@ -102,14 +111,17 @@ struct SimCommand: ParsableCommand {
     struct ShrinkSeed: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "shrink",
-            abstract: "Find a shorter story with the same failure.",
+            abstract: "Find a shorter run with the same failure.",
             discussion: """
-                Leaves out faults as long as the same check fails, or the code under test traps. \
-                This takes some minutes.
+                Removes faults for as long as the same check still fails, or the code under test \
+                still crashes. This takes a few minutes.
+
+                Examples:
+                  wiber sim shrink --seed 42
                 """
         )
         @Option(help: "The seed that fails.") var seed: UInt64
-        @Option(help: "What faults are drawn from.") var scenario: Scenario = .swarm
+        @Option(help: "The set of faults to inject.") var scenario: Scenario = .swarm
 
         func run() throws {
             let planned = Simulation.faults(seed: seed, SimulationOptions(scenario)).count
@@ -123,7 +135,7 @@ struct SimCommand: ParsableCommand {
                 return try StoryProcess.run(seed, options)
             }
             bar.finish()
-            guard let found else { return Terminal.say("seed \(seed) does not fail") }
+            guard let found else { return Terminal.say("Seed \(seed) does not fail.") }
             let faults = Simulation.faults(seed: seed, found.options)
             for fault in faults { SimText.show(fault) }
             let words = StoryProcess.arguments(seed, found.options).joined(separator: " ")
@@ -137,7 +149,7 @@ struct SimCommand: ParsableCommand {
 
     struct Worker: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Run seeds for another process, a line of JSON each.",
+            abstract: "Run seeds for another process, and print one line of JSON per seed.",
             shouldDisplay: false
         )
         @Option var from: UInt64
@@ -170,10 +182,10 @@ enum SimText {
         say(
             "seed \(report.seed): \(report.nodes) nodes, \(report.simulated / 1_000_000_000) s,"
                 + " \(numbers.operations) requests answered, \(numbers.acknowledged) publishes"
-                + " acknowledged, \(numbers.faults) faults, \(numbers.leaderChanges) changes of"
-                + " leader, trace \(SeedRun.outcome(report).traceHash)"
+                + " acknowledged, \(numbers.faults) faults, \(numbers.leaderChanges) leader"
+                + " changes, trace \(SeedRun.outcome(report).traceHash)"
         )
-        guard let violation = report.violation else { return say("nothing was violated") }
+        guard let violation = report.violation else { return say("No invariant was violated.") }
         for fault in report.faults where fault.at <= violation.at { show(fault, say) }
         say(
             "VIOLATED \(violation.check) at \(Double(violation.at / 1_000_000) / 1e3) s: "

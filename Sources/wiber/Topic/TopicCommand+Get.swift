@@ -7,24 +7,23 @@ extension TopicCommand {
         static let configuration = CommandConfiguration(
             abstract: "Read one message.",
             discussion: """
-                By its sequence, or the newest of a subject, or the first of a subject from a \
-                sequence on, or the first from a time on. The answer has all that was \
-                acknowledged before. The first question by subject makes the node read the \
-                topic once. Only a sequence finds what is in an archive.
+                Select the message by sequence, by subject or by time. The read sees every message \
+                that was acknowledged before it. The first lookup by subject makes the node scan \
+                the topic once. Archived messages can be found only by sequence.
 
                 Examples:
                   wiber topic get orders 17
                   wiber topic get orders --last orders.eu.paid
-                  wiber topic get orders --next orders.eu.paid --from 18 --output json
+                  wiber topic get orders --next orders.eu.paid --from 18 --json
                   wiber topic get orders --since 2026-11-23T08:00:00Z
                 """
         )
         @Argument(help: "The topic.") var topic: Word
         @Argument(help: "The message's sequence.") var sequence: UInt64?
-        @Option(help: "The newest message of this subject, without wildcards.") var last: Word?
-        @Option(help: "The first message of this subject, without wildcards.") var next: Word?
-        @Option(help: "With --next: the first sequence that counts.") var from: UInt64?
-        @Option(help: "The first message of this time or later, as in 2026-11-23T08:00:00Z.")
+        @Option(help: "Read the newest message with this subject (no wildcards).") var last: Word?
+        @Option(help: "Read the first message with this subject (no wildcards).") var next: Word?
+        @Option(help: "With --next, start the search at this sequence.") var from: UInt64?
+        @Option(help: "Read the first message at or after this time, such as 2026-11-23T08:00:00Z.")
         var since: String?
         @OptionGroup var client: ClientOptions
 
@@ -32,14 +31,14 @@ extension TopicCommand {
             let ways = [sequence != nil, last != nil, next != nil, since != nil].count { $0 }
             guard ways == 1 else {
                 throw ValidationError(
-                    "give a sequence, --last SUBJECT, --next SUBJECT or --since TIME, one of them"
+                    "Pass exactly one of: a sequence, --last SUBJECT, --next SUBJECT, --since TIME."
                 )
             }
             guard since.map({ Timestamp(rfc3339: $0) != nil }) ?? true else {
-                throw ValidationError("--since takes a time such as 2026-11-23T08:00:00Z")
+                throw ValidationError("--since takes a time such as 2026-11-23T08:00:00Z.")
             }
             guard from == nil || next != nil else {
-                throw ValidationError("--from goes with --next SUBJECT")
+                throw ValidationError("--from requires --next SUBJECT.")
             }
         }
 
@@ -81,6 +80,7 @@ extension Terminal {
         }
         let data = (message["data"] as? String).map(safe)
         rows.append(["data", data ?? "base64:\(text(message["data_base64"]))"])
-        table(rows)
+        // The payload is never wrapped, so that it can be copied.
+        Table(columns: [.label, .label], rows: rows).print()
     }
 }

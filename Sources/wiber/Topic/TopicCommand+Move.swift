@@ -5,11 +5,11 @@ import WiberServer
 extension TopicCommand {
     struct Move: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Let other nodes hold a topic.",
+            abstract: "Move a topic's replicas to other nodes.",
             discussion: """
-                New nodes first get all of the topic; then they vote in the place of those that \
-                leave. Publishing and reading go on. Shows how far the new nodes are, unless \
-                --no-wait is given; a move goes on by itself, also if this command ends.
+                The new nodes copy the topic first, and then replace the old nodes as voters. \
+                Publishing and reading continue. The command shows the progress until the move is \
+                complete. The move continues if you interrupt the command.
 
                 Examples:
                   wiber topic move orders n1 n2 n4
@@ -17,8 +17,8 @@ extension TopicCommand {
                 """
         )
         @Argument(help: "The topic.") var topic: Word
-        @Argument(help: "All nodes that shall hold it.") var nodes: [String]
-        @Flag(inversion: .prefixedNo, help: "Wait until it is done.") var wait = true
+        @Argument(help: "All nodes that should have a replica after the move.") var nodes: [String]
+        @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
         @OptionGroup var client: ClientOptions
 
         func run() throws {
@@ -34,18 +34,18 @@ extension TopicCommand {
 
     struct Replicas: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Change how many nodes hold a topic.",
+            abstract: "Change a topic's number of replicas.",
             discussion: """
-                The cluster chooses the nodes: those that hold it already, then those that hold the \
-                fewest topics.
+                The cluster chooses the nodes. It prefers nodes that already have a replica, and \
+                then the nodes with the fewest topics.
 
                 Examples:
                   wiber topic replicas orders 5
                 """
         )
         @Argument(help: "The topic.") var topic: Word
-        @Argument(help: "How many nodes; best an odd number.") var count: Int
-        @Flag(inversion: .prefixedNo, help: "Wait until it is done.") var wait = true
+        @Argument(help: "Number of replicas. An odd number is best.") var count: Int
+        @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
         @OptionGroup var client: ClientOptions
 
         func run() throws {
@@ -75,20 +75,20 @@ struct MoveProgress {
             let status = try Terminal.object(try line.get("/api/topics/\(topic.inPath)"))
             if let error = status["error"] as? String { throw ClientError.refused(error) }
             guard let target = status["moving_to"] as? [String] else { break }
-            let text = "\(topic) moves to \(target.joined(separator: ", ")): \(progress(status))"
+            let text = "Moving \(topic) to \(target.joined(separator: ", ")): \(progress(status))."
             if text != last, client.output == .text { Terminal.say(text) }
             unchanged = text == last ? unchanged + 1 : 0
             if unchanged == 20 {
                 Terminal.complain(
-                    "nothing has changed for 10 s; `wiber cluster status` says whether a node is down."
-                        + " The move goes on by itself; another target takes its place"
+                    "No progress for 10s. Run `wiber cluster status` to check for a node that is"
+                        + " down. The move continues in the background. A new move replaces it."
                 )
             }
             last = text
             Thread.sleep(forTimeInterval: 0.5)
         }
         switch client.output {
-        case .text: Terminal.say(waits ? "\(topic) has moved" : "\(topic) moves")
+        case .text: Terminal.say(waits ? "Moved topic \(topic)." : "Started moving topic \(topic).")
         case .json: Terminal.printJSON(["topic": topic.text, "done": waits])
         }
     }
@@ -98,10 +98,10 @@ struct MoveProgress {
         let replicas = status["replicas"] as? [[String: Any]] ?? []
         let end = replicas.compactMap { $0["match_index"] as? Int }.max() ?? 0
         let learners = replicas.filter { $0["role"] as? String == "learner" }
-        guard !learners.isEmpty, end > 0 else { return "its nodes are to vote" }
+        guard !learners.isEmpty, end > 0 else { return "changing the voters" }
         return learners.map { learner in
             let match = learner["match_index"] as? Int ?? 0
-            return "\(learner["node"] ?? "") has \(match * 100 / end) %"
+            return "\(learner["node"] ?? "") has copied \(match * 100 / end)%"
         }.joined(separator: ", ")
     }
 }

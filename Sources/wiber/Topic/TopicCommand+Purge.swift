@@ -5,88 +5,86 @@ import WiberServer
 extension TopicCommand {
     struct Purge: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Remove a topic's messages, and keep the topic.",
+            abstract: "Delete a topic's messages, but keep the topic.",
             discussion: """
-                Without --before and --keep: all of them. Nothing brings them back. Sequences go \
-                on where they were.
+                Without --before, --keep or --subject, all messages are deleted. This cannot be \
+                undone. New messages continue from the last sequence.
 
                 Examples:
-                  wiber topic purge orders --before 1000 --yes
-                  wiber topic purge orders --keep 100 --yes
+                  wiber topic purge orders
+                  wiber topic purge orders --before 1000
+                  wiber topic purge orders --keep 100
                   wiber topic purge orders --subject 'orders.eu.*' --yes
-                  wiber topic purge orders --yes
                 """
         )
         @Argument(help: "The topic.") var topic: Word
-        @Option(help: "The first sequence that stays.") var before: UInt64?
-        @Option(help: "How many of the newest stay.") var keep: UInt64?
+        @Option(help: "Delete only the messages before this sequence.") var before: UInt64?
+        @Option(help: "Keep this many of the newest messages.") var keep: UInt64?
         @Option(
-            help: "Only messages of this subject, wildcards allowed; --keep counts for each one."
+            help: "Delete only messages that match this subject. --keep then applies per subject."
         )
         var subject: String?
-        @Flag(help: "Do it; without this the command only says what it would do.") var yes = false
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func validate() throws {
             guard before == nil || keep == nil else {
-                throw ValidationError("give --before or --keep, not both")
+                throw ValidationError("Pass --before or --keep, not both.")
             }
-            guard yes else {
-                throw ValidationError("this removes \(which) for good; add --yes if you mean it")
-            }
+        }
+
+        func run() throws {
+            try confirmation.require(to: "permanently delete \(which)", output: client.output)
             var body: [String: Any] = [:]
             if let before { body["before"] = before }
             if let keep { body["keep"] = keep }
             if let subject { body["subject"] = subject }
-            try client.post("/api/topics/\(topic.inPath)/purge", body, saying: "removed \(which)")
+            try client.post("/api/topics/\(topic.inPath)/purge", body) { _ in "Deleted \(which)." }
         }
 
-        /// What goes, in words.
+        /// The messages to delete, in words.
         private var which: String {
-            let all = "messages of \(topic)" + (subject.map { " with the subject \($0)" } ?? "")
-            if let before { return "the \(all) before \(before)" }
-            guard let keep else { return "all \(all)" }
-            return "all \(all) but the newest \(keep)" + (subject == nil ? "" : " of each subject")
+            let all = "all messages in \(topic)" + (subject.map { " that match '\($0)'" } ?? "")
+            if let before { return "\(all) before sequence \(before)" }
+            guard let keep else { return all }
+            return "\(all) except the newest \(keep)" + (subject == nil ? "" : " per subject")
         }
     }
 
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Remove one message.",
+            commandName: "rmm",
+            abstract: "Delete one message.",
             discussion: """
-                Nothing brings it back. The other messages keep their sequences.
+                This cannot be undone. The other messages keep their sequences.
 
-                Its bytes stay on disk until the file is written anew, which may be never. With \
-                --erase every replica's disk is cleared of them: the command ends when that is \
-                decided and safe, and the nodes do it in the background, within seconds as a rule; \
-                wiber_erasures_pending at /metrics of each node is 0 when it is done. It also \
-                works for messages that have gone before. Backups, and blocks that a file system \
-                or a solid-state disk has kept, are out of its reach.
+                The message's bytes stay on disk until its segment is compacted, which may never \
+                happen. With --erase, every replica also erases the bytes from its disk. The \
+                command returns once the erasure is committed, and the nodes usually finish within \
+                seconds. The erasure is complete when the metric wiber_erasures_pending is 0 on \
+                every node. --erase also works for a message that was deleted earlier. It cannot \
+                reach backups, or old blocks that a file system or an SSD has kept.
 
                 Examples:
-                  wiber topic remove orders 17 --yes
-                  wiber topic remove orders 17 --erase --yes
-                """
+                  wiber topic rmm orders 17
+                  wiber topic rmm orders 17 --erase --yes
+                """,
+            aliases: ["remove"]
         )
         @Argument(help: "The topic.") var topic: Word
         @Argument(help: "The message's sequence.") var sequence: UInt64
-        @Flag(help: "Clear its bytes from the disks of all replicas, too.") var erase = false
-        @Flag(help: "Do it; without this the command only says what it would do.") var yes = false
+        @Flag(help: "Also erase the message's bytes from the disk of every replica.") var erase =
+            false
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            guard yes else {
-                throw ValidationError(
-                    "this removes message \(sequence) of \(topic) for good; add --yes if you mean it"
-                )
+            let message = "message \(sequence) from \(topic)"
+            try confirmation.require(to: "permanently delete \(message)", output: client.output)
+            let path = "/api/topics/\(topic.inPath)/messages/\(sequence)"
+            try client.post(path + (erase ? "?erase=true" : ""), [:], method: "DELETE") { _ in
+                "Deleted \(message)." + (erase ? " Every replica erases it in the background." : "")
             }
-            let done = "removed message \(sequence) of \(topic)"
-            try client.post(
-                "/api/topics/\(topic.inPath)/messages/\(sequence)" + (erase ? "?erase=true" : ""),
-                [:],
-                method: "DELETE",
-                saying: erase ? done + "; every replica erases it in the background" : done
-            )
         }
     }
 }

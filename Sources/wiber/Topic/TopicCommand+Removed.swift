@@ -4,19 +4,19 @@ import WiberServer
 extension TopicCommand {
     struct Removed: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List which messages are gone from the middle of a topic.",
+            abstract: "List the sequences deleted from the middle of a topic.",
             discussion: """
-                Their sequences, one run a line: by `wiber topic remove` and `purge \
-                --subject`, by limits of subjects, and by times to live. What has left from \
-                the front is before first_sequence in `wiber stats`.
+                Prints one range of sequences per line. Such gaps come from `wiber topic rmm`, \
+                `wiber topic purge --subject`, per-subject limits and message TTLs. Messages \
+                before the topic's first sequence are not listed.
 
                 Examples:
                   wiber topic removed orders
-                  wiber topic removed orders --from 120000 --output json
+                  wiber topic removed orders --from 120000 --json
                 """
         )
         @Argument(help: "The topic.") var topic: Word
-        @Option(help: "The first sequence that counts.") var from: UInt64 = 1
+        @Option(help: "Start at this sequence.") var from: UInt64 = 1
         @OptionGroup var client: ClientOptions
 
         func run() throws {

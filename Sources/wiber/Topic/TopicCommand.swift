@@ -6,37 +6,47 @@ import WiberServer
 struct TopicCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "topic",
-        abstract: "Create, change, read, move or delete a topic.",
+        abstract: "List, create, read, change and delete topics.",
         discussion: """
-            Each command can be given to any node; the answer comes once the cluster has agreed. \
-            `wiber topics` lists topics, `wiber stats TOPIC` tells about one.
+            A topic is a replicated log that stores the messages published to its subjects. \
+            JetStream calls it a stream, so `wiber stream` is the same command. Any node accepts \
+            these commands.
+
+            Examples:
+              wiber topic add orders --subjects 'orders.>' --max-age 7d
+              wiber topic ls
+              wiber topic info orders
+              wiber topic view orders
             """,
         subcommands: [
-            Create.self, Update.self, Get.self, Purge.self, Remove.self, Removed.self, Delete.self,
-            Move.self, Replicas.self,
+            List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
+            Purge.self, Remove.self, Removed.self, Move.self, Replicas.self,
         ],
         aliases: ["stream"]
     )
 
     struct Create: ParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "add",
             abstract: "Create a topic.",
             discussion: """
-                Without --subject the topic captures its name and everything below it.
+                By default, a topic called NAME captures the subjects NAME and NAME.> and has no \
+                retention limits.
 
                 Examples:
-                  wiber topic create orders
-                  wiber topic create orders --subject 'orders.>' --max-age 7d --max-bytes 10GiB
-                  wiber topic create settings --max-per-subject 1 --rollup
-                  wiber topic create sessions --message-ttl --default-ttl 1h
-                  wiber topic create jobs --replicas 1 --dedup content --dedup-window 1h
-                  wiber topic create fast --tag ssd --spread zone --quota-bytes 100GiB
-                """
+                  wiber topic add orders
+                  wiber topic add orders --subjects 'orders.>,returns.>' --max-age 7d
+                  wiber topic add settings --max-per-subject 1 --rollup
+                  wiber topic add sessions --message-ttl --default-ttl 1h
+                  wiber topic add jobs --replicas 1 --dedup content --dedup-window 1h
+                  wiber topic add fast --tag ssd --spread zone --quota-bytes 100GiB
+                """,
+            aliases: ["create", "new"]
         )
-        @Argument(help: "The topic's name.") var topic: Word
-        @Option(help: "How many nodes hold it; 3, or 1 in a cluster of fewer, without it.")
+        @Argument(help: "The topic's name: 1 to 255 letters, digits, `_` or `-`.") var topic: Word
+        @Option(help: "Number of replicas. (default: 3, or 1 with fewer than three nodes)")
         var replicas: Int?
-        @Option(help: "What makes two messages the same: id, content or none.")
+        @Option(help: "Detect duplicate messages by: id, content or none. (default: id)")
         var dedup: String?
         @OptionGroup var limits: TopicLimits
         @OptionGroup var client: ClientOptions
@@ -49,70 +59,82 @@ struct TopicCommand: ParsableCommand {
                 body["dedup", default: [:]] = ((body["dedup"] as? [String: Any]) ?? [:])
                     .merging(["by": dedup]) { $1 }
             }
-            try client.post("/api/topics", body, saying: "created topic \(topic)")
+            try client.post("/api/topics", body) { line in
+                "Created topic \(topic)." + limits.captureNote(for: topic, line)
+            }
         }
     }
 
     struct Update: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Change a topic's limits, subjects or description.",
+            commandName: "edit",
+            abstract: "Change a topic's subjects, limits or placement.",
             discussion: """
-                What is not named stays. `none` lifts a limit. A tighter limit takes effect at \
-                once: what is over it is gone. A quota lets nothing go: it refuses publishes. With \
-                another --tag or --spread the topic moves to nodes that have them, while it is used.
+                Settings that you omit stay as they are. The value `none` removes a setting. A \
+                lower retention limit deletes the messages beyond it immediately. A quota never \
+                deletes messages: it rejects new ones. After a change of --tag or --spread, the \
+                topic moves to matching nodes and stays available.
 
                 Examples:
-                  wiber topic update orders --max-age 30d
-                  wiber topic update orders --max-messages none --description "All orders"
-                  wiber topic update orders --keep-from 120000
-                  wiber topic update orders --tag ssd --spread zone
-                  wiber topic update orders --quota-messages 1000000
-                """
+                  wiber topic edit orders --max-age 30d
+                  wiber topic edit orders --max-msgs none --description "All orders"
+                  wiber topic edit orders --keep-from 120000
+                  wiber topic edit orders --tag ssd --spread zone
+                  wiber topic edit orders --quota-messages 1000000
+                """,
+            aliases: ["update"]
         )
         @Argument(help: "The topic.") var topic: Word
         @OptionGroup var limits: TopicLimits
+        @Flag(
+            name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
+            help: ArgumentHelp(
+                "Ignored. `nats stream edit` needs it in scripts.",
+                visibility: .hidden
+            )
+        )
+        var isForced = false
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func validate() throws {
             guard !limits.body.isEmpty else {
-                throw ValidationError("name at least one thing to change, such as --max-age 7d")
+                throw ValidationError("Nothing to change. Pass a setting, such as --max-age 7d.")
             }
-            try client.post(
-                "/api/topics/\(topic.inPath)",
-                limits.body,
-                method: "PATCH",
-                saying: "updated topic \(topic)"
-            )
+        }
+
+        func run() throws {
+            try client.post("/api/topics/\(topic.inPath)", limits.body, method: "PATCH") { line in
+                "Updated topic \(topic)." + limits.captureNote(for: topic, line)
+            }
         }
     }
 
     struct Delete: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a topic with all its messages.",
+            commandName: "rm",
+            abstract: "Delete a topic and all its messages.",
             discussion: """
-                Nothing brings them back. Whoever follows the topic hears that it is gone. The files \
-                are removed a minute later, on each node.
+                This cannot be undone. Subscribers are told that the topic was deleted. Each node \
+                removes the topic's files a minute later.
 
                 Examples:
-                  wiber topic delete orders --yes
-                """
+                  wiber topic rm orders
+                  wiber topic rm orders --yes
+                """,
+            aliases: ["delete", "del"]
         )
         @Argument(help: "The topic.") var topic: Word
-        @Flag(help: "Do it; without this the command only says what it would do.") var yes = false
+        @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            guard yes else {
-                throw ValidationError(
-                    "this deletes \(topic) and all its messages for good; add --yes if you mean it"
-                )
-            }
-            try client.post(
-                "/api/topics/\(topic.inPath)",
-                [:],
-                method: "DELETE",
-                saying: "deleted topic \(topic)"
+            try confirmation.require(
+                to: "permanently delete topic \(topic) and all its messages",
+                output: client.output
             )
+            try client.post("/api/topics/\(topic.inPath)", [:], method: "DELETE") { _ in
+                "Deleted topic \(topic)."
+            }
         }
     }
 }
@@ -123,20 +145,19 @@ extension Word {
 }
 
 extension ClientOptions {
-    /// Sends a command to the server's API; fails with the server's words if it is refused.
+    /// Sends a request to the HTTP API, and prints the text from `result` once it has succeeded.
     func post(
         _ path: String,
         _ body: [String: Any],
         method: String = "POST",
-        saying text: String
+        result: (LineClient) -> String
     ) throws {
         try guarded {
             let line = try LineClient(servers: server)
             let json = try JSONSerialization.data(withJSONObject: body)
-            let text = (method: method, json: String(decoding: json, as: UTF8.self), say: text)
-            try line.post(path, json: text.json, method: text.method)
+            try line.post(path, json: String(decoding: json, as: UTF8.self), method: method)
             switch output {
-            case .text: Terminal.say(text.say)
+            case .text: Terminal.say(result(line))
             case .json: Terminal.printJSON(["status": "done"])
             }
         }

@@ -1,65 +1,94 @@
 import ArgumentParser
 import Foundation
+import WiberServer
 
-/// What can be said of a new topic and changed of an old one.
+/// The settings that `topic add` and `topic edit` share.
 struct TopicLimits: ParsableArguments {
-    @Option(help: "A text for people.") var description: String?
+    @Option(help: "A description of the topic.") var description: String?
     @Option(
         help: """
-            A subject that it captures, NATS wildcards allowed; may be repeated. They take \
-            the place of all that it has captured.
+            The subjects to capture, separated by commas, or none. Wildcards are allowed. The list \
+            replaces the current subjects.
             """
     )
-    var subject: [String] = []
-    @Option(help: "How long messages stay, such as 24h, or none.") var maxAge: String?
-    @Option(help: "The most bytes of messages, such as 10GiB, or none.") var maxBytes: String?
-    @Option(help: "The most messages, or none.") var maxMessages: String?
-    @Option(help: "The most messages of a subject, or none.") var maxPerSubject: String?
-    @Flag(
-        inversion: .prefixedNo,
-        help: "Let publishes with Nats-Rollup take earlier messages along."
+    var subjects: [String] = []
+    @Option(help: "Like --subjects, for one subject. Can be repeated.") var subject: [String] = []
+    @Option(help: "Delete messages older than this, such as 24h, or none.") var maxAge: String?
+    @Option(help: "Delete the oldest messages beyond this total size, such as 10GiB, or none.")
+    var maxBytes: String?
+    @Option(
+        name: [.long, .customLong("max-msgs")],
+        help: ArgumentHelp("Keep only the newest n messages, or none.", valueName: "n")
     )
+    var maxMessages: String?
+    @Option(
+        name: [.long, .customLong("max-msgs-per-subject")],
+        help: ArgumentHelp("Keep only the newest n messages per subject, or none.", valueName: "n")
+    )
+    var maxPerSubject: String?
+    @Flag(inversion: .prefixedNo, help: "Allow the Nats-Rollup header to delete earlier messages.")
     var rollup: Bool?
     @Flag(
         name: .customLong("message-ttl"),
         inversion: .prefixedNo,
-        help: "Let publishes say with Nats-TTL how long their messages stay."
+        help: "Allow the Nats-TTL header to set a message's time to live."
     )
     var messageTTL: Bool?
     @Option(
         name: .customLong("default-ttl"),
-        help: "How long messages without Nats-TTL stay, such as 1h, or none."
+        help: "Time to live of messages without a Nats-TTL header, such as 1h, or none."
     )
     var defaultTTL: String?
-    @Option(help: "The sequence from which on messages stay, whatever limits say, or none.")
+    @Option(help: "Keep all messages from this sequence on, regardless of the limits, or none.")
     var keepFrom: String?
-    @Option(help: "For how long messages are remembered as duplicates, such as 2m.")
+    @Option(
+        name: [.long, .customLong("dupe-window")],
+        help: ArgumentHelp("Detect duplicates for this long, such as 2m.", valueName: "duration")
+    )
     var dedupWindow: String?
-    @Option(help: "Delete the topic after this time without publish or subscriber, or none.")
+    @Option(help: "Delete the topic after this long without a publish or a subscriber, or none.")
     var deleteAfterIdle: String?
-
-    @Option(help: "How closed files are kept on disk: none or zstd.") var compression: String?
-
+    @Option(help: "Compression of closed segment files: none or zstd.") var compression: String?
     @Flag(
         inversion: .prefixedNo,
-        help: "Keep what limits let go readable in the archive of the nodes."
+        help: "Move expired messages to the archive, where they stay readable."
     )
     var archive: Bool?
-
-    @Option(help: "Let only nodes with this tag hold it, such as ssd, or none; may be repeated.")
+    @Option(help: "Place replicas only on nodes with this tag, or none. Can be repeated.")
     var tag: [String] = []
-    @Option(help: "Keep replicas apart by the value of this tag, such as zone, or none.")
+    @Option(help: "Spread replicas over the values of this tag, such as zone, or none.")
     var spread: String?
-    @Option(help: "Refuse publishes beyond this size, such as 10GiB, or none.")
+    @Option(help: "Reject publishes beyond this total size, such as 10GiB, or none.")
     var quotaBytes: String?
-    @Option(help: "Refuse publishes beyond this many messages, or none.")
+    @Option(help: "Reject publishes beyond this number of messages, or none.")
     var quotaMessages: String?
 
-    /// As the API takes it.
+    /// The subjects from `--subjects` and `--subject`, or `nil` if neither was passed.
+    private var requestedSubjects: [String]? {
+        // An empty element is kept, so that the server rejects it instead of capturing nothing.
+        let listed = subjects.flatMap { $0.components(separatedBy: ",") }
+        let all = listed.map { $0.trimmingCharacters(in: .whitespaces) } + subject
+        if all.isEmpty { return nil }
+        return all == ["none"] ? [] : all
+    }
+
+    /// A sentence, with a leading space, that lists what the topic captures after the change.
+    ///
+    /// The change has already succeeded, so a failed lookup only leaves the sentence out.
+    func captureNote(for topic: Word, _ line: LineClient) -> String {
+        let current = try? Terminal.object(line.get("/api/topics/\(topic.inPath)"))
+        guard let captured = requestedSubjects ?? current?["subjects"] as? [String] else {
+            return ""
+        }
+        guard !captured.isEmpty else { return " It captures no subjects." }
+        return " It captures: " + Terminal.safe(captured.joined(separator: ", "))
+    }
+
+    /// The settings in the form that the HTTP API accepts.
     var body: [String: Any] {
         var body: [String: Any] = [:]
         if let description { body["description"] = description }
-        if !subject.isEmpty { body["subjects"] = subject == ["none"] ? [] : subject }
+        if let requestedSubjects { body["subjects"] = requestedSubjects }
         var retention: [String: Any] = [:]
         for (key, value) in [
             ("max_age", maxAge), ("max_bytes", maxBytes), ("max_messages", maxMessages),
@@ -88,7 +117,8 @@ struct TopicLimits: ParsableArguments {
     }
 
     private static func value(_ text: String) -> Any {
-        if text == "none" { return NSNull() }
+        // The `nats` CLI writes "unlimited" as -1.
+        if text == "none" || text == "-1" { return NSNull() }
         return Int(text) ?? text
     }
 }

@@ -1,0 +1,29 @@
+import ArgumentParser
+import Foundation
+import Glibc
+
+/// The `--yes` flag of a destructive command, and the question that is asked without it.
+struct Confirmation: ParsableArguments {
+    @Flag(
+        name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
+        help: "Do not ask for confirmation. Required without a terminal."
+    )
+    var isGiven = false
+
+    /// Returns once the user has agreed to `action`, a phrase such as "delete topic orders".
+    ///
+    /// - Throws: `ExitCode` 1 if the user declines, or if there is no terminal to ask on.
+    func require(to action: String, output: OutputFormat) throws {
+        if isGiven { return }
+        // Piped input is not an answer, and the user cannot see a question that is redirected.
+        guard isatty(STDIN_FILENO) == 1, Terminal.isInteractive else {
+            throw output.failure("This command would \(action). To confirm, add --yes.")
+        }
+        Terminal.write("Really \(action)? [y/N] ")
+        let answer = readLine()
+        if answer == nil { Terminal.write("\n") }
+        guard
+            ["y", "yes"].contains(answer?.trimmingCharacters(in: .whitespaces).lowercased() ?? "")
+        else { throw output.failure("Canceled. Nothing was changed.") }
+    }
+}

@@ -1,0 +1,80 @@
+/// Aligned columns that fit 100 characters.
+///
+/// A cell that is too long continues on the following lines, so nothing is cut off.
+struct Table {
+    /// How a column is aligned, and whether it may be narrowed.
+    enum Column {
+        /// Left-aligned, and wrapped if the table is too wide.
+        case text
+        /// Left-aligned and never wrapped.
+        case label
+        /// Right-aligned and never wrapped.
+        case number
+    }
+
+    private static let widthMax = 100
+    private static let gap = "  "
+    private static let wrappedWidthMin = 4
+
+    let columns: [Column]
+    var rows: [[String]] = []
+    /// The number of spaces before each line.
+    var indent = 0
+
+    var lines: [String] {
+        let cells = rows.map { row in
+            columns.indices.map { $0 < row.count ? Terminal.safe(row[$0]) : "" }
+        }
+        let widths = widths(of: cells)
+        return cells.flatMap { lines(of: $0, widths: widths) }
+    }
+
+    func print() {
+        if !rows.isEmpty { Terminal.say(lines.joined(separator: "\n")) }
+    }
+
+    /// Starts from the longest cell of each column, and narrows the widest text until all fit.
+    private func widths(of cells: [[String]]) -> [Int] {
+        var widths = columns.indices.map { column in
+            min(Self.widthMax, cells.map { $0[column].count }.max() ?? 0)
+        }
+        let available = Self.widthMax - indent - Self.gap.count * (columns.count - 1)
+        let wrappable = columns.indices.filter { columns[$0] == .text }
+        while widths.reduce(0, +) > available,
+            let widest = wrappable.max(by: { widths[$0] < widths[$1] }),
+            widths[widest] > Self.wrappedWidthMin
+        {
+            widths[widest] -= 1
+        }
+        return widths
+    }
+
+    private func lines(of row: [String], widths: [Int]) -> [String] {
+        let pieces = columns.indices.map { column in
+            columns[column] == .text ? Self.wrap(row[column], to: widths[column]) : [row[column]]
+        }
+        return (0..<(pieces.map(\.count).max() ?? 0)).map { index in
+            let cells = columns.indices.map { column in
+                let piece = index < pieces[column].count ? pieces[column][index] : ""
+                let padding = String(repeating: " ", count: max(0, widths[column] - piece.count))
+                return columns[column] == .number ? padding + piece : piece + padding
+            }
+            var line = String(repeating: " ", count: indent) + cells.joined(separator: Self.gap)
+            while line.hasSuffix(" ") { line.removeLast() }
+            return line
+        }
+    }
+
+    /// Breaks after a space or a comma where possible, and within a word otherwise.
+    private static func wrap(_ text: String, to width: Int) -> [String] {
+        var pieces: [String] = []
+        var rest = Array(text)[...]
+        while rest.count > width {
+            let head = rest.prefix(width)
+            let end = head.lastIndex { $0 == " " || $0 == "," }.map { $0 + 1 } ?? head.endIndex
+            pieces.append(String(rest[..<end]))
+            rest = rest[end...].drop { $0 == " " }
+        }
+        return pieces + [String(rest)]
+    }
+}

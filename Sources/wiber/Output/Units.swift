@@ -1,0 +1,67 @@
+import Foundation
+
+/// Numbers, sizes and durations as people read them.
+enum Units {
+    /// A number with thousands separators: `1,234,567`.
+    static func count(_ number: some BinaryInteger) -> String {
+        let digits = Array(String(number.magnitude))
+        var text = number < 0 ? "-" : ""
+        for (index, digit) in digits.enumerated() {
+            if index > 0, (digits.count - index).isMultiple(of: 3) { text += "," }
+            text.append(digit)
+        }
+        return text
+    }
+
+    /// A number of things: `1 message`, `1,234 messages`.
+    static func count(_ number: some BinaryInteger, _ noun: String) -> String {
+        "\(count(number)) \(noun)\(number == 1 ? "" : "s")"
+    }
+
+    /// A size in binary units, with at most one decimal: `512 B`, `1.5 KiB`, `1 GiB`.
+    static func bytes(_ bytes: some BinaryInteger) -> String {
+        let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
+        var value = Double(bytes)
+        var index = 0
+        // Anything larger would be rounded to 1024.
+        while value >= 1_023.95, index < units.count - 1 {
+            value /= 1_024
+            index += 1
+        }
+        return "\(decimal(value)) \(units[index])"
+    }
+
+    /// A rate, with one decimal if it is small: `0.3`, `12,500`.
+    static func rate(_ perSecond: Double) -> String {
+        guard perSecond >= 100, let whole = UInt64(exactly: perSecond.rounded()) else {
+            return decimal(perSecond)
+        }
+        return count(whole)
+    }
+
+    /// An exact duration in the form that options accept: `500ms`, `1h30m`, `24h`, `7d`.
+    static func duration(milliseconds: UInt64) -> String {
+        let day: UInt64 = 86_400_000
+        var units: [(String, UInt64)] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)]
+        if milliseconds >= 2 * day { units.insert(("d", day), at: 0) }
+        var rest = milliseconds
+        var text = ""
+        for (name, length) in units where rest >= length {
+            text += "\(rest / length)\(name)"
+            rest %= length
+        }
+        return text.isEmpty ? "0s" : text
+    }
+
+    /// An age, rounded down to its largest unit: `12s`, `5m`, `3d`.
+    static func age(seconds: UInt64) -> String {
+        let units: [(String, UInt64)] = [("d", 86_400), ("h", 3_600), ("m", 60)]
+        let (name, length) = units.first { seconds >= $0.1 } ?? ("s", 1)
+        return "\(seconds / length)\(name)"
+    }
+
+    private static func decimal(_ value: Double) -> String {
+        let text = String(format: "%.1f", value)
+        return text.hasSuffix(".0") ? String(text.dropLast(2)) : text
+    }
+}

@@ -1,0 +1,50 @@
+import Foundation
+
+/// A node's state, read from one element of `nodes` in `/api/cluster`.
+struct NodeOverview {
+    let id: String
+    /// `alive`, `suspect` or `dead`.
+    let state: String
+    /// When the node entered its state.
+    let since: Date?
+    let isDrained: Bool
+    let isLeaving: Bool
+    let address: String
+    let httpPort: String
+    /// Its role in the meta group: `voter`, `learner`, `none` or `unknown`.
+    let metaRole: String
+    let replicas: Int
+    let leaders: Int
+    let roundTripMilliseconds: Double?
+    let tags: [String]
+    let version: String?
+    /// The feature levels that it supports, such as `1-5`.
+    let levels: String?
+
+    init(_ fields: [String: Any]) {
+        id = fields["id"] as? String ?? ""
+        state = fields["state"] as? String ?? ""
+        since = (fields["since"] as? String).flatMap {
+            try? Date("\($0.prefix(19))Z", strategy: .iso8601)
+        }
+        isDrained = fields["drained"] as? Bool ?? false
+        isLeaving = fields["leaving"] as? Bool ?? false
+        address = "\(Terminal.text(fields["host"])):\(Terminal.text(fields["port"]))"
+        httpPort = Terminal.text(fields["http_port"])
+        metaRole = fields["meta"] as? String ?? "unknown"
+        replicas = fields["replicas"] as? Int ?? 0
+        leaders = fields["leaders"] as? Int ?? 0
+        roundTripMilliseconds = fields["rtt_ms"] as? Double
+        tags = fields["tags"] as? [String] ?? []
+        version = fields["version"] as? String
+        if let low = fields["feature_level_min"] as? Int,
+            let high = fields["feature_level_max"] as? Int
+        {
+            levels = low == high ? "\(low)" : "\(low)-\(high)"
+        } else {
+            levels = nil
+        }
+    }
+
+    var isUp: Bool { state == "alive" }
+}

@@ -1,0 +1,54 @@
+import Foundation
+
+/// The list of nodes that `cluster status` prints.
+enum NodeTable {
+    private struct Column {
+        let heading: String
+        let kind: Table.Column
+        let cell: (NodeOverview) -> String
+
+        init(_ heading: String, _ kind: Table.Column, cell: @escaping (NodeOverview) -> String) {
+            self.heading = heading
+            self.kind = kind
+            self.cell = cell
+        }
+    }
+
+    static func print(_ nodes: [NodeOverview]) {
+        var columns = [
+            Column("NODE", .text) { $0.id },
+            Column("STATE", .text) { state(of: $0) },
+            Column("ADDRESS", .text) { $0.address },
+            Column("HTTP", .number) { $0.httpPort },
+            Column("META", .label) { $0.metaRole },
+            Column("TOPICS", .number) { Units.count($0.replicas) },
+            Column("LEADS", .number) { Units.count($0.leaders) },
+            Column("RTT", .number) { roundTrip(to: $0) },
+            Column("VERSION", .text) { $0.version ?? "-" },
+        ]
+        // Feature levels differ only during an upgrade, and many clusters have no tags.
+        if Set(nodes.compactMap(\.levels)).count > 1 {
+            columns.append(Column("LEVELS", .label) { $0.levels ?? "-" })
+        }
+        if nodes.contains(where: { !$0.tags.isEmpty }) {
+            columns.append(Column("TAGS", .text) { $0.tags.joined(separator: " ") })
+        }
+        let rows = nodes.map { node in columns.map { $0.cell(node) } }
+        Table(columns: columns.map(\.kind), rows: [columns.map(\.heading)] + rows).print()
+    }
+
+    /// A node that is down is shown in capitals, with the time since it entered that state.
+    private static func state(of node: NodeOverview) -> String {
+        var text = node.isUp ? node.state : node.state.uppercased()
+        if !node.isUp, let since = node.since {
+            text += " " + Units.age(seconds: UInt64(max(0, -since.timeIntervalSinceNow)))
+        }
+        if node.isLeaving { return text + ", leaving" }
+        return node.isDrained ? text + ", drained" : text
+    }
+
+    private static func roundTrip(to node: NodeOverview) -> String {
+        guard node.isUp, let milliseconds = node.roundTripMilliseconds else { return "-" }
+        return String(format: "%.2f ms", milliseconds)
+    }
+}

@@ -1,0 +1,23 @@
+/// The list of topics that `topic ls`, `stats` and `cluster status` print.
+enum TopicTable {
+    static func print(_ topics: [TopicOverview]) {
+        guard !topics.isEmpty else {
+            return Terminal.say("There are no topics. Create one with `wiber topic add NAME`.")
+        }
+        let heading = [
+            "TOPIC", "MESSAGES", "SIZE", "LAST SEQ", "MSGS/S", "LEADER", "REPLICAS", "STATUS",
+        ]
+        Table(
+            columns: [.text, .number, .number, .number, .number, .text, .text, .label],
+            rows: [heading] + topics.map(row)
+        ).print()
+    }
+
+    private static func row(_ topic: TopicOverview) -> [String] {
+        [
+            topic.name, Units.count(topic.messages), Units.bytes(topic.bytes),
+            Units.count(topic.lastSequence), Units.rate(topic.publishRate), topic.leader ?? "-",
+            topic.replicas.map(\.node).joined(separator: ","), topic.status,
+        ]
+    }
+}

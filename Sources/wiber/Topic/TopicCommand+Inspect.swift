@@ -1,0 +1,70 @@
+import ArgumentParser
+import WiberServer
+
+extension TopicCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List the topics.",
+            discussion: """
+                Examples:
+                  wiber topic ls
+                  wiber topic ls --json
+                """,
+            aliases: ["list", "report"]
+        )
+        @OptionGroup var client: ClientOptions
+
+        func run() throws { try client.listTopics() }
+    }
+
+    struct Info: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a topic's configuration, state and replicas.",
+            discussion: """
+                Examples:
+                  wiber topic info orders
+                  wiber topic info orders --json
+                """,
+            aliases: ["state"]
+        )
+        @Argument(help: "The topic.") var topic: Word
+        @OptionGroup var client: ClientOptions
+
+        func run() throws { try client.describe(topic) }
+    }
+
+    struct View: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Read stored messages. Same as `wiber history`.",
+            discussion: History.discussion
+        )
+        @OptionGroup var options: HistoryOptions
+
+        func run() throws { try options.run() }
+    }
+}
+
+extension ClientOptions {
+    /// Prints the list of all topics.
+    func listTopics() throws {
+        try guarded {
+            let reply = try LineClient(servers: server).request("TOPICS")
+            switch output {
+            case .json: Terminal.say(reply)
+            case .text: Terminal.topics(try Terminal.list(reply))
+            }
+        }
+    }
+
+    /// Prints the summary of one topic.
+    func describe(_ topic: Word) throws {
+        try guarded {
+            let reply = try LineClient(servers: server).request("STATS \(topic)")
+            switch output {
+            case .json: Terminal.say(reply)
+            case .text: TopicDetails(try Terminal.object(reply)).print()
+            }
+        }
+    }
+}

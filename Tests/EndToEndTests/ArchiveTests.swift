@@ -71,8 +71,10 @@ extension EndToEnd {
         /// What `wiber archive` says of a whole archive, and of one with nothing but damaged objects.
         private func checkCommand(_ archive: URL) throws {
             let whole = try Command.wiber(["archive", archive.path])
-            #expect(whole.isSuccess && whole.output.contains("1 topic, no damage"))
-            #expect(whole.output.hasPrefix("events: ") && whole.output.contains(", 1 to "))
+            #expect(whole.isSuccess && whole.output.contains("1 topic: no damage"))
+            #expect(
+                whole.output.hasPrefix("events: ") && whole.output.contains(", sequences 1 to ")
+            )
             let names = try FileManager.default.subpathsOfDirectory(atPath: archive.path)
             for object in names where object.hasSuffix(".wba") {
                 let url = archive.appending(path: object)

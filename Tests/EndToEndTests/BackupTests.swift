@@ -208,7 +208,7 @@ extension EndToEnd {
             let saved = try wiber("backup orders --to \(folder.path)", at: [node])
             #expect(saved.isSuccess, "\(saved.errors)")
             let taken = try wiber("backup orders --to \(folder.path)", at: [node])
-            #expect(!taken.isSuccess && taken.errors.contains("the folder is not empty"))
+            #expect(!taken.isSuccess && taken.errors.contains("The directory is not empty"))
             let file = folder.appending(path: "topic-orders.wbk")
             let whole = try Data(contentsOf: file)
             let stream = cluster.folder.appending(path: "stream.wbk")
@@ -232,12 +232,12 @@ extension EndToEnd {
             )
             try whole.write(to: file)
             try FileManager.default.removeItem(at: contents)
-            try refusal("backup --verify \(folder.path)", "no whole backup")
-            try refusal("restore \(folder.path) --topic orders --as copy", "no whole backup")
+            try refusal("backup --verify \(folder.path)", "not a complete backup")
+            try refusal("restore \(folder.path) --topic orders --as copy", "not a complete backup")
             try refusal("backup nothing --to \(folder.path)x", "Topic 'nothing' does not exist")
-            try refusal("backup --verify \(folder.path)x", "no whole backup")
+            try refusal("backup --verify \(folder.path)x", "not a complete backup")
             try refusal("backup orders", "--to")
-            try refusal("restore \(folder.path) --as copy", "need --topic")
+            try refusal("restore \(folder.path) --as copy", "require --topic")
             #expect(try HTTP.get("/api/topics/copy", port: node.httpPort).status == 404)
             let piped = try Command.run([
                 "/bin/sh", "-c",
@@ -278,7 +278,7 @@ extension EndToEnd {
             for words in ["--topic orders", "", ""] {
                 let restored = try wiber("restore \(folder) \(words)", at: other.nodes)
                 #expect(restored.isSuccess, "\(restored.errors)")
-                #expect(words != "" || restored.errors.contains("orders was restored"))
+                #expect(words != "" || restored.errors.contains("orders, which was already"))
             }
             let copy = try other.nodes[0].client()
             #expect(try copy.request("PUB orders two") == "OK 2")

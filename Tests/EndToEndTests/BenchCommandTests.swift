@@ -100,7 +100,7 @@ extension EndToEnd {
                 (["topic", "nobody"], "No topic captures nobody"),
                 (["pub", "a", "--size", "-1"], "--size"),
                 (["pub", "a", "--size", "2000000"], "Maximum Payload Violation"),
-                (["topic", "a", "--window", "0"], "--window 1 to 65536"),
+                (["topic", "a", "--window", "0"], "--window must be from 1 to 65536"),
             ]
             for (arguments, words) in failures {
                 let command = try Command.wiber(["bench"] + arguments + address)

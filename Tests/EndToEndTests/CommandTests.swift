@@ -38,7 +38,7 @@ extension EndToEnd {
                     ["cluster", "transfer", "notes", id] + servers[turn % 3]
                 )
                 #expect(command.isSuccess, "\(command.errors)")
-                #expect(command.output == "\(id) leads notes\n")
+                #expect(command.output == "Node \(id) now leads notes.\n")
                 #expect(try cluster.leader(of: "notes").id == id)
             }
             for (topic, node, words) in [
@@ -80,6 +80,7 @@ extension EndToEnd {
             }
             #expect(command.exit == .code(1), "a script must notice that a line was refused")
             #expect(try shell("PING\nQUIT\n").isSuccess)
+            #expect(try shell("exit\nNONSENSE\n").isSuccess, "nothing is read after exit")
         }
 
         @Test func `a command that cannot reach its server says so and fails`() throws {
@@ -97,7 +98,7 @@ extension EndToEnd {
             #expect(all.output.contains("2 seeds, "))
             let beyond = try Command.wiber(last + ["3"])
             #expect(!beyond.isSuccess)
-            #expect(beyond.errors.contains("--from is \(UInt64.max - 3) at most"))
+            #expect(beyond.errors.contains("--from must be at most \(UInt64.max - 3)"))
         }
 
         @Test func `every command has help with an example`() throws {

@@ -50,7 +50,7 @@ extension EndToEnd {
             #expect(try client.request("PUB orders after") == "OK 3")
             try eventually("all hold it") { try holders(of: secret, cluster).count >= 3 }
             let erased = try wiber("topic remove orders 2 --erase --yes", at: second)
-            let said = "removed message 2 of orders; every replica erases it in the background\n"
+            let said = "Deleted message 2 from orders. Every replica erases it in the background.\n"
             #expect(erased.output == said, "\(erased.errors)")
             try awaitErasure(cluster)
             #expect(try holders(of: secret, cluster) == [])

@@ -36,7 +36,7 @@ extension EndToEnd {
             let all = "n1 has ssd zone:a, n2 has zone:a, n3 has ssd zone:b, n4 has zone:b, n5"
             for words in [
                 "topic update fast --tag tape", "topic create more --tag ssd --replicas 5",
-                "topic replicas fast 5", "topic move fast n1 n2 n3", "cluster remove-node n5",
+                "topic replicas fast 5", "topic move fast n1 n2 n3", "cluster remove-node n5 --yes",
             ] {
                 let refused = try wiber(words, at: cluster.nodes[3])
                 #expect(!refused.isSuccess, "\(words)")

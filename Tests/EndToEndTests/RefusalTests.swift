@@ -90,7 +90,7 @@ extension EndToEnd {
             expectRefusal(try Command.wiber(["serve", "--data", all]), naming: ["several nodes"])
             try Data().write(to: own.appending(path: "super"))
             let command = try Command.wiber(["serve", "--data", own.path])
-            expectRefusal(command, naming: ["give \(all)"])
+            expectRefusal(command, naming: ["Use --data \(all)"])
         }
 
         @Test func `a port in use is named`() throws {

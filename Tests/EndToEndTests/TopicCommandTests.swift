@@ -14,7 +14,10 @@ extension EndToEnd {
         {
             let cluster = try Cluster.started(nodes: 3)
             let created = try wiber("topic create orders --max-messages 100", at: cluster.nodes[1])
-            #expect(created.output == "created topic orders\n", "\(created.errors)")
+            #expect(
+                created.output == "Created topic orders. It captures: orders, orders.>\n",
+                "\(created.errors)"
+            )
             let client = try cluster.nodes[0].client()
             for number in 1...20 {
                 #expect(try client.request("PUB orders \(number)") == "OK \(number)")
@@ -46,7 +49,7 @@ extension EndToEnd {
                 #expect(!refused.isSuccess && refused.errors.contains(text), "\(words): \(refused)")
             }
             let deleted = try wiber("topic delete orders --yes", at: cluster.nodes[2])
-            #expect(deleted.output == "deleted topic orders\n", "\(deleted.errors)")
+            #expect(deleted.output == "Deleted topic orders.\n", "\(deleted.errors)")
             try eventually("the name is free on every node") {
                 try cluster.nodes.allSatisfy {
                     try $0.client().request("HISTORY orders").hasPrefix("ERR NO_TOPIC")
@@ -86,7 +89,7 @@ extension EndToEnd {
             }
             try expect(Array(7...12))
             let removed = try wiber("topic remove settings 9 --yes", at: cluster.nodes[2])
-            #expect(removed.output == "removed message 9 of settings\n", "\(removed.errors)")
+            #expect(removed.output == "Deleted message 9 from settings.\n", "\(removed.errors)")
             let purge = "topic purge settings --subject settings.k1 --keep 1 --yes"
             let purged = try wiber(purge, at: cluster.nodes[1])
             #expect(purged.isSuccess, "\(purged.errors)")
@@ -188,8 +191,8 @@ extension EndToEnd {
                 ("topic get orders --last orders.k9", "no matching message on this subject"),
                 ("topic get orders --last orders.*", "use one subject without wildcards"),
                 ("topic get nothing 1", "Topic 'nothing' does not exist"),
-                ("topic get orders", "one of them"),
-                ("topic get orders 1 --from 2", "--from goes with --next"),
+                ("topic get orders", "exactly one of"),
+                ("topic get orders 1 --from 2", "--from requires --next"),
                 ("topic get orders --since yesterday", "--since takes a time such as"),
                 (
                     "topic get orders --since 2200-01-01T00:00:00Z",
@@ -236,7 +239,10 @@ extension EndToEnd {
                 #expect(try cluster.nodes[0].client().request("PUB \(name) x") == "OK 1")
             }
             let drained = try wiber("cluster drain n2", at: cluster.nodes[0])
-            #expect(drained.output.hasSuffix("n2 holds no topic and leads none\n"), "\(drained)")
+            #expect(
+                drained.output.hasSuffix("Drained n2. It has no replicas and leads no topics.\n"),
+                "\(drained)"
+            )
             try cluster.nodes[1].kill()
             try cluster.nodes[1].startAndWait()
             for name in ["a", "b", "c"] {

@@ -50,9 +50,9 @@ extension EndToEnd {
                 try fourth.waitUntilReady()
                 try load.waitForMore(100)
 
-                let removed = try wiber(first[1], "cluster", "remove-node", "n1")
+                let removed = try wiber(first[1], "cluster", "remove-node", "n1", "--yes")
                 #expect(removed.isSuccess, "\(removed.errors)")
-                #expect(removed.output.hasSuffix("n1 has left the cluster\n"), "\(removed.output)")
+                #expect(removed.output.hasSuffix("n1 has left the cluster.\n"), "\(removed.output)")
                 try expectLeft(first[0])
                 try cluster.forget(first[0])
                 try load.waitForMore(100)
@@ -60,7 +60,7 @@ extension EndToEnd {
                 // A disk is lost; the same name comes back on an empty one.
                 try first[1].kill()
                 try FileManager.default.removeItem(at: first[1].data)
-                let lost = try wiber(fourth, "cluster", "replace-node", "n2", "--no-wait")
+                let lost = try wiber(fourth, "cluster", "replace-node", "n2", "-y", "--no-wait")
                 #expect(lost.isSuccess, "\(lost.errors)")
                 try first[1].startAndWait()
                 try eventually("n2 is replaced", within: .seconds(60)) {
@@ -72,7 +72,7 @@ extension EndToEnd {
                 let fifth = try cluster.add("n5")
                 try fifth.start()
                 let replaced = try Command.wiber(
-                    ["cluster", "replace-node", "n3", "--by", "n5"] + address(fifth)
+                    ["cluster", "replace-node", "n3", "--by", "n5", "--yes"] + address(fifth)
                         + ["--server", "nats://127.0.0.1:\(fourth.port)"]
                 )
                 #expect(replaced.isSuccess, "\(replaced.errors)")
@@ -101,14 +101,14 @@ extension EndToEnd {
             )
             let node = cluster.nodes[0]
             try eventually("the topic") { try node.topic("orders").leader != nil }
-            let removed = try wiber(node, "cluster", "remove-node", "n2")
+            let removed = try wiber(node, "cluster", "remove-node", "n2", "--yes")
             #expect(!removed.isSuccess && removed.errors.contains("wiber topic replicas orders 2"))
-            let unknown = try wiber(node, "cluster", "remove-node", "n7")
+            let unknown = try wiber(node, "cluster", "remove-node", "n7", "--yes")
             #expect(unknown.errors.contains("The nodes are n1, n2, n3"), "\(unknown.errors)")
             let nowhere = try wiber(node, "cluster", "add-node", "n4")
             #expect(nowhere.errors.contains("--host and --port"), "\(nowhere.errors)")
             let half = try wiber(node, "cluster", "replace-node", "n2", "--port", "4000")
-            #expect(half.errors.contains("give both --host and --port"), "\(half.errors)")
+            #expect(half.errors.contains("Pass both --host and --port"), "\(half.errors)")
             let port = try wiber(
                 node,
                 "cluster",

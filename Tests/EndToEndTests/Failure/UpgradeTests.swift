@@ -82,7 +82,7 @@ extension EndToEnd {
                 }
                 let status = try wiber(node, "cluster", "status").output
                 #expect(
-                    status.contains("the next feature level waits: n3 supports only level 1"),
+                    status.contains("feature level is not enabled yet: n3 supports only level 1"),
                     "\(status)"
                 )
                 try load.waitForMore(200)
@@ -115,7 +115,14 @@ extension EndToEnd {
 
             // A node without data hears it from the others.
             try FileManager.default.removeItem(at: node.data)
-            let replaced = try wiber(cluster.nodes[0], "cluster", "replace-node", "n2", "--no-wait")
+            let replaced = try wiber(
+                cluster.nodes[0],
+                "cluster",
+                "replace-node",
+                "n2",
+                "-y",
+                "--no-wait"
+            )
             #expect(replaced.isSuccess, "\(replaced.errors)")
             try node.start()
             try eventually("/healthz says why") {

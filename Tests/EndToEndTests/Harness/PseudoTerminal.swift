@@ -1,0 +1,54 @@
+import Foundation
+import Glibc
+
+/// The binary, running with a pseudo-terminal as its standard input, output and error.
+final class PseudoTerminal {
+    let process: ChildProcess
+    private let controller: Int32
+    /// Kept open, so that the output stays readable after the process has exited.
+    private let device: Int32
+    private var received: [UInt8] = []
+
+    init(_ arguments: [String]) throws {
+        var controller: Int32 = 0
+        var device: Int32 = 0
+        guard openpty(&controller, &device, nil, nil, nil) == 0, let name = ttyname(device),
+            fcntl(controller, F_SETFL, O_NONBLOCK) == 0
+        else { throw SystemError(call: "openpty") }
+        let path = URL(filePath: String(cString: name))
+        self.controller = controller
+        self.device = device
+        process = try ChildProcess(
+            [try Settings.binary()] + arguments,
+            folder: FileManager.default.temporaryDirectory,
+            input: path,
+            output: path,
+            errors: path
+        )
+    }
+
+    deinit {
+        close(device)
+        close(controller)
+    }
+
+    /// Waits until the terminal has shown `text`.
+    func waitFor(_ text: String) throws {
+        try eventually("the terminal shows \(text)") {
+            var buffer = [UInt8](repeating: 0, count: 4_096)
+            let count = read(controller, &buffer, buffer.count)
+            received += buffer.prefix(max(0, count))
+            let screen = String(decoding: received, as: UTF8.self)
+            guard screen.contains(text) else {
+                throw UnexpectedReply(request: "the terminal", reply: screen)
+            }
+            return true
+        }
+    }
+
+    func type(_ text: String) throws {
+        guard write(controller, text, text.utf8.count) == text.utf8.count else {
+            throw SystemError(call: "write to the terminal")
+        }
+    }
+}

@@ -7,30 +7,35 @@ extension EndToEnd {
         /// Commands that build or test the project; what they run is run here and elsewhere.
         private static let builders: Set<String> = ["./dev up", "./dev check"]
 
-        /// Runs the `sh` blocks of README.md line by line, in the folder in which `./dev up` keeps
-        /// its data, with the example's ports replaced by free ones.
+        /// Runs the `sh` blocks of README.md line by line, with the example's ports replaced by free
+        /// ones.
+        ///
+        /// No command names a server, so each must find the cluster by itself.
         @Test func `the commands of README work as printed`() throws {
-            let text = try read("README.md")
-            var blocks = Self.shellBlocks(of: text)
-            let commands = blocks.flatMap { $0 }
+            let commands = Self.shellBlocks(of: try read("README.md")).flatMap { $0 }
             #expect(commands.contains("./dev up"))
             #expect(commands.contains("./dev check"))
             let (cluster, ports) = try startAsDevUpDoes()
             defer { try? FileManager.default.removeItem(at: cluster.folder) }
             defer { _ = try? cluster.process.end(SIGINT) }
-            blocks = blocks.map { $0.filter { !Self.builders.contains($0) } }
-            for var line in blocks.flatMap({ $0 }) {
+            let binary = URL(filePath: try Settings.binary()).deletingLastPathComponent().path
+            var environment = Self.environment(in: cluster.folder)
+            environment["PATH"] = "\(binary):\(ProcessInfo.processInfo.environment["PATH"] ?? "")"
+            for var line in commands where !Self.builders.contains(line) {
                 for (old, new) in ports { line = line.replacing(old, with: new) }
-                let binary = URL(filePath: try Settings.binary()).deletingLastPathComponent().path
-                let path = ProcessInfo.processInfo.environment["PATH"] ?? ""
                 let command = try Command.run(
                     ["/bin/bash", "-euo", "pipefail", "-c", line],
                     folder: cluster.folder,
-                    environment: ["PATH": "\(binary):\(path)"],
+                    environment: environment,
                     within: .seconds(30)
                 )
                 #expect(command.isSuccess, "\(line)\n\(command.output)\(command.errors)")
             }
+        }
+
+        /// Keeps the commands away from any other cluster that the developer is running.
+        private static func environment(in folder: URL) -> [String: String] {
+            ["XDG_STATE_HOME": folder.path, "WIBER_SERVER": "", "NATS_URL": ""]
         }
 
         @Test func `the example configuration is good`() throws {
@@ -43,7 +48,9 @@ extension EndToEnd {
             let dev = Settings.projectRoot.appending(path: "dev").path
             let help = try Command.run([dev, "help"])
             #expect(help.isSuccess)
-            for name in ["up", "check", "fix", "sim", "soak", "bench", "fuzz", "help"] {
+            for name in [
+                "up", "check", "privileged", "fix", "sim", "soak", "bench", "fuzz", "help",
+            ] {
                 #expect(help.output.contains("./dev \(name)"))
             }
             let command = try Command.run([dev, "nonsense"])
@@ -81,7 +88,8 @@ extension EndToEnd {
                 ],
                 folder: folder,
                 output: folder.appending(path: "up.out"),
-                errors: folder.appending(path: "up.err")
+                errors: folder.appending(path: "up.err"),
+                environment: Self.environment(in: folder)
             )
             for place in 0..<3 {
                 let port = try #require(Int(free[place * 3 + 2].description))

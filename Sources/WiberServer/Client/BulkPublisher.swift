@@ -60,12 +60,14 @@ public struct BulkPublisher {
             throw partly("\(error)")
         }
         if let refusal = pipeline.firstRefusal {
-            throw partly("message \(refusal.place) of the input: \(refusal.line)")
+            throw partly(
+                "Message \(refusal.place) was refused: \(ClientError.refused(refusal.line))"
+            )
         }
         if let inputError {
-            throw partly("the input cannot be read: \(String(cString: strerror(inputError)))")
+            throw partly("Cannot read the input: \(String(cString: strerror(inputError))).")
         }
-        if tooLong { throw partly("a line of the input is longer than 1 MiB: split it") }
+        if tooLong { throw partly("An input line is longer than 1 MiB. Split it.") }
         return (pipeline.stored, pipeline.lastSequence)
     }
 

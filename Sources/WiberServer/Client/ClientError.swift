@@ -1,57 +1,70 @@
 public import WiberBackup
 
-/// Why a server cannot be talked to.
+/// A failure of a client command.
 public enum ClientError: Error, CustomStringConvertible {
-    /// An address that is none.
+    /// A server URL cannot be parsed.
     case badAddress(String)
-    /// Nobody listens, or the way there is closed.
+    /// No connection could be established.
     case unreachable(address: String, reason: String)
-    /// A node answers on its client port, and not on its HTTP port.
+    /// A node answers on its client port, but not on its HTTP port.
     case withoutHTTP(server: String, address: String, reason: String)
+    /// The server speaks NATS, but not Wiber's text protocol.
+    case notWiber(address: String)
     /// The connection ended.
     case closed(address: String)
-    /// No answer came in time.
+    /// No reply came in time.
     case timeout(address: String, seconds: Int)
-    /// The server refused a request: its whole `ERR` line, or its words.
+    /// A request was refused: the whole `ERR` line, or an explanation.
     case refused(String)
-    /// The server said something else than it should.
+    /// The server's reply violates the protocol.
     case unexpected(String)
     /// A file cannot be used.
     case file(path: String, reason: String)
-    /// A backup is not what it should be.
+    /// A backup is invalid.
     case backup(path: String, BackupError)
-    /// Something went wrong while a message was under way.
+    /// The connection failed while a message was in flight.
     case undecided(topic: String, cause: String)
-    /// Something went wrong while many messages were under way.
+    /// Publishing many messages stopped early.
     case partly(stored: Int, refused: Int, unknown: Int, cause: String)
 
-    /// What is wrong, and what to do.
+    /// The code of an `ERR` line, such as `NO_TOPIC`.
+    public var code: String? { errorLine?.code }
+
+    private var errorLine: (code: String, text: String)? {
+        guard case .refused(let line) = self else { return nil }
+        let words = line.split(separator: " ", maxSplits: 2)
+        guard words.count == 3, words[0] == "ERR" else { return nil }
+        return (String(words[1]), String(words[2]))
+    }
+
+    /// What failed, and what to do next.
     public var description: String {
         switch self {
         case .badAddress(let text):
-            "'\(text)' is no server address: write nats://HOST:PORT, several with commas between"
+            "Invalid server URL '\(text)'. Use nats://HOST:PORT, and separate several with commas."
         case .unreachable(let address, let reason):
-            "cannot reach \(address): \(reason); start a node with `wiber serve`, or name another with"
-                + " --server or WIBER_SERVER: those of `wiber cluster up` have the ports from 9101 on"
+            "Cannot connect to \(address): \(reason). Start a cluster with `wiber cluster up`, "
+                + "or choose another server with --server."
         case .withoutHTTP(let server, let address, let reason):
-            "the node \(server) is there, but its HTTP port, which this command needs, is not: cannot"
-                + " reach \(address): \(reason); open it, or forward it as well"
-        case .closed(let address): "the server \(address) closed the connection"
+            "Node \(server) is running, but this command also needs its HTTP port. "
+                + "Cannot connect to \(address): \(reason). Open or forward that port."
+        case .notWiber(let address):
+            "The NATS server at \(address) is not Wiber. Only pub, sub, req, reply and bench work "
+                + "with other servers. Choose a Wiber node with --server."
+        case .closed(let address): "The server at \(address) closed the connection."
         case .timeout(let address, let seconds):
-            "no answer from \(address) within \(seconds) s; `wiber cluster status` says which "
-                + "nodes are up"
-        case .refused(let line): line
-        case .unexpected(let line): "the server answered '\(line.prefix(200))'"
+            "No reply from \(address) within \(seconds) s. Check the nodes with "
+                + "`wiber cluster status`."
+        case .refused(let line): errorLine.map { "\($0.text) (\($0.code))" } ?? line
+        case .unexpected(let line): "Unexpected reply from the server: '\(line.prefix(200))'."
         case .file(let path, let reason): "\(path): \(reason)"
         case .backup(let path, let error): "\(path): \(error)"
         case .undecided(let topic, let cause):
-            "\(cause); the message may be stored all the same: `wiber history \(topic)` shows it, and with"
-                + " --id a repeat is stored once"
+            "\(cause) The message may have been stored: check with `wiber history \(topic)`. "
+                + "Publishing with --id makes it safe to retry."
         case .partly(let stored, let refused, let unknown, let cause):
-            "\(cause); \(stored) messages are stored, \(refused) were refused"
-                + (unknown == 0
-                    ? ""
-                    : ", and what became of \(unknown) more is unknown: look with `wiber history`")
+            "\(cause) Messages stored: \(stored). Refused: \(refused)."
+                + (unknown == 0 ? "" : " Unknown: \(unknown). Check with `wiber history`.")
         }
     }
 }

@@ -31,7 +31,7 @@ public final class Connection {
             )
         }
         defer { freeaddrinfo(first) }
-        var reason = "it has no address"
+        var reason = "The host has no address"
         for place in sequence(first: first, next: { $0.pointee.ai_next }) {
             switch Self.connect(place.pointee, timeout) {
             case .success(let socket):

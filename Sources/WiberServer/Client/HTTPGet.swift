@@ -63,7 +63,7 @@ public enum HTTPGet {
         connection.timeout = timeout
         try connection.send(request)
         let all = try connection.rest()
-        guard let end = headerEnd(all) else { throw ClientError.unexpected("no HTTP answer") }
+        guard let end = headerEnd(all) else { throw ClientError.unexpected("not an HTTP response") }
         let head = String(decoding: all[..<end], as: UTF8.self)
         let status = head.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
         let body = Array(all[(end + 4)...])

@@ -30,7 +30,7 @@ final class HTTPStream {
             path = parts.percentEncodedPath + (parts.percentEncodedQuery.map { "?" + $0 } ?? "")
             address = ServerAddress(host: host, port: port)
         }
-        throw ClientError.unexpected("one redirect after the other from \(address)")
+        throw ClientError.unexpected("too many redirects from \(address)")
     }
 
     private init(_ path: String, _ address: ServerAddress) throws {
@@ -61,7 +61,7 @@ final class HTTPStream {
             let line = try line()
             if line.isEmpty { return lines }
             lines.append(line)
-            guard lines.count <= 100 else { throw ClientError.unexpected("a long HTTP answer") }
+            guard lines.count <= 100 else { throw ClientError.unexpected("too many HTTP headers") }
         }
     }
 
@@ -72,7 +72,7 @@ final class HTTPStream {
                 return String(decoding: rest[..<end], as: UTF8.self).trimmed
             }
             guard rest.count < Self.headMax else {
-                throw ClientError.unexpected("a long line of HTTP")
+                throw ClientError.unexpected("an HTTP line over 64 KiB")
             }
             rest += try connection.some()
         }

@@ -12,7 +12,8 @@ public final class LineClient {
     /// - Throws: ``ClientError``, the last server's if none answers.
     public init(servers: String) throws {
         var failure: any Error = ClientError.badAddress(servers)
-        for address in try ServerAddress.list(servers) {
+        let addresses = try ServerAddress.list(servers)
+        for address in addresses {
             do {
                 let connection = try Connection(address)
                 let line = try connection.line()
@@ -24,7 +25,9 @@ public final class LineClient {
                 failure = error
             }
         }
-        throw failure
+        guard case ClientError.unreachable(_, let reason) = failure else { throw failure }
+        let all = addresses.map { "\($0)" }.joined(separator: ", ")
+        throw ClientError.unreachable(address: all, reason: reason)
     }
 
     /// Sends a request.
@@ -39,6 +42,9 @@ public final class LineClient {
             // Of subscriptions, whose end is an INFO.
             if line.hasPrefix("MSG ") || line.hasPrefix("INFO ") { continue }
             if line.hasPrefix("ERR ") { throw ClientError.refused(line) }
+            if line.hasPrefix("-ERR"), !isWiber {
+                throw ClientError.notWiber(address: "\(connection.address)")
+            }
             if line == "OK" { return "" }
             if line.hasPrefix("OK ") { return String(line.dropFirst(3)) }
             if line == "PONG" { return line }
@@ -86,6 +92,9 @@ public final class LineClient {
         let object = try? JSONSerialization.jsonObject(with: Data(info.utf8)) as? [String: Any]
         return (object ?? [:]).mapValues { "\($0)" }
     }
+
+    /// Whether the server is a Wiber node, and not another NATS server.
+    public var isWiber: Bool { infoFields["wiber_version"] != nil }
 
     /// Where this server's HTTP port is: as INFO says, or the client port + 4000.
     public var httpAddress: ServerAddress {
@@ -152,6 +161,7 @@ public final class LineClient {
 
     /// The node has just answered: if only its HTTP port cannot be reached, that is what to say.
     private func overHTTP<Answer>(_ ask: (ServerAddress) throws -> Answer) throws -> Answer {
+        guard isWiber else { throw ClientError.notWiber(address: "\(connection.address)") }
         do {
             return try ask(httpAddress)
         } catch ClientError.unreachable(let address, let reason) {

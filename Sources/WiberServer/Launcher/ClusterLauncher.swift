@@ -58,6 +58,11 @@ public final class ClusterLauncher: Sendable {
     /// - Throws: if a port is in use or a node cannot be started.
     public func run() async throws -> Int32 {
         try PortCheck.check(configuration.nodes)
+        let record = LocalCluster(
+            servers: configuration.nodes.map { ServerAddress(host: $0.host, port: $0.port) },
+            environment: ProcessInfo.processInfo.environment
+        )
+        defer { withExtendedLifetime(record) {} }
         let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint])
         let tasks = [
             Task { for await _ in signals { events.continuation.yield(.signal) } },

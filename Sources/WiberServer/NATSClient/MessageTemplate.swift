@@ -16,11 +16,11 @@ public struct MessageTemplate: Sendable {
 
     private let parts: [Part]
 
-    /// Reads a text; with `isPlain` nothing in it is a place.
-    public init(_ text: String, isPlain: Bool = false) {
+    /// Parses a template.
+    public init(_ text: String) {
         var parts: [Part] = []
         var rest = Substring(text)
-        while !isPlain, let start = rest.firstRange(of: "{{"),
+        while let start = rest.firstRange(of: "{{"),
             let end = rest[start.upperBound...].firstRange(of: "}}")
         {
             parts.append(.text(String(rest[..<start.lowerBound])))

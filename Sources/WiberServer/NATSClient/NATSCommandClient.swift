@@ -111,38 +111,85 @@ public final class NATSCommandClient {
         return arrived.popFirst()
     }
 
-    /// Sends a request, and waits for `count` answers.
+    /// Sends a request and waits for `count` replies.
     ///
-    /// - Throws: ``ClientError/refused(_:)`` if nobody listens, or too few answers come in time.
+    /// - Throws: ``ClientError/refused(_:)`` if there is no responder, or too few reply in time.
     public func request(
         _ subject: String,
         _ payload: [UInt8],
         headers: [NATSHeaderField] = [],
         count: Int = 1,
-        within limit: Duration,
-        advice: String = "give more time with --timeout",
-        unheard: String = "start something that answers, as `wiber reply` does"
+        within limit: Duration
     ) throws -> [NATSMessage] {
+        var answers: [NATSMessage] = []
+        try exchange(subject, payload, headers, within: limit) { answer in
+            guard answer.status != 503 else {
+                throw ClientError.refused(
+                    "No responders for '\(subject)' (status 503). Start one with `wiber reply`."
+                )
+            }
+            answers.append(answer)
+            return answers.count < count
+        }
+        guard answers.count == count else {
+            throw ClientError.refused(
+                "Received \(answers.count) of \(count) replies from '\(subject)' within \(limit). "
+                    + "Use --timeout to wait longer."
+            )
+        }
+        return answers
+    }
+
+    /// Publishes to a subject that a topic captures, and waits for the topic's acknowledgement.
+    ///
+    /// - Throws: ``ClientError/refused(_:)`` if the topic refuses the message, and
+    ///   ``ClientError/timeout(address:seconds:)`` after 10 s without an acknowledgement.
+    public func store(
+        _ subject: String,
+        _ payload: [UInt8],
+        headers: [NATSHeaderField]
+    ) throws -> (sequence: UInt64, isDuplicate: Bool) {
+        struct Acknowledgement: Decodable {
+            struct Failure: Decodable { let description: String }
+            let stream: String
+            let seq: UInt64?
+            let duplicate: Bool?
+            let error: Failure?
+        }
+        var found: Acknowledgement?
+        try exchange(subject, payload, headers, within: .seconds(10)) { answer in
+            guard answer.status != 503 else {
+                throw ClientError.refused("Nothing was stored: no topic captures '\(subject)'.")
+            }
+            // A service that listens on the same subject may reply before the topic does.
+            found = try? JSONDecoder().decode(Acknowledgement.self, from: Data(answer.payload))
+            return found == nil
+        }
+        if let error = found?.error { throw ClientError.refused(error.description) }
+        guard let found, let sequence = found.seq else {
+            throw ClientError.timeout(address: "\(session.connection.address)", seconds: 10)
+        }
+        return (sequence, found.duplicate ?? false)
+    }
+
+    /// Publishes with a reply subject.
+    ///
+    /// Passes replies to `wantsMore` until time is up.
+    private func exchange(
+        _ subject: String,
+        _ payload: [UInt8],
+        _ headers: [NATSHeaderField],
+        within limit: Duration,
+        wantsMore: (NATSMessage) throws -> Bool
+    ) throws {
         if !hasInbox { try subscribe(inbox + ".*") }
         hasInbox = true
         let reply = inbox + "." + Inbox.unique()
         try publish(subject, payload, headers: headers, reply: reply)
         let end = ContinuousClock.now + limit
-        var answers: [NATSMessage] = []
-        while answers.count < count {
-            guard let answer = try next(within: end - .now) else {
-                throw ClientError.refused(
-                    "\(answers.count) of \(count) answers from \(subject) within \(limit): \(advice)"
-                )
-            }
-            guard answer.subject == reply else { continue }  // Late, and for an earlier request.
-            guard answer.status != 503 else {
-                throw ClientError.refused(
-                    "503: nobody listens on \(subject), and no topic has it: \(unheard)"
-                )
-            }
-            answers.append(answer)
+        while let answer = try next(within: end - .now) {
+            // Other subjects are late replies to earlier requests.
+            if answer.subject == reply, try !wantsMore(answer) { return }
         }
-        return answers
     }
 }

@@ -142,7 +142,9 @@ struct LineParser {
         return UnsafeRawBufferPointer(rebasing: line[start..<offset])
     }
 
-    /// Consumes the next word if it is `keyword`, in any case. `keyword` is upper case.
+    /// Consumes the next word if it is `keyword`, in any case.
+    ///
+    /// `keyword` is upper case.
     private mutating func take(_ keyword: String) -> Bool {
         let start = offset
         let lowerCase = UInt8(ascii: "a")...UInt8(ascii: "z")

@@ -87,7 +87,10 @@ public enum LineWriter {
             ("PING", "Check the connection. Replies PONG."),
             ("PUB <topic> <text>", "Store a message. Replies OK <sequence> once it is durable."),
             ("PUBID <topic> <id> <text>", "Like PUB, but deduplicate by message ID."),
-            ("SUB <topic> [from] [JSON]", "Subscribe to new messages, or start at a sequence number."),
+            (
+                "SUB <topic> [from] [JSON]",
+                "Subscribe to new messages, or start at a sequence number."
+            ),
             ("UNSUB <topic>", "Unsubscribe from a topic."),
             (
                 "HISTORY <topic> [from] [limit]",

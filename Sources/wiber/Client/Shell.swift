@@ -5,16 +5,14 @@ import WiberServer
 /// The command `wiber shell`.
 struct Shell: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Talk to a server line by line, with history and completion.",
+        abstract: "Open an interactive shell for the text protocol.",
         discussion: """
-            Tab completes commands and topics, the arrows go back and forth in what was typed \
-            (kept in ~/.wiber_history), Ctrl-D ends. Messages of a subscription are shown as they \
-            come. A pipe works too: its lines are sent, and each is answered in turn; the exit code is \
-            1 if one was refused.
+            Tab completes commands and topics. The arrow keys browse the history, which is kept in \
+            ~/.wiber_history. Type exit or press Ctrl-D to leave. The shell also reads commands from \
+            a pipe, and then exits with status 1 if any of them failed.
 
             Examples:
               wiber shell
-              wiber shell --server nats://127.0.0.1:9101
               echo "STATS notifications" | wiber shell
             """
     )
@@ -24,8 +22,8 @@ struct Shell: ParsableCommand {
         try client.guarded {
             let line = try LineClient(servers: client.server)
             Terminal.complain(
-                "connected to \(line.infoFields["server_name"] ?? "") at \(line.connection.address);"
-                    + " HELP lists the commands, QUIT ends"
+                "Connected to \(line.infoFields["server_name"] ?? "") at \(line.connection.address)."
+                    + " Type HELP for the commands, or exit to leave."
             )
             var editor = LineEditor(
                 prompt: "wiber> ",
@@ -36,7 +34,7 @@ struct Shell: ParsableCommand {
             while let input = try editor.read(whileIdle: { try showNews(line) }) {
                 let request = input.trimmingCharacters(in: .whitespaces)
                 guard !request.isEmpty else { continue }
-                try line.send(request)
+                try line.send(request.lowercased() == "exit" ? "QUIT" : request)
                 let reply = try self.reply(line)
                 show(request, reply)
                 isRefused = isRefused || reply.hasPrefix("ERR ")
@@ -89,7 +87,10 @@ struct Shell: ParsableCommand {
         guard client.output == .text, reply.hasPrefix("OK ") else { return Terminal.say(reply) }
         let json = String(reply.dropFirst(3))
         switch request.split(separator: " ").first?.uppercased() {
-        case "HISTORY": (try? Terminal.history(json)) ?? Terminal.say(reply)
+        case "HISTORY":
+            guard let page = try? HistoryPage.decode(json) else { return Terminal.say(reply) }
+            for message in page.messages { MessagePrinter.text.print(message, of: page.topic) }
+            if page.messages.isEmpty { Terminal.say("No messages.") }
         case "TOPICS", "STATS":
             if let topics = try? Terminal.list(json) {
                 Terminal.topics(topics)

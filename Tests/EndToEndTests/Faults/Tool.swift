@@ -24,7 +24,7 @@ enum Tool {
 struct NotRoot: Error, CustomStringConvertible {
     let purpose: String
     var description: String {
-        "\(purpose) need root, and a test is never skipped: run `sudo env \"PATH=$PATH\" ./dev …`"
+        "\(purpose) need root. Run `sudo ./dev privileged`."
     }
 }
 

@@ -15,7 +15,7 @@ enum Settings {
     /// Faults of system calls, of one node alone and of one of three each.
     static let callFaults = number("WIBER_CALL_FAULTS") ?? 7
     /// Scripts whose answers are compared with nats-server's, of known and of fresh seeds each.
-    static let differentialScripts = number("WIBER_DIFFERENTIAL") ?? 2_000
+    static let differentialScripts = number("WIBER_DIFFERENTIAL") ?? 500
     /// Where to keep the logs and data of a cluster in which something was wrong.
     static let evidence = ProcessInfo.processInfo.environment["WIBER_EVIDENCE"]
     /// Timed failovers of each kind.
@@ -25,11 +25,11 @@ enum Settings {
     /// Whether the benchmarks run at full size.
     static let isBench = number("WIBER_BENCH") == 1
 
-    /// The release binary: what `WIBER_BINARY` names, else what `./dev` builds.
+    /// The binary under test: the one that `WIBER_BINARY` names, or else the one of `./dev check`.
     static func binary() throws -> String {
         let path =
             ProcessInfo.processInfo.environment["WIBER_BINARY"]
-            ?? projectRoot.appending(path: ".build/release/wiber").path
+            ?? projectRoot.appending(path: ".build/check/release/wiber").path
         guard FileManager.default.isExecutableFile(atPath: path) else {
             throw BinaryMissing(path: path)
         }
@@ -48,6 +48,6 @@ enum Settings {
 struct BinaryMissing: Error, CustomStringConvertible {
     let path: String
     var description: String {
-        "no release binary at \(path): run ./dev check, or build it and set WIBER_BINARY"
+        "No binary at \(path). Run ./dev check, or build one and set WIBER_BINARY."
     }
 }

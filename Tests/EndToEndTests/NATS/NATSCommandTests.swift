@@ -41,9 +41,10 @@ extension EndToEnd {
                 ["pub", "orders.new", "order {{Count}} {{Nothing}}", "--templates", "--count", "2"]
                     + ["-H", "Region:EU", "--header", "Kind: test"] + server
             )
-            #expect(stored.output == "OK 1\nOK 2\n", "\(stored.output)\(stored.errors)")
+            let expected = (1...2).map { "Stored in topic orders with sequence \($0).\n" }.joined()
+            #expect(stored.output == expected, "\(stored.output)\(stored.errors)")
             let core = try Command.wiber(["pub", "orders.x", "plain", "--core"] + server)
-            #expect(core.output == "1 published to orders.x\n", "\(core.errors)")
+            #expect(core.output == "Published 1 message to orders.x.\n", "\(core.errors)")
             #expect(try hearer.process.wait(within: .seconds(10)) == .code(0))
             let lines = try hearer.text().split(separator: "\n")
             #expect(lines.count == 3)
@@ -53,8 +54,10 @@ extension EndToEnd {
                         == true
             )
             #expect(try node.topic("orders").messages == 3)
-            let nowhere = try Command.wiber(["pub", "nowhere", "x", "-H", "A:b"] + server)
-            #expect(!nowhere.isSuccess && nowhere.errors.contains("503"), "\(nowhere.errors)")
+            let plain = try Command.wiber(["pub", "orders", "{{Count}}", "--count", "2"] + server)
+            #expect(plain.isSuccess, "\(plain.errors)")
+            let last = try node.client().history("orders", from: 5).messages.first
+            #expect(last?.data == "{{Count}}", "templates are expanded only with --templates")
         }
 
         @Test func `req is answered by reply, with echo, templates and headers`() throws {
@@ -87,7 +90,7 @@ extension EndToEnd {
             #expect(try twice.process.wait(within: .seconds(10)) == .code(0))
 
             let nobody = try Command.wiber(["req", "nobody", "x"] + server)
-            #expect(!nobody.isSuccess && nobody.errors.contains("nobody listens on nobody"))
+            #expect(!nobody.isSuccess && nobody.errors.contains("No responders for 'nobody'"))
         }
 
         @Test func `members of a queue group share, and wrong options are refused`() throws {
@@ -106,9 +109,10 @@ extension EndToEnd {
             #expect(try member.text() == "[#1] jobs\njob 1\n[#2] jobs\njob 2\n")
             for (arguments, words) in [
                 (["pub", "a", "x", "-H", "no colon"], "no colon"),
-                (["pub", "a", "x", "--reply", "r"], "--reply goes with --core"),
-                (["pub", "a", "--core"], "need the text"),
-                (["sub", "a.*", "--from", "1"], "--from goes with a topic"),
+                (["pub", "a", "x", "--reply", "r"], "--reply requires --core"),
+                (["pub", "a", "--count", "2"], "--count requires a payload"),
+                (["pub", "a.*", "x"], "without wildcards"),
+                (["sub", "a", "--core", "--from", "1"], "only live messages"),
                 (["reply", "a", "x", "--echo"], "not both"),
                 (["req", "a", "x", "--timeout", "5"], "--timeout"),
             ] {

@@ -48,6 +48,41 @@ extension EndToEnd {
             #expect(command.isSuccess, "\(command.output)\(command.errors)")
         }
 
+        @Test func `INFO has every field of nats-server's, with the same JSON type`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            let reference = try Reference(in: cluster.folder)
+            func types(_ port: Int) throws -> [String: String] {
+                let json = Data(try LineClient(port: port).info.utf8.dropFirst(5))
+                let fields = try JSONSerialization.jsonObject(with: json) as? [String: Any]
+                return (fields ?? [:]).mapValues { value in
+                    (value as? NSNumber).map {
+                        String(cString: $0.objCType) == "c" ? "flag" : "number"
+                    }
+                        ?? (value is String ? "string" : "other")
+                }
+            }
+            let own = try types(cluster.nodes[0].port)
+            let theirs = try types(reference.port)
+            #expect(theirs["go"] == "string")
+            // These two announce JetStream and auth callout, which Wiber does not offer.
+            for (name, type) in theirs where !["api_lvl", "xkey"].contains(name) {
+                #expect(own[name] == type, "\(name)")
+            }
+        }
+
+        @Test func `pub and sub work with nats-server, and other commands say why not`() throws {
+            let cluster = try Cluster(nodes: 1)
+            let reference = try Reference(in: cluster.folder)
+            let server = ["-s", "127.0.0.1:\(reference.port)"]
+            let listener = try BackgroundCommand(["sub", "news", "--count", "1", "--raw"] + server)
+            try eventually("a message is heard") {
+                try Command.wiber(["pub", "news", "hello"] + server).isSuccess
+                    && listener.output == "hello\n"
+            }
+            let history = try Command.wiber(["history", "news"] + server)
+            #expect(!history.isSuccess && history.errors.contains("is not Wiber"))
+        }
+
         @Test func `they answer the scripts of known seeds alike`() throws {
             try compare(from: 1, count: Settings.differentialScripts)
         }

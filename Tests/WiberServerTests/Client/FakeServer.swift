@@ -23,7 +23,7 @@ final class FakeServer: Sendable {
 
     /// Listens on a free port; `answer` is given the line and its place, from 1.
     init(
-        greeting: String = "INFO {\"server_name\":\"n1\",\"http_port\":1}",
+        greeting: String = "INFO {\"server_name\":\"n1\",\"wiber_version\":\"0\",\"http_port\":1}",
         answer: @escaping @Sendable (String, Int) -> Answer
     ) throws {
         let (listener, port) = try Self.listen()

@@ -4,8 +4,8 @@ import Testing
 
 @Suite("Templates and headers of messages")
 struct MessageTemplateTests {
-    private func text(_ template: String, number: Int = 7, isPlain: Bool = false) -> String {
-        let template = MessageTemplate(template, isPlain: isPlain)
+    private func text(_ template: String, number: Int = 7) -> String {
+        let template = MessageTemplate(template)
         return String(decoding: template.text(number: number, request: [104, 105]), as: UTF8.self)
     }
 
@@ -15,7 +15,6 @@ struct MessageTemplateTests {
             text("{{count}} {{}} {{Random 2 1}} {{Random 1}} {{Count")
                 == "{{count}} {{}} {{Random 2 1}} {{Random 1}} {{Count"
         )
-        #expect(text("{{Count}}", isPlain: true) == "{{Count}}")
         #expect(text("") == "")
         #expect(text("{{Random 0 99999999999999999999}}").hasPrefix("{{"))
     }

@@ -4,46 +4,55 @@ import WiberServer
 /// The command `wiber req`.
 struct Req: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Send a request and show the answers.",
+        abstract: "Send a request and show the replies.",
         discussion: """
-            Works with any NATS server. Without a text, the request is what standard input says.
+            Works with any NATS server. Without a payload, all of standard input is the request.
 
             Examples:
               wiber req time.now ""
               wiber req echo "hello {{Count}}" --templates --count 3
               wiber req orders.price "42" -H Currency:EUR --replies 2 --timeout 500ms
-            """
+            """,
+        aliases: ["request"]
     )
-    @Argument(help: "The subject.") var subject: Word
-    @Argument(help: "The request; without it standard input is read.") var text: String?
-    @Option(help: "How many requests, one after the other.") var count = 1
-    @Option(help: "How many answers to wait for, for each.") var replies = 1
-    @Option(help: "How long, as 500ms or 2s.") var timeout = TimeArgument.seconds(5)
+    @Argument(help: "The subject to send the request to.") var subject: Word
+    @Argument(help: "The request body. It may be empty.") var payload: String?
+    @Option(help: ArgumentHelp("Send this many requests, one after the other.", valueName: "n"))
+    var count = 1
+    @Option(help: ArgumentHelp("Wait for this many replies to each request.", valueName: "n"))
+    var replies = 1
+    @Option(help: ArgumentHelp("Wait this long for replies, such as 2s.", valueName: "duration"))
+    var timeout = TimeArgument.seconds(5)
+    @Flag(name: [.short, .long], help: "Print only the payloads, each followed by a newline.")
+    var raw = false
     @OptionGroup var message: MessageOptions
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
-        guard (1...1_000_000_000).contains(count), (1...65_536).contains(replies) else {
-            throw ValidationError("--count 1 to 10^9, --replies 1 to 65536")
+        guard (1...1_000_000_000).contains(count) else {
+            throw ValidationError("--count must be from 1 to 1000000000.")
+        }
+        guard (1...65_536).contains(replies) else {
+            throw ValidationError("--replies must be from 1 to 65536.")
         }
     }
 
     func run() throws {
         try client.guarded {
+            let body = try payload.map { Array($0.utf8) } ?? PayloadFile.read("-")
             let server = try NATSCommandClient(servers: client.server, name: "wiber req")
-            let template = try message.template(text)
             var shown = 0
             for number in 1...count {
                 let answers = try server.request(
                     subject.text,
-                    template.text(number: number),
+                    message.expand(body, number: number),
                     headers: message.fields,
                     count: replies,
                     within: timeout.duration
                 )
                 for answer in answers {
                     shown += 1
-                    client.show(answer, number: shown)
+                    MessagePrinter(client.output, isRaw: raw).print(answer, number: shown)
                 }
             }
         }
@@ -53,10 +62,10 @@ struct Req: ParsableCommand {
 /// The command `wiber reply`.
 struct Reply: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Answer requests.",
+        abstract: "Reply to requests.",
         discussion: """
-            Works with any NATS server. Several of them share the requests, unless each has a \
-            --queue of its own. Runs until Ctrl-C or --count.
+            Works with any NATS server, and runs until Ctrl-C or --count. Several instances share \
+            the requests unless each has its own --queue.
 
             Examples:
               wiber reply echo --echo
@@ -64,33 +73,36 @@ struct Reply: ParsableCommand {
               wiber reply orders.price "9.99" -H Currency:EUR --count 10
             """
     )
-    @Argument(help: "The subject; * and > stand for tokens.") var subject: Word
-    @Argument(help: "The answer; without it, and without --echo, it is empty.") var text: String?
-    @Flag(help: "Answer with what the request says.") var echo = false
-    @Option(help: "The queue group.") var queue: Word?
-    @Option(help: "Stop after this many.") var count: Int?
+    @Argument(help: "The subject to listen on. Wildcards are allowed.") var subject: Word
+    @Argument(help: "The reply body. Empty by default.") var payload: String?
+    @Flag(help: "Reply with the request's payload and headers.") var echo = false
+    @Option(help: ArgumentHelp("Join this queue group.", valueName: "name")) var queue: Word?
+    @Option(help: ArgumentHelp("Exit after this many requests.", valueName: "n")) var count: Int?
     @OptionGroup var message: MessageOptions
     @OptionGroup var client: ClientOptions
 
     func validate() throws {
-        if let count, count < 1 { throw ValidationError("--count must be at least 1") }
-        if echo, text != nil { throw ValidationError("give a text or --echo, not both") }
+        if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
+        if echo, payload != nil {
+            throw ValidationError("Use either a payload or --echo, not both.")
+        }
     }
 
     func run() throws {
         try client.guarded {
             let server = try NATSCommandClient(servers: client.server, name: "wiber reply")
             try server.subscribe(subject.text, queue: queue?.text ?? "wiber-reply")
-            Terminal.complain("answering \(subject)")
-            let template = MessageTemplate(text ?? "", isPlain: !message.templates)
+            Terminal.complain("Replying to requests on \(subject).")
+            let body = Array((payload ?? "").utf8)
             var number = 0
             while number < count ?? .max, let request = try server.next() {
                 number += 1
-                client.show(request, number: number)
+                MessagePrinter(client.output).print(request, number: number)
                 guard let reply = request.reply else { continue }
                 let answer =
                     echo
-                    ? request.payload : template.text(number: number, request: request.payload)
+                    ? request.payload
+                    : message.expand(body, number: number, request: request.payload)
                 let headers = echo ? request.headers + message.fields : message.fields
                 try server.publish(reply, answer, headers: headers)
             }

@@ -1,0 +1,75 @@
+import Foundation
+
+/// A message of a topic, as `HISTORY` and `SUB … JSON` return it.
+public struct StoredMessage: Decodable, Equatable, Sendable {
+    /// The message's position in its topic, from 1.
+    public let sequence: UInt64
+    /// When the leader accepted the message: RFC 3339 in UTC, with nine fractional digits.
+    public let time: String
+    /// The subject that the message was published to.
+    public let subject: String
+    /// The ID used for deduplication, if the publisher set one.
+    public let id: String?
+    /// The values of each header.
+    public let headers: [String: [String]]?
+    /// The whole header block, instead of ``headers``, if it is not UTF-8.
+    public let headersBase64: String?
+    private let data: String?
+    private let dataBase64: String?
+
+    private enum CodingKeys: String, CodingKey {
+        case sequence, time, subject, id, headers, data
+        case headersBase64 = "headers_base64"
+        case dataBase64 = "data_base64"
+    }
+
+    /// Reads the JSON object in a `MSG` line.
+    ///
+    /// - Throws: ``ClientError/unexpected(_:)``
+    public static func decode(_ json: String) throws -> StoredMessage {
+        try decodeReply(StoredMessage.self, json)
+    }
+
+    /// The payload's bytes.
+    public var payload: [UInt8] {
+        if let data { return Array(data.utf8) }
+        return dataBase64.flatMap { Data(base64Encoded: $0) }.map { Array($0) } ?? []
+    }
+
+    /// The message as a JSON object, with the server's keys.
+    public var fields: [String: Any] {
+        var fields: [String: Any] = ["sequence": sequence, "time": time, "subject": subject]
+        if let id { fields["id"] = id }
+        if let headers { fields["headers"] = headers }
+        if let headersBase64 { fields["headers_base64"] = headersBase64 }
+        if let data { fields["data"] = data }
+        if let dataBase64 { fields["data_base64"] = dataBase64 }
+        return fields
+    }
+}
+
+/// The reply to one `HISTORY` request.
+public struct HistoryPage: Decodable, Sendable {
+    /// The topic's name.
+    public let topic: String
+    /// The messages, oldest first.
+    public let messages: [StoredMessage]
+
+    /// Reads the JSON that follows `OK`.
+    ///
+    /// - Throws: ``ClientError/unexpected(_:)``
+    public static func decode(_ json: String) throws -> HistoryPage {
+        try decodeReply(HistoryPage.self, json)
+    }
+}
+
+/// Decodes a server's JSON reply.
+///
+/// - Throws: ``ClientError/unexpected(_:)``
+func decodeReply<Value: Decodable>(_ type: Value.Type, _ json: String) throws -> Value {
+    do {
+        return try JSONDecoder().decode(type, from: Data(json.utf8))
+    } catch {
+        throw ClientError.unexpected(json)
+    }
+}

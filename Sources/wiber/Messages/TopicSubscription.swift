@@ -1,0 +1,102 @@
+import Foundation
+import WiberServer
+
+/// A subscription to a topic that resumes on another node when its connection is lost.
+struct TopicSubscription {
+    /// Where the subscription starts.
+    enum Start {
+        case at(UInt64)
+        /// At the first new message. `after` is the last sequence that the first node reported.
+        case new(after: UInt64)
+    }
+
+    /// How long the subscription tries to reconnect.
+    private static let patience = Duration.seconds(30)
+
+    private let topic: String
+    private let servers: String
+    private let show: (StoredMessage) -> Bool
+    private var start: Start
+    private var left: Int
+    private var greeting: String?
+    /// When the subscription was lost; `nil` while it is active.
+    private var lostAt: ContinuousClock.Instant?
+
+    /// `show` returns whether a message counts toward `count`.
+    ///
+    /// `greeting` is printed once the first node has confirmed the subscription.
+    init(
+        topic: String,
+        servers: String,
+        start: Start,
+        count: Int,
+        greeting: String?,
+        show: @escaping (StoredMessage) -> Bool
+    ) {
+        self.topic = topic
+        self.servers = servers
+        self.start = start
+        self.left = count
+        self.greeting = greeting
+        self.show = show
+    }
+
+    /// Returns after `count` messages.
+    mutating func run(on first: LineClient) throws {
+        var line = first
+        while true {
+            do {
+                return try receive(from: line)
+            } catch let error as ClientError {
+                guard isTransient(error) else { throw error }
+                if lostAt == nil { Terminal.complain("wiber: \(error) Reconnecting.") }
+                lostAt = lostAt ?? .now
+                line = try reconnect(after: error)
+            }
+        }
+    }
+
+    private func isTransient(_ error: ClientError) -> Bool {
+        if case .closed = error { return true }
+        // After an outage of all nodes, the first one that is back has no leader yet.
+        return lostAt != nil && error.code == "NO_LEADER"
+    }
+
+    private mutating func receive(from line: LineClient) throws {
+        switch start {
+        case .at(let next): _ = try line.request("SUB \(topic) \(next) JSON")
+        case .new(let last):
+            // A lagging replica reports an old end, and SUB knows better. The reported end is
+            // only used if this node fails before it sends a message.
+            start = .at(last &+ 1)
+            _ = try line.request("SUB \(topic) JSON")
+        }
+        if lostAt != nil { Terminal.complain("Reconnected to \(line.connection.address).") }
+        if let greeting { Terminal.complain(greeting) }
+        (lostAt, greeting) = (nil, nil)
+        line.connection.timeout = 0
+        while left > 0 {
+            let text = try line.connection.line()
+            guard let message = MessageLine(text) else {
+                throw text.hasPrefix("INFO {\"topic_deleted\"")
+                    ? ClientError.refused("Topic \(topic) was deleted.")
+                    : ClientError.unexpected(text)
+            }
+            if show(try StoredMessage.decode(message.text)) { left -= 1 }
+            start = .at(message.sequence &+ 1)
+        }
+    }
+
+    private func reconnect(after cause: ClientError) throws -> LineClient {
+        var failure = cause
+        while let lostAt, ContinuousClock.now - lostAt < Self.patience {
+            Thread.sleep(forTimeInterval: 0.3)
+            do {
+                return try LineClient(servers: servers)
+            } catch let error as ClientError {
+                failure = error
+            }
+        }
+        throw failure
+    }
+}

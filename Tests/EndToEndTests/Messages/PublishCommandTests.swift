@@ -1,0 +1,109 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("wiber pub")
+    struct PublishCommandTests {
+        @Test func `the first publish creates a topic that captures only its name`() throws {
+            let cluster = try Cluster.started(nodes: 3)
+            let node = cluster.nodes[1]
+            let first = try node.wiber("publish", "orders", "one", "--id", "a")
+            #expect(
+                first.output == """
+                    Created topic orders. It captures only the subject 'orders'.
+                    Stored in topic orders with sequence 1.
+
+                    """,
+                "\(first.errors)"
+            )
+            let again = try node.wiber("pub", "orders", "one", "--id", "a")
+            #expect(again.output == "Duplicate: already stored in topic orders with sequence 1.\n")
+            let withHeader = try node.wiber("pub", "mail", "one", "-H", "To:me", "--json")
+            #expect(
+                withHeader.output
+                    == #"{"created":true,"duplicate":false,"sequence":1,"topic":"mail"}"# + "\n"
+            )
+            for name in ["orders", "mail"] {
+                let status = try node.client().request("STATS \(name)")
+                #expect(status.contains(#""subjects":["\#(name)"]"#), "\(status)")
+            }
+        }
+
+        @Test func `a subject without a topic reaches subscribers and is not stored`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            let node = cluster.nodes[0]
+            let listener = try node.begin("subscribe", "foo.*", "--count", "3")
+            try listener.wait(forNote: "Listening")
+            let one = try node.wiber("pub", "foo.bar", "hi")
+            #expect(one.isSuccess && one.output.contains("Nothing was stored"), "\(one.errors)")
+            let lines = try node.wiber("pub", "foo.baz", input: "a\n\nb")
+            #expect(lines.output.hasPrefix("Published 2 messages to foo.baz."), "\(lines.errors)")
+            #expect(try listener.process.wait(within: .seconds(10)) == .code(0))
+            #expect(listener.output == "[#1] foo.bar\nhi\n[#2] foo.baz\na\n[#3] foo.baz\nb\n")
+            #expect(try node.client().request("TOPICS") == "OK []")
+        }
+
+        @Test func `a file, standard input or an empty payload is one message`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            let node = cluster.nodes[0]
+            let file = cluster.folder.appending(path: "payload")
+            let binary = Data([0, 255, 10, 13, 1])
+            try binary.write(to: file)
+            #expect(try node.wiber("pub", "blobs", "--file", file.path).isSuccess)
+            #expect(try node.wiber("pub", "blobs", "--file", "-", input: "a\nb\n").isSuccess)
+            #expect(try node.wiber("pub", "blobs", "").isSuccess)
+            #expect(try node.wiber("pub", "blobs", "-H", "A:b", input: "x\ny\n").isSuccess)
+            let messages = try node.client().history("blobs", from: 1).messages
+            #expect(messages.map(\.data) == [nil, "a\nb\n", "", "x", "y"])
+            #expect(messages.first?.dataBase64 == binary.base64EncodedString())
+
+            try Data(count: (1 << 20) + 1).write(to: file)
+            for (path, words) in [(file.path, "at most 1 MiB"), (file.path + "x", "No such file")] {
+                let refused = try node.wiber("pub", "other", "--file", path)
+                #expect(refused.exit == .code(1) && refused.errors.contains(words))
+            }
+            #expect(try node.client().request("STATS other").hasPrefix("ERR NO_TOPIC"))
+        }
+
+        @Test func `no topic is created when auto_create_topics is off`() throws {
+            let cluster = try Cluster.started(nodes: 1, more: "auto_create_topics: false\n")
+            for payload in ["text", ""] {
+                let refused = try cluster.nodes[0].wiber("pub", "orders", payload)
+                #expect(refused.exit == .code(1) && refused.output.isEmpty)
+                #expect(refused.errors.contains("wiber topic add orders"), "\(refused.errors)")
+            }
+        }
+
+        @Test func `no way of creating a topic can capture reserved subjects`() throws {
+            let cluster = try Cluster.started(nodes: 1, topics: "  - name: orders\n")
+            let node = cluster.nodes[0]
+            let backup = cluster.folder.appending(path: "backup").path
+            #expect(try node.wiber("backup", "--all", "--to", backup).isSuccess)
+            for command in [
+                try node.wiber("topic", "add", "t", "--subject", "*.created"),
+                try node.wiber("topic", "add", "t", "--subject", "$JS.API.>"),
+                try node.wiber("topic", "add", "_INBOX"),
+                try node.wiber("topic", "edit", "orders", "--subject", "$SYS.*"),
+                try node.wiber(
+                    "restore",
+                    backup,
+                    "--topic",
+                    "orders",
+                    "--as",
+                    "t",
+                    "--subject",
+                    "_INBOX.x"
+                ),
+            ] {
+                let text = command.output + command.errors
+                #expect(!command.isSuccess && text.contains("A topic cannot capture"), "\(text)")
+            }
+            #expect(try node.wiber("topic", "add", "events", "--subject", "$JS.EVENT.>").isSuccess)
+            let stored = try node.wiber("pub", "$JS.EVENT.test", "x")
+            #expect(
+                stored.output == "Stored in topic events with sequence 1.\n",
+                "\(stored.errors)"
+            )
+        }
+    }
+}

@@ -8,6 +8,8 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
+    // Only this package needs `@testable`. Dependencies compile faster without it.
+    .unsafeFlags(["-enable-testing"], .when(traits: ["Testable"])),
 ]
 
 /// Simulated clusters and walks of all states are most of what tests do: optimized, with the checks of a
@@ -28,14 +30,21 @@ func tests(
     _ dependencies: [Target.Dependency] = [],
     exclude: [String] = []
 ) -> Target {
-    .testTarget(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
+    .testTarget(
+        name: name,
+        dependencies: dependencies,
+        exclude: exclude,
+        // Optimizing the tests' own code would take longer than it saves.
+        swiftSettings: settings + [.unsafeFlags(["-Onone"])]
+    )
 }
 
 let package = Package(
     name: "wiber",
     products: [.executable(name: "wiber", targets: ["wiber"])],
     traits: [
-        .trait(name: "Mutants", description: "Deliberate bugs, one at a time, for ./dev mutants.")
+        .trait(name: "Mutants", description: "Deliberate bugs, one at a time, for ./dev mutants."),
+        .trait(name: "Testable", description: "An optimized build that tests can import."),
     ],
     dependencies: [
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
@@ -43,7 +52,11 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.0"),
+        .package(
+            url: "https://github.com/hummingbird-project/hummingbird",
+            from: "2.28.0",
+            traits: []
+        ),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
@@ -76,10 +89,11 @@ let package = Package(
                 "WiberWire", "WiberNode",
             ],
             // The simulated world holds nobody's data, and the checks of overlapping accesses took a
-            // twentieth of a seed's time. Tests, which are debug builds, keep them.
+            // twentieth of a seed's time. Builds for tests keep them.
             swiftSettings: settings + [
                 quickTests,
                 .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
+                .unsafeFlags(["-enforce-exclusivity=checked"], .when(traits: ["Testable"])),
             ]
         ),
         .target(
@@ -96,7 +110,7 @@ let package = Package(
             name: "WiberServer",
             dependencies: [
                 "CWiber", "WiberBase", "WiberBackup", "WiberLog", "WiberNIO", "WiberNode",
-                "WiberSim", "WiberWire",
+                "WiberSim", "WiberSubject", "WiberWire",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),

@@ -31,7 +31,7 @@ extension Raft {
         invariant(!wasLeader || lastIndex >= before.last, "a leader's log shrank")
         invariant(persistence.requested == hardState, "\(hardState) was not asked to be durable")
         checkIndices()
-        #if DEBUG
+        #if DEBUG || Testable
         checkState()
         #endif
     }

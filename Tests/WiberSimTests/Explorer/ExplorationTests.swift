@@ -3,12 +3,7 @@ import WiberSim
 
 @Suite("Exploration of the core")
 struct ExplorationTests {
-    #if DEBUG
-    /// Unoptimized code sees only the first part; a release build sees all.
-    private static let statesMax = 6_000
-    #else
-    private static let statesMax = 2_000_000
-    #endif
+    private static let statesMax = isExhaustive ? 2_000_000 : 6_000
 
     @Test(
         arguments: [ExplorationBounds.newCluster, .takeover, .disorder],
@@ -23,9 +18,7 @@ struct ExplorationTests {
         let report = Exploration.run(bounds)
         #expect(report.violation == nil, "\(report)")
         #expect(report.isComplete || report.states == statesMax, "\(report)")
-        #if !DEBUG
-        #expect(report.isComplete, "\(report)")
-        #endif
+        #expect(report.isComplete || !isExhaustive, "\(report)")
     }
 
     @Test func `the same bounds give the same report`() {

@@ -3,12 +3,7 @@ import WiberSim
 
 @Suite("Model of the storage rules")
 struct StorageModelTests {
-    #if DEBUG
-    /// Unoptimized code sees only the first part; a release build sees all.
-    private static let statesMax = 8_000
-    #else
-    private static let statesMax = 2_000_000
-    #endif
+    private static let statesMax = isExhaustive ? 2_000_000 : 8_000
 
     @Test(arguments: StorageBounds.named.map(\.name))
     func `what was promised is kept in every state within the bounds`(scenario: String) throws {
@@ -16,9 +11,7 @@ struct StorageModelTests {
         bounds.statesMax = Self.statesMax
         let report = StorageModel.run(bounds)
         #expect(report.violation == nil, "\(report)")
-        #if !DEBUG
         #expect(report.isComplete, "\(report)")
-        #endif
     }
 
     @Test func `the same bounds give the same report`() {
@@ -32,11 +25,8 @@ struct StorageModelTests {
         guard var bounds = rule.bounds else { return }
         bounds.statesMax = Self.statesMax
         let report = StorageModel.run(bounds, breaking: rule)
-        #if DEBUG
-        #expect(report.violation != nil || report.states == Self.statesMax, "\(rule): \(report)")
-        #else
-        #expect(report.violation != nil, "\(rule): \(report)")
-        #endif
+        let isCutShort = !isExhaustive && report.states == Self.statesMax
+        #expect(report.violation != nil || isCutShort, "\(rule): \(report)")
     }
 
     @Test func `a repair that is cut short is not forgotten with its hole`() throws {

@@ -22,11 +22,7 @@ struct ReferenceTests {
     ) throws {
         var bounds = try #require(ExplorationBounds.named.first { $0.name == scenario }?.bounds)
         bounds.isFollowed = true
-        #if DEBUG
-        bounds.statesMax = 2_000
-        #else
-        bounds.statesMax = 200_000
-        #endif
+        bounds.statesMax = isExhaustive ? 200_000 : 2_000
         let report = Exploration.run(bounds)
         #expect(report.violation == nil, "\(report)")
     }

@@ -13,10 +13,10 @@ struct SimulationTests {
         #expect(first.violation == nil, "\(first.violation?.text ?? "")")
     }
 
-    @Test func `a seed tells the same story in a debug and in a release build`() throws {
+    @Test func `a seed gives the same trace in the tests and in the binary`() throws {
         let binary = try #require(
             ProcessInfo.processInfo.environment["WIBER_BINARY"],
-            "WIBER_BINARY names the release binary; ./dev check sets it"
+            "WIBER_BINARY must name the binary. ./dev check sets it."
         )
         let process = Process()
         process.executableURL = URL(fileURLWithPath: binary)

@@ -69,11 +69,15 @@ extension EndToEnd {
                 let copy = try messages(other.topic, other.node, from: next, count: count)
                 let original = try messages(one.topic, one.node, from: next, count: count)
                 // The original may have more, behind the last message of the copy.
-                guard original.hasPrefix(copy.dropLast(2)) else {
+                // Bytes are compared, because comparing megabytes of characters takes a minute.
+                let bytes = Data(copy.utf8).dropLast(2)
+                guard Data(original.utf8).prefix(bytes.count) == bytes else {
                     Issue.record("messages from \(next) on differ: \(copy.prefix(300))")
                     return
                 }
-                let last = copy.components(separatedBy: "\"sequence\":").last ?? ""
+                let key = bytes.range(of: Data("\"sequence\":".utf8), options: .backwards)
+                let digits = key.map { bytes[$0.upperBound...].prefix(20) } ?? Data()
+                let last = String(decoding: digits, as: UTF8.self)
                 next = (Int(last.prefix { $0.isNumber }) ?? report.lastSequence) + 1
             }
         }

@@ -47,7 +47,7 @@ struct ClusterWatch {
             }
             let meta = state.groups[NodeState.meta] ?? NodeState.Group()
             if before?.groups[NodeState.meta] != meta || before == nil {
-                let role = meta.isLeader ? "metadata leader" : "follower"
+                let role = meta.isLeader ? "meta leader" : "follower"
                 lines.append("\(node) is up (\(role), election term \(meta.term)).")
             }
             for (topic, group) in state.groups.sorted(by: { $0.key < $1.key })

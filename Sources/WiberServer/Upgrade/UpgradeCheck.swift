@@ -49,7 +49,7 @@ public struct UpgradeCheck: Sendable {
         }
         if report.metaLeader == nil {
             problems.append(
-                "The cluster has no metadata leader. Start a majority of the voting nodes."
+                "The cluster has no meta leader. Start a majority of the voting nodes."
             )
         }
         if report.nodes.count < 3 {

@@ -6,17 +6,26 @@ import Glibc
 struct Confirmation: ParsableArguments {
     @Flag(
         name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
-        help: "Do not ask for confirmation. Required without a terminal."
+        help: "Do not ask for confirmation. Scripts need this to delete messages."
     )
     var isGiven = false
+
+    // Piped input is not an answer, and the user cannot see a question that is redirected.
+    private var canAsk: Bool { isatty(STDIN_FILENO) == 1 && Terminal.isInteractive }
+
+    /// Asks on a terminal, and lets a script go ahead.
+    ///
+    /// This is for actions that cannot be undone, but keep every message.
+    func ask(to action: String, output: OutputFormat) throws {
+        if canAsk { try require(to: action, output: output) }
+    }
 
     /// Returns once the user has agreed to `action`, a phrase such as "delete topic orders".
     ///
     /// - Throws: `ExitCode` 1 if the user declines, or if there is no terminal to ask on.
     func require(to action: String, output: OutputFormat) throws {
         if isGiven { return }
-        // Piped input is not an answer, and the user cannot see a question that is redirected.
-        guard isatty(STDIN_FILENO) == 1, Terminal.isInteractive else {
+        guard canAsk else {
             throw output.failure("This command would \(action). To confirm, add --yes.")
         }
         Terminal.write("Really \(action)? [y/N] ")

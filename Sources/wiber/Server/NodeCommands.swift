@@ -94,7 +94,7 @@ extension ClusterCommand {
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            try confirmation.require(
+            try confirmation.ask(
                 to: "permanently remove node \(node) from the cluster",
                 output: client.output
             )
@@ -139,7 +139,7 @@ extension ClusterCommand {
 
         func run() throws {
             let successor = by.map { "node \($0)" } ?? "a new, empty node"
-            try confirmation.require(
+            try confirmation.ask(
                 to: "permanently replace node \(node) with \(successor)",
                 output: client.output
             )

@@ -28,7 +28,7 @@ extension DataCommand {
 
         func run() throws {
             let paths = try DataDirectories.find(directory, output)
-            try confirmation.require(to: "rewrite damaged files in \(directory)", output: output)
+            try confirmation.ask(to: "rewrite damaged files in \(directory)", output: output)
             var repaired: [String] = []
             var remaining: [[String: Any]] = []
             var isHopeless = false

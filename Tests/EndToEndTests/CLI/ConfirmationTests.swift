@@ -20,23 +20,32 @@ extension EndToEnd {
                 #expect(try answer(text, expecting: "Nothing was changed.") == .code(1))
                 #expect(try node.topic("orders").messages == 1)
             }
+            for arguments in [
+                ["cluster", "remove-node", "n1"] + node.serverOption,
+                ["cluster", "replace-node", "n1"] + node.serverOption,
+                ["data", "repair", node.data.path],
+            ] {
+                let terminal = try PseudoTerminal(arguments)
+                try terminal.waitFor("? [y/N] ")
+                try terminal.type("n\n")
+                try terminal.waitFor("Nothing was changed.")
+            }
             let forced = try PseudoTerminal(["topic", "purge", "orders", "-f"] + node.serverOption)
             try forced.waitFor("Deleted all messages in orders.")
             #expect(try answer("Y\n", expecting: "Deleted topic orders.") == .code(0))
             #expect(try HTTP.get("/api/topics/orders", port: node.httpPort).status == 404)
         }
 
-        @Test func `without a terminal, only a flag confirms`() throws {
+        @Test func `without a terminal, deleting messages needs a flag`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             for number in 1...5 { try node.client().store("orders", "\(number)") }
             let repair = ["data", "repair", node.data.path]
             let commands = [
                 ["topic", "rm", "orders"], ["topic", "purge", "orders"],
-                ["topic", "rmm", "orders", "1"], ["cluster", "remove-node", "n1"],
-                ["cluster", "replace-node", "n1"],
+                ["topic", "rmm", "orders", "1"],
             ]
-            for arguments in commands.map({ $0 + node.serverOption }) + [repair] {
+            for arguments in commands.map({ $0 + node.serverOption }) {
                 let refused = try Command.wiber(arguments, input: "yes\n")
                 #expect(refused.exit == .code(1), "\(arguments)")
                 #expect(refused.errors.hasSuffix("To confirm, add --yes.\n"), "\(refused)")
@@ -52,7 +61,7 @@ extension EndToEnd {
                 )
             }
             try node.terminate()
-            let repaired = try Command.wiber(repair + ["--yes"])
+            let repaired = try Command.wiber(repair)
             #expect(repaired.output == "Repaired 0 problems, 0 remaining.\n", "\(repaired)")
         }
     }

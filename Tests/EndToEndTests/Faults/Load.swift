@@ -22,7 +22,6 @@ struct Load {
         faults: (Load) throws -> Void
     ) throws {
         let load = Load(cluster: cluster)
-        _ = try cluster.nodes[0].client().request("SUB \(topic)")
         let endpoints = cluster.nodes.map(\.endpoint)
         let publishers = (0..<count).map {
             Publisher(

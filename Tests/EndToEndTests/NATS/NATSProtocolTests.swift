@@ -112,7 +112,7 @@ extension EndToEnd {
         @Test func `what a person publishes is heard, and what a client publishes is followed`()
             throws
         {
-            let cluster = try Cluster.started(nodes: 1)
+            let cluster = try Cluster.started(nodes: 1, topics: "  - name: notes\n")
             let node = cluster.nodes[0]
             let person = try node.client()
             #expect(try person.request("PUB notes first") == "OK 1")

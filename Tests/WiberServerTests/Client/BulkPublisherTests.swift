@@ -79,7 +79,7 @@ struct BulkPublisherTests {
             Issue.record("\(String(describing: error))")
             return
         }
-        #expect(cause == "message 3 of the input: ERR NO_LEADER wait")
+        #expect(cause == "Message 3 was refused: wait (NO_LEADER)")
         #expect(stored >= 2 && stored < 20)
         #expect(server.lines.count == stored + 1)
     }
@@ -104,7 +104,7 @@ struct BulkPublisherTests {
         let long = String(repeating: "x", count: BulkPublisher.lineLengthMax + 100_000)
         let error = #expect(throws: ClientError.self) { try publish("a\n" + long, to: server) }
         #expect(error?.description.contains("longer than 1 MiB") == true)
-        #expect(error?.description.contains("; 1 messages are stored") == true)
+        #expect(error?.description.contains("Messages stored: 1.") == true)
         #expect(server.lines == ["PUB t a"])
     }
 

@@ -41,7 +41,7 @@ struct LineClientTests {
             try LineClient(servers: "127.0.0.1:\(port)")
         }
         let text = error?.description ?? ""
-        #expect(text.contains("127.0.0.1:\(port)") && text.contains("wiber serve"), "\(text)")
+        #expect(text.contains("127.0.0.1:\(port)") && text.contains("cluster up"), "\(text)")
     }
 
     @Test func `a reply may follow messages, and an error is thrown`() throws {
@@ -60,7 +60,8 @@ struct LineClientTests {
         #expect(try client.request("STATS") == "{}")
         #expect(try client.request("UNSUB t") == "")
         let error = #expect(throws: ClientError.self) { try client.request("X") }
-        #expect(error?.description == "ERR UNKNOWN_COMMAND what")
+        #expect(error?.description == "what (UNKNOWN_COMMAND)")
+        #expect(error?.code == "UNKNOWN_COMMAND")
         #expect(server.lines == ["STATS", "UNSUB t", "X"])
     }
 

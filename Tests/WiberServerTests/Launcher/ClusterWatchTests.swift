@@ -23,7 +23,7 @@ struct ClusterWatchTests {
         var watch = ClusterWatch(nodes: ClusterConfiguration.local(nodes: 2).nodes)
         #expect(watch.changes(to: [:]) == [], "nodes that start are no news")
         let one = state(meta: 1, leads: true)
-        #expect(watch.changes(to: ["n1": one]) == ["n1 is up (metadata leader, election term 1)."])
+        #expect(watch.changes(to: ["n1": one]) == ["n1 is up (meta leader, election term 1)."])
         let two = state(meta: 1, leads: false)
         #expect(
             watch.changes(to: ["n1": one, "n2": two]) == ["n2 is up (follower, election term 1)."]
@@ -32,7 +32,7 @@ struct ClusterWatchTests {
         let after = state(meta: 2, leads: true)
         #expect(
             watch.changes(to: ["n2": after]) == [
-                "n1 is not responding.", "n2 is up (metadata leader, election term 2).",
+                "n1 is not responding.", "n2 is up (meta leader, election term 2).",
             ]
         )
         #expect(watch.changes(to: ["n2": after]) == [])

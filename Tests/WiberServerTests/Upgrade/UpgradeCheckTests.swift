@@ -54,7 +54,7 @@ struct UpgradeCheckTests {
     }
 
     @Test(arguments: [
-        ("n2 is dead", 0), ("n2 is leaving the cluster", 1), ("no metadata leader", 2),
+        ("n2 is dead", 0), ("n2 is leaving the cluster", 1), ("no meta leader", 2),
         ("has no leader", 3),
         ("is moving", 4), ("news is not up to date on n2", 5),
     ])

@@ -78,7 +78,7 @@ struct FailoverTests {
         lab.ask(client, "PUB news alone", "HISTORY news")
         let replies = lab.answers(client)
         #expect(replies.count == 2 && replies.allSatisfy { $0.hasPrefix("ERR NO_LEADER") })
-        #expect(replies.allSatisfy { $0.contains(" are down; ") }, "\(replies)")
+        #expect(replies.allSatisfy { $0.contains(" are down. ") }, "\(replies)")
         #expect(replies.map { $0.contains("not stored") } == [true, false])
         lab.start(other)
         #expect(lab.run { lab.publish(node: last, "news", "again") != nil })

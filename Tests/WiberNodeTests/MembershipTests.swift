@@ -252,7 +252,7 @@ struct MembershipTests {
         lab.kill(2)
         lab.run(for: .milliseconds(100))
         #expect(lab.administer(at: 1, .replaceNode("n3", by: nil)) == .done)
-        #expect(refusal(.replaceNode("n3", by: nil)).contains("already leaving"))
+        #expect(refusal(.replaceNode("n3", by: nil)).contains("is still leaving"))
     }
 
     @Test func `an address that is none is not written down, not even once`() throws {

@@ -87,7 +87,7 @@ struct TransferTests {
             Issue.record("n\(target + 1) is down")
             return
         }
-        #expect(text.contains("n\(leader + 1) leads"))
+        #expect(text.contains("the leader is n\(leader + 1)"))
         #expect(lab.publish(node: leader, "news", "more") != nil)
         lab.start(target)
         #expect(lab.run { lab.isSettled("news") })

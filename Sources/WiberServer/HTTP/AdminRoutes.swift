@@ -118,6 +118,10 @@ struct AdminRoutes: Sendable {
             return .drain(node: name, drain.drained)
         }
         addNodes(to: router)
+        addDeletions(to: router)
+    }
+
+    private func addDeletions(to router: Router<BasicRequestContext>) {
         let host = host
         router.delete("/api/topics/:name/messages/:sequence") { request, context in
             let name = context.name

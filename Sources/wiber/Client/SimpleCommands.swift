@@ -10,7 +10,8 @@ struct Ping: ParsableCommand {
             Examples:
               wiber ping
               wiber ping --count 5
-            """
+            """,
+        aliases: ["rtt"]
     )
     @Option(help: "Number of pings.") var count = 1
     @OptionGroup var client: ClientOptions

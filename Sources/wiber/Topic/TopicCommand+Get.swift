@@ -20,7 +20,11 @@ extension TopicCommand {
         )
         @Argument(help: "The topic.") var topic: Word
         @Argument(help: "The message's sequence.") var sequence: UInt64?
-        @Option(help: "Read the newest message with this subject (no wildcards).") var last: Word?
+        @Option(
+            name: [.long, .customLong("last-for")],
+            help: "Read the newest message with this subject (no wildcards)."
+        )
+        var last: Word?
         @Option(help: "Read the first message with this subject (no wildcards).") var next: Word?
         @Option(help: "With --next, start the search at this sequence.") var from: UInt64?
         @Option(help: "Read the first message at or after this time, such as 2026-11-23T08:00:00Z.")

@@ -60,7 +60,11 @@ extension ClientOptions {
     /// Prints the summary of one topic.
     func describe(_ topic: Word) throws {
         try guarded {
-            let reply = try LineClient(servers: server).request("STATS \(topic)")
+            let line = try LineClient(servers: server)
+            guard let found = try line.findTopic(topic.text) else {
+                throw ClientError.noTopic(topic)
+            }
+            let reply = try line.request("STATS \(found.name)")
             switch output {
             case .json: Terminal.say(reply)
             case .text: TopicDetails(try Terminal.object(reply)).print()

@@ -171,7 +171,7 @@ struct PlacementTests {
         #expect(state.refusal(of: command) == nil)
         #expect(state.apply(command, at: LogIndex(2)) == [.nodeTagged(NodeID(2))])
         #expect(state.apply(command, at: LogIndex(3)) == [])
-        #expect(state.refusal(of: command) == "node n2 has these tags")
+        #expect(state.refusal(of: command) == "Node n2 already has these tags.")
         #expect(state.node(NodeID(2))?.tags == ["ssd"])
         for (node, tags) in [(9, ["a"]), (2, ["a b"]), (2, ["z:a", "z:b"])] {
             let bad = MetaCommand.tagNode(NodeID(UInt64(node)), tags: tags)

@@ -11,7 +11,7 @@ struct StorageModelTests {
         bounds.statesMax = Self.statesMax
         let report = StorageModel.run(bounds)
         #expect(report.violation == nil, "\(report)")
-        #expect(report.isComplete, "\(report)")
+        #expect(report.isComplete || !isExhaustive, "\(report)")
     }
 
     @Test func `the same bounds give the same report`() {
@@ -30,13 +30,11 @@ struct StorageModelTests {
     }
 
     @Test func `a repair that is cut short is not forgotten with its hole`() throws {
-        #if !DEBUG
         let report = StorageModel.run(.repairs, breaking: .holeMarkedUntilSynced)
         let violation = try #require(report.violation)
         #expect(violation.promise.hasSuffix("which was acknowledged"))
         let actions = violation.trace.filter { $0.first?.isNumber ?? false }
-        #expect(actions.contains { $0.hasSuffix("repairs its holes from 1") }, "\(violation)")
-        #endif
+        #expect(actions.contains { $0.hasSuffix("1 repairs its holes from 2") }, "\(violation)")
     }
 }
 

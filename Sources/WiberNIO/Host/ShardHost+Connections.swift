@@ -15,7 +15,7 @@ extension ShardHost {
         let bootstrap = ServerBootstrap(group: loop)
             .serverChannelOption(.backlog, value: 1_024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .childChannelOption(.socketOption(.tcp_nodelay), value: 1)
+            .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
             .childChannelOption(Self.tcp(TCP_KEEPIDLE), value: 60)
             .childChannelOption(Self.tcp(TCP_KEEPINTVL), value: 15)
@@ -132,7 +132,7 @@ extension ShardHost {
     private func bootstrap(_ connection: ConnectionID) -> ClientBootstrap {
         ClientBootstrap(group: loop)
             .connectTimeout(.seconds(1))
-            .channelOption(.socketOption(.tcp_nodelay), value: 1)
+            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             // What the other node's machine does not confirm for so long is not coming: without
             // this, the kernel tries again ever more rarely, long after a partition has healed.
             .channelOption(Self.tcp(TCP_USER_TIMEOUT), value: 5_000)

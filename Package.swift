@@ -68,25 +68,26 @@ let package = Package(
             linkerSettings: [.linkedLibrary(":libzstd.a")]
         ),
         pure("WiberBase", ["CWiber"]),
+        pure("WiberTime", ["WiberBase"]),
         pure("WiberRaft", ["WiberBase"]),
         pure("WiberLog", ["WiberBase"]),
         pure("WiberSubject", ["WiberBase"]),
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
         pure("WiberMeta", ["WiberBase"]),
-        pure("WiberWire", ["WiberBase"]),
+        pure("WiberWire", ["WiberBase", "WiberTime"]),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         pure(
             "WiberNode",
             [
                 "WiberBase", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic", "WiberMeta",
-                "WiberBackup", "WiberWire",
+                "WiberBackup", "WiberTime", "WiberWire",
             ]
         ),
         .target(
             name: "WiberSim",
             dependencies: [
                 "WiberBackup", "WiberBase", "WiberRaft", "WiberLog", "WiberTopic", "WiberMeta",
-                "WiberWire", "WiberNode",
+                "WiberTime", "WiberWire", "WiberNode",
             ],
             // The simulated world holds nobody's data, and the checks of overlapping accesses took a
             // twentieth of a seed's time. Builds for tests keep them.
@@ -99,7 +100,7 @@ let package = Package(
         .target(
             name: "WiberNIO",
             dependencies: [
-                "CWiber", "WiberBase", "WiberLog", "WiberNode", "WiberTopic",
+                "CWiber", "WiberBase", "WiberLog", "WiberNode", "WiberTime", "WiberTopic",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -110,7 +111,7 @@ let package = Package(
             name: "WiberServer",
             dependencies: [
                 "CWiber", "WiberBase", "WiberBackup", "WiberLog", "WiberNIO", "WiberNode",
-                "WiberSim", "WiberSubject", "WiberWire",
+                "WiberSim", "WiberSubject", "WiberTime", "WiberWire",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -127,7 +128,7 @@ let package = Package(
             name: "wiber",
             dependencies: [
                 "CWiber", "WiberBackup", "WiberBase", "WiberLog", "WiberNIO", "WiberServer",
-                "WiberSim",
+                "WiberSim", "WiberTime",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: settings
@@ -150,6 +151,7 @@ let package = Package(
         tests("EndToEndTests", exclude: ["Clients"]),
         tests("WiberBaseTests", ["CWiber", "WiberBase"]),
         tests("WiberRaftTests", ["WiberBase", "WiberRaft", "WiberSim"], exclude: ["Traces"]),
+        tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),
         tests("WiberFuzzTests", ["WiberFuzz"], exclude: ["nats.corpus", "nats.dict"]),
@@ -158,7 +160,7 @@ let package = Package(
             "WiberNodeTests",
             [
                 "TestDisk", "WiberBackup", "WiberBase", "WiberLog", "WiberMeta", "WiberNode",
-                "WiberRaft", "WiberTopic", "WiberWire",
+                "WiberRaft", "WiberTime", "WiberTopic", "WiberWire",
             ]
         ),
         tests(
@@ -180,12 +182,12 @@ let package = Package(
         tests(
             "WiberServerTests",
             [
-                "WiberBackup", "WiberBase", "WiberNIO", "WiberNode", "WiberServer",
+                "WiberBackup", "WiberBase", "WiberNIO", "WiberNode", "WiberServer", "WiberTime",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
             ]
         ),
-        tests("WiberWireTests", ["WiberBase", "WiberWire"]),
+        tests("WiberWireTests", ["WiberBase", "WiberTime", "WiberWire"]),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberMeta", "WiberTopic"]),
     ]

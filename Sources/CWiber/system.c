@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
+#include <sys/timex.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,6 +18,13 @@ static uint64_t nanoseconds(clockid_t clock) {
 uint64_t wiber_monotonic_nanoseconds(void) { return nanoseconds(CLOCK_MONOTONIC); }
 
 uint64_t wiber_wall_nanoseconds(void) { return nanoseconds(CLOCK_REALTIME); }
+
+int64_t wiber_clock_error_microseconds(void) {
+    struct timex state = {0};
+    if (adjtimex(&state) < 0 || (state.status & STA_UNSYNC)) return -1;
+    // The kernel caps the error at 16 s. Sandboxes report 0 without knowing anything.
+    return state.maxerror > 0 && state.maxerror < 16000000 ? state.maxerror : -1;
+}
 
 int wiber_syncfs(int descriptor) { return syncfs(descriptor); }
 

@@ -42,6 +42,9 @@ extension Mutant {
         case .answeredBeforeCommit: "acknowledged is committed"
         case .claimIgnored: "a topic in use is not deleted as idle"
         case .expiryByWallClock, .timeNotAfterLast, .tailNotFollowed: "invariant: Log time"
+        case .delayAssumedSymmetric: "invariant: Clock bounds"
+        case .hlcNotMerged, .lamportNotMerged: "invariant: Causal order"
+        case .lateNotFlagged, .windowIgnored: "invariant: Event-time order"
         case .unformedVotes, .termsShared, .otherStoreAccepted: "invariant: Cluster formation"
         case .idsForgotten, .idsKeptAfterTruncation, .duplicateBeforeCommit:
             "invariant: Deduplication"

@@ -26,8 +26,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Cluster",
                 subcommands: [
-                    Serve.self, ClusterCommand.self, Ping.self, ConfigCommand.self,
-                    UpgradeCommand.self,
+                    Serve.self, ClusterCommand.self, TimeCommand.self, Ping.self,
+                    ConfigCommand.self, UpgradeCommand.self,
                 ]
             ),
             CommandGroup(
@@ -39,7 +39,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Other",
                 subcommands: [
-                    BenchCommand.self, SimCommand.self, CompletionCommand.self, VersionCommand.self,
+                    DemoCommand.self, BenchCommand.self, SimCommand.self, CompletionCommand.self,
+                    VersionCommand.self,
                 ]
             ),
         ]

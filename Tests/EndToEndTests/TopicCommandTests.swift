@@ -174,11 +174,15 @@ extension EndToEnd {
             for node in cluster.nodes {
                 let newest = try wiber("topic get orders --last orders.k0", at: node)
                 let lines = newest.output.split(separator: "\n")
-                #expect(newest.isSuccess && lines.count == 4, "\(newest)")
+                #expect(newest.isSuccess && lines.count == 5, "\(newest)")
                 #expect(lines.first == "sequence  4" && lines.last == "data      text 4")
                 let fifth = try wiber("topic get orders 5 --output json", at: node)
-                #expect(fifth.output.hasPrefix(#"{"sequence":5,"time":""#), "\(fifth)")
-                #expect(fifth.output.hasSuffix(#","subject":"orders.k1","data":"text 5"}"# + "\n"))
+                let json = fifth.output.replacing(/,"lamport":\d+/, with: "")
+                #expect(
+                    json != fifth.output && json.hasPrefix(#"{"sequence":5,"time":""#),
+                    "\(fifth)"
+                )
+                #expect(json.hasSuffix(#","subject":"orders.k1","data":"text 5"}"# + "\n"))
                 let next = try wiber("topic get orders --next orders.k1 --from 2", at: node)
                 #expect(next.output.hasPrefix("sequence  3\n"), "\(next)")
                 let since = "topic get orders --since 2020-02-29T00:00:00+01:00"

@@ -24,7 +24,7 @@ struct PureTargetTests {
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberMeta", ["WiberBase"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
-        PureTarget("WiberWire", ["WiberBase", "WiberSubject"]),
+        PureTarget("WiberWire", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberFuzz", ["WiberBase", "WiberSubject", "WiberWire"]),
         PureTarget(
             "WiberNode",

@@ -140,9 +140,10 @@ struct BackupFormatTests {
             { $0.setInteger(UInt64.max, at: 12) },
             { $0.setInteger(UInt64(2_000), at: 20) },  // later than the second
             { $0.setInteger(UInt64.max, at: 20) },
-            { $0.setInteger(UInt32.max, at: 28) },  // longer than all
-            { $0.setInteger(UInt32(0), at: 28) },
-            { $0[32] = 255 },  // flags of a body
+            { $0.setInteger(UInt64.max, at: 28) },  // Lamport value
+            { $0.setInteger(UInt32.max, at: 36) },  // longer than all
+            { $0.setInteger(UInt32(0), at: 36) },
+            { $0[40] = 255 },  // flags of a body
             { $0.removeLast() },
             { $0.append(0) },
         ]

@@ -78,7 +78,7 @@ struct SampleBackup {
                 var body = MessageBody(payload: bytes)
                 body.subject = subject
                 let time = Timestamp(1_000 + sequence * 10)
-                _ = builder.append(Sequence(sequence), time, body)
+                _ = builder.append(Sequence(sequence), time, lamport: sequence, body)
                 return body.encodedLength
             }
         }

@@ -16,6 +16,9 @@ uint64_t wiber_monotonic_nanoseconds(void);
 /// CLOCK_REALTIME in nanoseconds since 1970-01-01 UTC.
 uint64_t wiber_wall_nanoseconds(void);
 
+/// The kernel's maximum error of CLOCK_REALTIME in microseconds, or -1 if it is not synchronized.
+int64_t wiber_clock_error_microseconds(void);
+
 /// Flushes every dirty page of the file system that holds `descriptor`; 0, or -1 with errno.
 int wiber_syncfs(int descriptor);
 

@@ -126,10 +126,10 @@ public struct ArchiveObjectBuilder: Sendable {
 
     /// Adds the next message.
     public mutating func add(_ message: Message) {
-        if block.isFull || !block.append(message.sequence, message.time, message.body) {
+        if block.isFull || !block.append(message) {
             bytes += writer.block(.messages, block.finish())
             // Alone it fits: a body is at most as long as a chunk may be.
-            let isAdded = block.append(message.sequence, message.time, message.body)
+            let isAdded = block.append(message)
             invariant(isAdded, "a message of \(message.length) bytes fits no block")
         }
         last = message.sequence

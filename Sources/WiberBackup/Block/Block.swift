@@ -28,7 +28,7 @@ public enum BlockKind: UInt16, Sendable {
 ///     8     4     previous  the checksum of the topic's block before; 0 for its first, and for contents
 ///     12    4     length    of the payload, in bytes
 ///     16    2     kind      see ``BlockKind``
-///     18    2     version   1
+///     18    2     version   2
 ///     20    4     number    in the topic, from 0; 0 for contents
 ///     24    n     payload
 ///
@@ -39,7 +39,7 @@ public struct Block: Equatable, Sendable {
     /// The longest payload of a topic's block, in bytes.
     public static let lengthMax = 2 << 20
     static let magic: UInt32 = 0x314b_4257
-    static let version: UInt16 = 1
+    static let version: UInt16 = 2
 
     /// What it is about.
     public let kind: BlockKind

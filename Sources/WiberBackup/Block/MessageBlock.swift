@@ -6,13 +6,13 @@ public import WiberTopic
 ///     byte  size  field
 ///     0     8     after     the last message of the block before; 0 in a topic's first
 ///     8     4     count     of messages: 1 ... countMax
-///     12    …     messages  sequence u64, time u64, length u32, body: see ``MessageBody``
+///     12    …     messages  sequence u64, time u64, Lamport value u64, length u32, ``MessageBody``
 public struct MessageBlock: Equatable, Sendable {
     /// The most messages of a block.
     public static let countMax = 1 << 16
     /// A block is closed once its payload has this many bytes.
     public static let target = 512 << 10
-    static let rowSize = 20
+    static let rowSize = 28
     /// Sequences are below this.
     static let sequenceEnd = UInt64.max / 4
 
@@ -72,6 +72,8 @@ public struct MessageBlock: Equatable, Sendable {
     ) throws(CodecError) -> ImportedMessage {
         let sequence: Sequence = try reader.identifier()
         let time: Timestamp = try reader.identifier()
+        let lamport = try reader.integer(UInt64.self)
+        guard lamport < sequenceEnd else { throw .invalid(field: "lamport", value: lamport) }
         let length = try reader.integer(UInt32.self)
         guard length <= TopicState.bodyLengthMax else {
             throw .invalid(field: "length", value: UInt64(length))
@@ -81,6 +83,7 @@ public struct MessageBlock: Equatable, Sendable {
         return ImportedMessage(
             sequence: sequence,
             time: time,
+            lamport: lamport,
             body: payload[start..<start + Int(length)]
         )
     }
@@ -108,6 +111,7 @@ public struct MessageBlockBuilder: Sendable {
     public mutating func append(
         _ sequence: Sequence,
         _ time: Timestamp,
+        lamport: UInt64,
         _ body: MessageBody
     ) -> Bool {
         let length = body.encodedLength
@@ -115,11 +119,17 @@ public struct MessageBlockBuilder: Sendable {
         guard count < MessageBlock.countMax, size <= Block.lengthMax - 12 else { return false }
         rows.appendInteger(sequence.rawValue)
         rows.appendInteger(time.rawValue)
+        rows.appendInteger(lamport)
         rows.appendInteger(UInt32(length))
         body.encode(into: &rows)
         last = sequence
         count += 1
         return true
+    }
+
+    /// Adds a stored message, as ``append(_:_:lamport:_:)`` does.
+    public mutating func append(_ message: Message) -> Bool {
+        append(message.sequence, message.time, lamport: message.lamport, message.body)
     }
 
     /// The payload of a block with the messages; starts over behind them.

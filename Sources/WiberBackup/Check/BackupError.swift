@@ -18,6 +18,9 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
     /// What is wrong, and what to do.
     public var description: String {
         switch self {
+        case .damaged(.invalid("version", let version)):
+            "The backup has format version \(version), but this release reads version"
+                + " \(Block.version). Use the release that wrote it, or take a new backup."
         case .damaged(let error):
             "The backup is damaged: \(error). Use another copy."
         case .misplaced(let kind):

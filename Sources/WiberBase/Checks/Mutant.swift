@@ -133,8 +133,6 @@ package enum Mutant: String, CaseIterable, Sendable {
     case unknownCalledRefused
     /// A publish is answered as soon as it is in the leader's log.
     case answeredBeforeCommit
-    /// Expiry goes by the leader's clock, however it jumps (docs/invariants.md, "Log time").
-    case expiryByWallClock
     /// A message's time is the leader's clock, even behind the last message
     /// (docs/invariants.md, "Log time").
     case timeNotAfterLast
@@ -203,6 +201,21 @@ package enum Mutant: String, CaseIterable, Sendable {
     case rewriteNotSynced
     /// A segment that is written anew loses messages that are not gone.
     case rewriteErasesLive
+
+    // MARK: Time
+
+    /// A peer's offset is taken from the middle of a round trip, with no error bound.
+    case delayAssumedSymmetric
+    /// Expiry goes by the leader's system clock (docs/invariants.md, "Log time").
+    case expiryByWallClock
+    /// A node ignores the hybrid logical clock in other nodes' frames.
+    case hlcNotMerged
+    /// A node ignores the Lamport clock in other nodes' frames.
+    case lamportNotMerged
+    /// A message below the watermark is delivered without the late flag.
+    case lateNotFlagged
+    /// The watermark follows the newest event time without the window's delay.
+    case windowIgnored
 
     // MARK: Archive
 

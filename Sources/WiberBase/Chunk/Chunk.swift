@@ -28,6 +28,23 @@ public struct Chunk: Sendable {
         return Timestamp(header.baseTime.rawValue &+ UInt64(delta))
     }
 
+    /// The timestamp and Lamport value of a message; `nil` if this chunk does not have it.
+    public func logicalTime(of sequence: Sequence) -> LogicalTime? {
+        guard header.baseSequence <= sequence, sequence < header.nextSequence else { return nil }
+        let place = sequence.rawValue - header.baseSequence.rawValue
+        let delta = bytes.withUnsafeBytes { chunk -> UInt32 in
+            var reader = ByteReader(
+                chunk,
+                at: ChunkHeader.size + Int(place) * ChunkHeader.rowSize + 4
+            )
+            return (try? reader.integer(UInt32.self)) ?? 0
+        }
+        return LogicalTime(
+            hlc: Timestamp(header.baseTime.rawValue &+ UInt64(delta)),
+            lamport: header.baseLamport &+ place
+        )
+    }
+
     /// Makes a chunk without messages.
     ///
     /// - Precondition: `header.kind` is not `messages`, and all fits ``ChunkHeader/lengthMax``.

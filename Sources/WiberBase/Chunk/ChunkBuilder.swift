@@ -3,6 +3,7 @@ public struct ChunkBuilder: Sendable {
     private var table: [UInt8] = []
     private var bodies: [UInt8] = []
     private var baseTime = Timestamp.zero
+    private var hasEventTimes = false
     /// The messages so far.
     public private(set) var count = 0
     /// Whether some message has an id.
@@ -66,6 +67,9 @@ public struct ChunkBuilder: Sendable {
         invariant(time >= baseTime, "time \(time) before \(baseTime)")
         let delta = time.rawValue - baseTime.rawValue
         invariant(delta <= UInt64(UInt32.max), "\(delta) ns in one chunk")
+        if start < bodies.count, bodies[start] & MessageBody.eventTimeFlag != 0 {
+            hasEventTimes = true
+        }
         table.appendInteger(UInt32(bodies.count - start))
         table.appendInteger(UInt32(delta))
         table.appendInteger(CRC32C.checksum(bodies, in: start..<bodies.count))
@@ -85,6 +89,8 @@ public struct ChunkBuilder: Sendable {
         for removal in removals { removal.encode(into: &table) }
         header.hasIDs = hasIDs
         header.hasTimesToLive = hasTimesToLive
+        header.hasEventTimes = hasEventTimes
+        if hasEventTimes { header.awaitsTimeEntry = true }
         header.baseTime = baseTime
         let chunk = Chunk.seal(header, checked: table, bodies: bodies)
         table.removeAll(keepingCapacity: true)
@@ -92,6 +98,7 @@ public struct ChunkBuilder: Sendable {
         count = 0
         hasIDs = false
         hasTimesToLive = false
+        hasEventTimes = false
         return chunk
     }
 }

@@ -10,6 +10,8 @@ public enum ChunkKind: UInt16, Sendable {
     case meta = 4
     /// Moves the topic's first sequence, or takes messages out of the topic.
     case trim = 5
+    /// Advances log time on a quiet topic, so that event-time readers release what they hold.
+    case time = 6
 }
 
 /// The fixed part of a chunk, the Raft entry that goes byte-identical to log, peers and segments.
@@ -34,7 +36,8 @@ public enum ChunkKind: UInt16, Sendable {
 ///     82    2     removalCount      of removals, of `messages` and `trim`: 0 ... removalsMax
 ///     84    2     kind              see ``ChunkKind``
 ///     86    2     flags             1: some message has an id, 2: some message has a time to live,
-///                                   4: some removal asks for its bodies to be erased
+///                                   4: some removal asks for its bodies to be erased, 8: some message
+///                                   has an event time, 16: a `time` entry is still to follow
 ///     88    8     liveMessages      from firstSequence on, once this chunk is applied
 ///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; in the
 ///                                   highest bit of length: the body is erased
@@ -63,6 +66,8 @@ public struct ChunkHeader: Equatable, Sendable {
     static let hasIDsFlag: UInt16 = 1
     static let hasTimesToLiveFlag: UInt16 = 2
     static let erasingFlag: UInt16 = 4
+    static let hasEventTimesFlag: UInt16 = 8
+    static let awaitsTimeEntryFlag: UInt16 = 16
 
     /// The checksum of header and table; names the chunk's content.
     public var checksum: UInt32 = 0
@@ -102,6 +107,10 @@ public struct ChunkHeader: Equatable, Sendable {
     public var hasTimesToLive = false
     /// Whether some removal here says that bodies are to be erased.
     public var isErasing = false
+    /// Whether some message here has an event time.
+    public var hasEventTimes = false
+    /// Whether a message with an event time, here or earlier, has no `time` entry after it yet.
+    public var awaitsTimeEntry = false
     /// The messages that the topic holds once this is applied.
     public var liveMessages: UInt64 = 0
     /// Whether some bodies are erased; then only the table says what ``length`` was.
@@ -162,6 +171,8 @@ public struct ChunkHeader: Equatable, Sendable {
         header.isErased = magic == Self.erasedMagic
         header.hasTimesToLive = flags & hasTimesToLiveFlag != 0
         header.isErasing = flags & erasingFlag != 0
+        header.hasEventTimes = flags & hasEventTimesFlag != 0
+        header.awaitsTimeEntry = flags & awaitsTimeEntryFlag != 0
         try header.checkRanges()
         return header
     }
@@ -212,9 +223,12 @@ public struct ChunkHeader: Equatable, Sendable {
         bytes.appendInteger(UInt16(truncatingIfNeeded: count))
         bytes.appendInteger(removalCount)
         bytes.appendInteger(kind.rawValue)
-        let timesFlag = hasTimesToLive ? Self.hasTimesToLiveFlag : 0
-        let erasingFlag = isErasing ? Self.erasingFlag : 0
-        bytes.appendInteger((hasIDs ? Self.hasIDsFlag : 0) | timesFlag | erasingFlag)
+        var flags = hasIDs ? Self.hasIDsFlag : 0
+        if hasTimesToLive { flags |= Self.hasTimesToLiveFlag }
+        if isErasing { flags |= Self.erasingFlag }
+        if hasEventTimes { flags |= Self.hasEventTimesFlag }
+        if awaitsTimeEntry { flags |= Self.awaitsTimeEntryFlag }
+        bytes.appendInteger(flags)
         bytes.appendInteger(liveMessages)
     }
 }

@@ -22,8 +22,9 @@ public struct MessageBody {
     /// What the message says.
     public var payload: UnsafeRawBufferPointer
 
-    /// What a time to live takes, in bytes.
-    public static let timeToLiveSize = 8
+    /// The most bytes that the leader adds from a message's headers: time to live and event time.
+    public static let growthMax = 16
+    static let eventTimeFlag: UInt8 = 2
 
     /// A message that is only a payload.
     public init(payload: UnsafeRawBufferPointer) { self.payload = payload }
@@ -37,7 +38,7 @@ public struct MessageBody {
         guard flags < 32 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         var body = MessageBody(payload: bytes)
         if flags & 1 != 0 { body.subject = try reader.slice(Int(try reader.integer(UInt16.self))) }
-        if flags & 2 != 0 { body.eventTime = try reader.identifier() }
+        if flags & eventTimeFlag != 0 { body.eventTime = try reader.identifier() }
         if flags & 4 != 0 { body.id = try reader.slice(Int(try reader.integer(UInt16.self))) }
         if flags & 8 != 0 { body.headers = try reader.slice(Int(try reader.integer(UInt32.self))) }
         if flags & 16 != 0 { body.timeToLive = try reader.integer() }
@@ -57,8 +58,8 @@ public struct MessageBody {
     /// - Precondition: subject and id are shorter than 64 KiB, which admission checks.
     public func encode(into bytes: inout [UInt8]) {
         let flags: UInt8 =
-            (subject == nil ? 0 : 1) | (eventTime == nil ? 0 : 2) | (id == nil ? 0 : 4)
-            | (headers == nil ? 0 : 8) | (timeToLive == nil ? 0 : 16)
+            (subject == nil ? 0 : 1) | (eventTime == nil ? 0 : Self.eventTimeFlag)
+            | (id == nil ? 0 : 4) | (headers == nil ? 0 : 8) | (timeToLive == nil ? 0 : 16)
         bytes.append(flags)
         if let subject {
             bytes.appendInteger(UInt16(subject.count))

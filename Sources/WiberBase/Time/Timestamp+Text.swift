@@ -23,6 +23,16 @@ extension Timestamp {
         self.init(rawValue: sum)
     }
 
+    /// Reads a producer's event time: RFC 3339, or nanoseconds since 1970 in decimal.
+    public init?(eventTime text: String) {
+        guard text.utf8.allSatisfy({ (48...57).contains($0) }) else {
+            self.init(rfc3339: text)
+            return
+        }
+        guard let nanoseconds = UInt64(text) else { return nil }
+        self.init(rawValue: nanoseconds)
+    }
+
     private static func isLeap(_ year: Int) -> Bool {
         year.isMultiple(of: 4) && (!year.isMultiple(of: 100) || year.isMultiple(of: 400))
     }

@@ -82,7 +82,7 @@ extension ShardHost {
     /// Counts a connection that is one too many; the log hears of it every ten seconds at most.
     private func refused() {
         refusedCount += 1
-        let now = Self.time.now
+        let now = SystemClock.now
         if let last = refusalToldAt, now.since(last) < .seconds(10) { return }
         refusalToldAt = now
         callbacks.trace(
@@ -191,7 +191,7 @@ extension ShardHost {
         while !rest.isEmpty, connections[connection] != nil {
             let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(Self.pieceBytes))
             rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst(piece.count))
-            core.receive(connection, piece, at: Self.time)
+            core.receive(connection, piece, at: clock.time)
             if core.hasMuchToSend { runTurn() }
         }
         if core.awaitsTurn { scheduleTurn() }

@@ -25,13 +25,13 @@ extension ShardHost {
     }
 
     private func scheduleLook() {
-        let pause = nextLook.since(Self.time.now).nanoseconds
+        let pause = nextLook.since(SystemClock.now).nanoseconds
         loop.scheduleTask(in: .nanoseconds(Int64(clamping: pause))) {
             guard let look = self.looks.first else { return }
-            let start = Self.time.now
+            let start = SystemClock.now
             look()
             self.looks.removeFirst()
-            let end = Self.time.now
+            let end = SystemClock.now
             self.nextLook = end + max(Instant.Span(nanoseconds: Self.breath), end.since(start))
             if !self.looks.isEmpty { self.scheduleLook() }
         }

@@ -1,4 +1,3 @@
-import CWiber
 import NIOCore
 import NIOPosix
 import WiberBase
@@ -50,6 +49,8 @@ public final class ShardHost: @unchecked Sendable {
     static let fullDiskRetry = TimeAmount.seconds(1)
     /// Between two looks at how much room there is.
     static let spaceInterval = TimeAmount.seconds(1)
+    /// The time between two readings of the kernel's clock error.
+    static let clockErrorInterval = TimeAmount.seconds(1)
     /// How many bytes are worth a system call of their own, and not too many to keep memory for.
     private static let muchToWrite = 8 << 10...1 << 20
     /// How many bytes of a connection the shard takes in before it may have to send.
@@ -64,6 +65,7 @@ public final class ShardHost: @unchecked Sendable {
     let core: ShardCore
     let disk: any Disk
     let callbacks: Callbacks
+    let clock: SystemClock
     /// The most clients at a time.
     public let clientsMax: Int
     let logThread = NIOThreadPool(numberOfThreads: 1)
@@ -112,6 +114,7 @@ public final class ShardHost: @unchecked Sendable {
         disk: any Disk,
         archive: (any ArchiveStore)? = nil,
         clientsMax: Int = ShardHost.connectionsMax,
+        clock: SystemClock = SystemClock(),
         callbacks: Callbacks
     ) {
         loop = group.any()
@@ -119,15 +122,8 @@ public final class ShardHost: @unchecked Sendable {
         self.disk = disk
         self.archive = archive.map { ArchiveThreads($0) }
         self.clientsMax = clientsMax
+        self.clock = clock
         self.callbacks = callbacks
-    }
-
-    /// What the clocks say now.
-    public static var time: ShardTime {
-        ShardTime(
-            now: Instant(nanoseconds: wiber_monotonic_nanoseconds()),
-            wall: Timestamp(wiber_wall_nanoseconds())
-        )
     }
 
     /// Listens, and lets the shard run.
@@ -146,6 +142,7 @@ public final class ShardHost: @unchecked Sendable {
         if let peer { ports.peer = try await listen(peer, .peer) }
         ports.client = try await listen(client, .client)
         loop.execute {
+            self.watchClock()
             self.watchSpace()
             self.scheduleTurn()
         }
@@ -196,7 +193,7 @@ public final class ShardHost: @unchecked Sendable {
 
     func handle(_ event: ShardEvent) {
         loop.preconditionInEventLoop()
-        core.handle(event, at: Self.time)
+        core.handle(event, at: clock.time)
         scheduleTurn()
     }
 
@@ -217,7 +214,7 @@ public final class ShardHost: @unchecked Sendable {
         guard !isEnding else { return }
         isInTurn = true
         defer { isInTurn = false }
-        core.endTurn(at: Self.time, effects: &effects)
+        core.endTurn(at: clock.time, effects: &effects)
         for effect in effects { perform(effect) }
         effects.removeAll(keepingCapacity: true)
         if !shared.isEmpty { shared.removeAll() }
@@ -235,6 +232,17 @@ public final class ShardHost: @unchecked Sendable {
         loop.assumeIsolated().execute(body)
     }
 
+    /// Reports the kernel's clock error to the shard, now and then once a second.
+    private func watchClock() {
+        guard !isEnding else { return }
+        handle(.clockError(SystemClock.error))
+        let interval = Self.clockErrorInterval
+        loop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { task in
+            guard !self.isEnding else { return task.cancel() }
+            self.handle(.clockError(SystemClock.error))
+        }
+    }
+
     private func stopListening() {
         for listener in clientListeners { listener.close(promise: nil) }
         clientListeners = []
@@ -245,7 +253,7 @@ public final class ShardHost: @unchecked Sendable {
         if let timer, timer.at <= deadline { return }
         timer?.task.cancel()
         // NIO looks at its sockets only when no task is due: a shard that goes on at once lets them in.
-        let wait = max(Self.breath, deadline.since(Self.time.now).nanoseconds)
+        let wait = max(Self.breath, deadline.since(SystemClock.now).nanoseconds)
         let task = loop.scheduleTask(in: .nanoseconds(Int64(clamping: wait))) {
             self.timer = nil
             self.handle(.tick)

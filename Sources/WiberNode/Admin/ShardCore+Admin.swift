@@ -156,6 +156,13 @@ extension ShardCore {
                 "Node \(node) is drained. Run `wiber cluster drain \(node) --undo` first."
             )
         }
+        guard !clock.shuns(target) else {
+            return refuse(
+                token,
+                "The clock of node \(node) disagrees with the cluster. Run `wiber time`, and"
+                    + " correct the clock first."
+            )
+        }
         adminTasks[token] = AdminTask(
             work: .transfer(id, target),
             deadline: time.now + Self.transferWait,

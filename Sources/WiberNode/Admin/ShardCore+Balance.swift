@@ -41,7 +41,7 @@ extension ShardCore {
     }
 
     private func isAbleToLead(_ node: NodeID) -> Bool {
-        guard meta.node(node)?.isDrained == false else { return false }
+        guard meta.node(node)?.isDrained == false, !clock.shuns(node) else { return false }
         guard let place = place(of: node) else { return lameDuck == nil && fullDisk == nil }
         return peers[place].health == .alive && !liveness.isDiskStalled(node)
     }

@@ -133,7 +133,7 @@ extension ImportedMessage {
                 Message(
                     sequence: sequence,
                     time: time,
-                    lamport: 0,
+                    lamport: lamport,
                     length: bytes.count,
                     body: decoded
                 )

@@ -33,7 +33,7 @@ struct BackupSession {
             var isFull = false
             chunk.forEachMessage(from: next) { message in
                 guard contents.has(message.sequence) else { return true }
-                guard messages.append(message.sequence, message.time, message.body) else {
+                guard messages.append(message) else {
                     isFull = true
                     return false
                 }

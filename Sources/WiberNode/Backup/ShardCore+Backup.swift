@@ -61,7 +61,7 @@ extension ShardCore {
         var reading = BackupSession.Reading(contents)
         let topic = TopicBlock(
             backup: UniqueID(high: random.next(), low: random.next() | 1),
-            takenAt: time.wall,
+            takenAt: clock.estimate,
             firstSequence: contents.firstSequence,
             nextSequence: contents.nextSequence,
             totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),

@@ -7,6 +7,8 @@ enum PublishReply: Equatable {
     case stored(first: Sequence, count: UInt32)
     /// Stored before, from this sequence on.
     case duplicate(first: Sequence, count: UInt32)
+    /// One message that is stored, with the logical clocks that its publisher asked for.
+    case stamped(Sequence, isDuplicate: Bool, LogicalTime)
     /// Not stored, or nobody knows.
     case failed(LineErrorCode, String, count: UInt32)
 
@@ -14,6 +16,7 @@ enum PublishReply: Equatable {
     var count: UInt32 {
         switch self {
         case .stored(_, let count), .duplicate(_, let count), .failed(_, _, let count): count
+        case .stamped: 1
         }
     }
 
@@ -25,6 +28,8 @@ enum PublishReply: Equatable {
                 LineWriter.ok(Sequence(first.rawValue &+ place), isDuplicate: false, into: &out)
             case .duplicate(let first, _):
                 LineWriter.ok(Sequence(first.rawValue &+ place), isDuplicate: true, into: &out)
+            case .stamped(let sequence, let isDuplicate, _):
+                LineWriter.ok(sequence, isDuplicate: isDuplicate, into: &out)
             case .failed(let code, let text, _): LineWriter.error(code, text, into: &out)
             }
         }

@@ -11,10 +11,17 @@ final class Session {
         /// Names it; who follows the topic again has another one.
         let id: UInt64
         let format: SubscribeOptions.Format
-        /// The next message to send.
+        /// `nil` if messages are delivered in the order of the log.
+        let reader: OrderedReader?
+        /// The next message to read from the log.
         var next: Sequence
         /// A read from disk that is under way.
         var readToken: UInt64?
+
+        /// The options that continue it on another node.
+        func resumption() -> SubscribeOptions {
+            SubscribeOptions(from: next, format: format, order: reader?.resumption(unread: next))
+        }
     }
 
     let connection: ConnectionID

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberTime
 import WiberTopic
 import WiberWire
 
@@ -8,14 +9,23 @@ extension ShardCore {
         // The client may have gone while its topic was made.
         guard sessions[connection] != nil else { return }
         let group = groups[slot]
-        let start = options.from.map { max($0, group.topic.firstSequence) }
+        let from = options.order?.cursor?.start ?? options.from
         // This replica may be far behind what the leader has told of.
         let end = max(group.topic.appliedNextSequence, group.report?.next ?? .zero)
+        let start = from.map { max($0, group.topic.firstSequence) } ?? end
+        let reader = options.order.map { order in
+            let cursor = order.cursor ?? ReorderCursor(start: start)
+            return OrderedReader(order, at: cursor, memory: clock.reorderMemory)
+        }
+        withOut(of: connection) {
+            reader?.writeCursor(topic: group.nameBytes, unread: start, into: &$0)
+        }
         let subscription = Session.Subscription(
             group: group.id,
             id: token(),
             format: options.format,
-            next: start ?? end
+            reader: reader,
+            next: start
         )
         sessions[connection]?.subscriptions.removeAll { $0.group == group.id }
         sessions[connection]?.subscriptions.append(subscription)
@@ -45,6 +55,7 @@ extension ShardCore {
         else { return }
         let subscription = session.subscriptions[place]
         var next = subscription.next
+        defer { if let reader = subscription.reader { endBatch(reader, next, slot, connection) } }
         guard subscription.readToken == nil, next < groups[slot].topic.appliedNextSequence else {
             return
         }
@@ -56,7 +67,7 @@ extension ShardCore {
             guard next < end else { break }
             switch self.place(of: next, slot) {
             case .chunk(let chunk):
-                budget -= write(chunk, as: subscription.format, to: connection, slot, &next)
+                budget -= write(chunk, for: subscription, to: connection, slot, &next)
             case .plan(let plan):
                 budget = 0
                 // One at a time: what is read goes out, whether the client takes it or not.
@@ -74,6 +85,23 @@ extension ShardCore {
         if next < end, !isWaiting, sessions[connection]?.subscriptions[place].readToken == nil {
             markDirty(slot)
         }
+    }
+
+    /// Releases what a time entry has made due, and tells the client where it could resume.
+    private func endBatch(
+        _ reader: OrderedReader,
+        _ unread: Sequence,
+        _ slot: Int,
+        _ connection: ConnectionID
+    ) {
+        let end = groups[slot].topic.committed
+        withOut(of: connection) { out in
+            if unread >= end.nextSequence {
+                reader.advance(to: end.lastTime, unread: unread, into: &out)
+            }
+            reader.writeCursor(topic: groups[slot].nameBytes, unread: unread, into: &out)
+        }
+        touch(connection)
     }
 
     /// A read from disk has ended: the next one of what the connection follows has its turn.
@@ -100,7 +128,7 @@ extension ShardCore {
     /// Writes the part of a chunk from `next` on; returns the bytes.
     private func write(
         _ chunk: Chunk,
-        as format: SubscribeOptions.Format,
+        for subscription: Session.Subscription,
         to connection: ConnectionID,
         _ slot: Int,
         _ next: inout Sequence
@@ -109,6 +137,22 @@ extension ShardCore {
         let name = groups[slot].nameBytes
         let subject = groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
         let contents = groups[slot].topic.contents
+        let (format, reader) = (subscription.format, subscription.reader)
+        func line(_ message: Message, _ isLate: Bool?, _ out: inout [UInt8]) {
+            switch format {
+            case .text:
+                if isLate == true { LineWriter.late(topic: name, message.sequence, into: &out) }
+                LineWriter.message(topic: name, message, into: &out)
+            case .json:
+                LineWriter.jsonMessage(
+                    topic: name,
+                    subject: subject,
+                    message,
+                    isLate: isLate,
+                    into: &out
+                )
+            }
+        }
         var written = 0
         var delivered: UInt64 = 0
         var reached = next
@@ -116,10 +160,10 @@ extension ShardCore {
             let before = out.count
             chunk.forEachMessage(from: start) { message in
                 guard !contents.isRemoved(message.sequence) else { return true }
-                switch format {
-                case .text: LineWriter.message(topic: name, message, into: &out)
-                case .json:
-                    LineWriter.jsonMessage(topic: name, subject: subject, message, into: &out)
+                if let reader {
+                    reader.add(message, into: &out, write: line)
+                } else {
+                    line(message, nil, &out)
                 }
                 reached = message.sequence.next
                 delivered += 1
@@ -129,7 +173,22 @@ extension ShardCore {
         }
         counters.delivered += delivered
         next = max(reached, chunk.header.nextSequence, next.next)
-        return max(1, written)
+        guard reader != nil else { return max(1, written) }
+        if clock.reorderMemory.byteCount > limits.reorderBytes {
+            dropOrderedSubscriber(connection)
+        }
+        return max(chunk.bytes.count, written)  // Holding a message is work too.
+    }
+
+    private func dropOrderedSubscriber(_ connection: ConnectionID) {
+        guard let session = sessions[connection], session.unwritableSince == nil else { return }
+        session.unwritableSince = time.now  // Nothing more is delivered until it is closed.
+        trace(
+            .warning,
+            "event-time subscriber disconnected: out of memory",
+            [("client", session.address)]
+        )
+        emit(.close(connection, reason: "event-time subscriptions hold too much memory"))
     }
 
     /// Lends a session's output buffer without copying it.
@@ -156,7 +215,7 @@ extension ShardCore {
         let before = next
         for chunk in chunks where chunk.header.nextSequence > next {
             guard chunk.header.count > 0 else { continue }
-            _ = write(chunk, as: current.format, to: connection, slot, &next)
+            _ = write(chunk, for: current, to: connection, slot, &next)
         }
         guard next > before else {
             return emit(.close(connection, reason: "cannot read a message from disk"))

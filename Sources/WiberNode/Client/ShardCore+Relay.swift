@@ -1,4 +1,5 @@
 import WiberBase
+import WiberTime
 import WiberWire
 
 /// A request that a replica on another node answers, because this one has none.
@@ -47,8 +48,15 @@ struct Relay {
         switch purpose {
         case .request(let request): return request
         case .subscription(let options):
-            guard let next = options.from else { return "STATS \(topic)" }
-            return "SUB \(topic) \(next)" + (options.format == .json ? " JSON" : "")
+            guard let next = options.order?.cursor?.start ?? options.from else {
+                return "STATS \(topic)"
+            }
+            var line = "SUB \(topic) \(next)"
+            if let order = options.order {
+                line += " ORDER \(order.window.nanoseconds)ns" + (order.dropsLate ? " DROP" : "")
+                line += " CURSOR " + (order.cursor?.description ?? "-")
+            }
+            return line + (options.format == .json ? " JSON" : "")
         }
     }
 }
@@ -232,24 +240,35 @@ extension ShardCore {
             relays[connection] = nil
             emit(.close(connection, reason: "the proxied request completed"))
         case .subscription(var options):
-            if options.from == nil {
+            defer { relay.purpose = .subscription(options) }
+            if options.from == nil, options.order?.cursor == nil {
                 options.from = Self.end(line)
                 relay.purpose = .subscription(options)
                 ask(relay, connection)
             } else if line.starts(with: "MSG ".utf8) {
-                withOut(of: relay.session) { out in
-                    sessions[relay.session]?.replies.drain(into: &out)
-                    out += line
-                }
+                pass(line, to: relay.session)
                 counters.delivered += 1
-                touch(relay.session)
                 options.from = Self.sequence(line)?.next ?? options.from
-                relay.purpose = .subscription(options)
+                options.order?.cursor?.skip += 1
+            } else if line.starts(with: "CURSOR ".utf8) {
+                let text = line.dropLast(2).split(separator: UInt8(ascii: " ")).last ?? []
+                options.order?.cursor = ReorderCursor(String(decoding: text, as: UTF8.self))
+                if options.order?.wantsCursors == true { pass(line, to: relay.session) }
+            } else if line.starts(with: "LATE ".utf8) {
+                pass(line, to: relay.session)
             } else if !relay.isAnswered {
                 relay.isAnswered = true
                 complete(relay.session, relay.replySlot, line)
             }
         }
+    }
+
+    private func pass(_ line: [UInt8], to session: ConnectionID) {
+        withOut(of: session) { out in
+            sessions[session]?.replies.drain(into: &out)
+            out += line
+        }
+        touch(session)
     }
 
     private func ask(_ relay: Relay, _ connection: ConnectionID, first: String = "") {

@@ -2,7 +2,7 @@ import WiberBase
 import WiberMeta
 import WiberWire
 
-/// The eight commands of the line protocol.
+/// The commands of the line protocol.
 extension ShardCore {
     func handle(_ request: LineRequest, _ connection: ConnectionID) {
         sessions[connection]?.requestCount += 1
@@ -39,6 +39,7 @@ extension ShardCore {
     private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
         var body = MessageBody(payload: publish.payload)
         body.id = publish.id
+        body.eventTime = publish.eventTime
         if let slot = cachedSlot(publish.topic, connection) {
             hear(publish, connection)
             // The subject is stored unless it is the topic's default, which is usually its name.

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberRaft
+import WiberTime
 import WiberTopic
 import WiberWire
 
@@ -132,9 +133,9 @@ final class Group {
     /// When meta may be told again who the members are.
     var nextReport = Instant.zero
     var lastAnnouncement = Instant.zero
-    /// Log time may not run ahead of this plus what has passed since
-    /// (docs/invariants.md, "Log time").
-    var electedAt: (wall: Timestamp, now: Instant)?
+    /// When this node became the leader; `nil` if it does not lead.
+    var electedAt: Instant?
+    var clock = TopicClock()
 
     /// A group whose replica on this node, if there is one, is not in use yet.
     init(
@@ -207,13 +208,20 @@ struct BatchState {
         var first: Sequence
         var count: UInt32
         var kind: PublishOutcome
+        /// The logical clocks of a single message whose publisher asked for them.
+        ///
+        /// They are zero until the message is committed.
+        var stamp: LogicalTime?
     }
     let target: PublishBatch.Target
     var outcomes: [Outcome] = []
 
     /// Adds the outcome of one publish.
-    mutating func record(_ sequence: Sequence, _ kind: PublishOutcome) {
-        if let last = outcomes.last, kind == .stored, last.kind == .stored,
+    mutating func record(_ sequence: Sequence, _ kind: PublishOutcome, wantsStamp: Bool = false) {
+        if wantsStamp {
+            outcomes.append(Outcome(first: sequence, count: 1, kind: kind, stamp: .zero))
+        } else if let last = outcomes.last, kind == .stored, last.kind == .stored,
+            last.stamp == nil,
             last.first.rawValue + UInt64(last.count) == sequence.rawValue
         {
             outcomes[outcomes.count - 1].count += 1

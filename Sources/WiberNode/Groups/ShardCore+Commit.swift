@@ -77,7 +77,10 @@ extension ShardCore {
     }
 
     private func finishBatch(_ id: UInt64, _ slot: Int) {
-        guard let state = batches.removeValue(forKey: id) else { return }
+        guard var state = batches.removeValue(forKey: id) else { return }
+        for place in state.outcomes.indices where state.outcomes[place].stamp != nil {
+            state.outcomes[place].stamp = stamp(of: state.outcomes[place].first, slot)
+        }
         switch state.target {
         case .clients(let runs): answer(runs, state.outcomes, of: slot)
         case .peer(let node, let request):
@@ -90,7 +93,9 @@ extension ShardCore {
         var rest = outcomes[...]
         for run in runs {
             let (connection, replySlot) = (run.connection, run.slot)
-            if let first = rest.first, first.count == run.count, first.kind == .stored {
+            if let first = rest.first, first.count == run.count, first.kind == .stored,
+                first.stamp == nil
+            {
                 rest.removeFirst()
                 sessions[connection]?.replies.complete(replySlot, .sequences(first: first.first))
                 touch(connection)

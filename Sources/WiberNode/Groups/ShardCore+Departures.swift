@@ -106,7 +106,7 @@ extension ShardCore {
         for connection in group.subscribers {
             let current = sessions[connection]?.subscriptions.first { $0.group == group.id }
             _ = unsubscribe(connection, slot)
-            let options = SubscribeOptions(from: current?.next, format: current?.format ?? .text)
+            let options = current?.resumption() ?? SubscribeOptions(from: nil, format: .text)
             follow(slot, options, for: connection)
         }
         for id in histories.keys.sorted() {

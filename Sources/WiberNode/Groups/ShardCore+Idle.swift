@@ -85,10 +85,10 @@ extension ShardCore {
     /// Whether nothing has happened for as long, by this leader's time and by log time.
     private func isIdle(_ slot: Int, for idle: UInt64) -> Bool {
         guard let elected = groups[slot].electedAt else { return false }
-        let since = max(elected.now, groups[slot].lastUse)
+        let since = max(elected, groups[slot].lastUse)
         guard time.now.since(since).nanoseconds > idle else { return false }
         guard let last = groups[slot].lastMessageTime else { return true }
-        let now = expiryTime(slot)
+        let now = agingTime(of: last, slot)
         return now.rawValue > last.rawValue && now.rawValue - last.rawValue > idle
     }
 }

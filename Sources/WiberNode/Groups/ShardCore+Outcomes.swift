@@ -19,26 +19,34 @@ extension ShardCore {
     /// Decides about a publish, as the leader.
     func decide(_ slot: Int, _ publish: MessageBody, length: Int) -> Decision {
         guard !groups[slot].configuration.isRestoring else { return .refused(.restoring) }
+        guard !clock.refusesPublishes(as: selfID) else { return .refused(.clockUntrusted) }
         var body = publish
         let conditions: PublishConditions
         do throws(PublishHeaders.Refusal) {
             let headers = try headers(of: body, slot)
             conditions = headers.conditions
             body.timeToLive = try headers.life(in: groups[slot].configuration)
+            try applyTimeHeaders(&body, slot)
         } catch {
             return .refused(error.outcome)
         }
         let digest = groups[slot].topic.digest(of: body, digester)
-        sealIfFull(slot, adding: length + MessageBody.timeToLiveSize)
+        let now = messageTime(slot)
+        if !groups[slot].topic.fits(length: length + MessageBody.growthMax, wall: now) {
+            seal(slot)
+        }
         if conditions.lastID != nil, !groups[slot].topic.knowsLastID { findLastID(slot) }
         let admission = groups[slot].topic.admit(
             body,
             digest: digest,
-            wall: logTime(slot),
+            wall: now,
             conditions: conditions
         )
         switch admission {
-        case .accepted(let sequence, _): return .accepted(sequence)
+        case .accepted(let sequence, let timestamp):
+            clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
+            topicClock(slot)
+            return .accepted(sequence)
         case .duplicate(let first, let index): return .duplicate(of: first, at: index)
         case .conflict(let last): return .conflict(with: last, .conflict)
         case .otherID(let last): return .conflict(with: last, .idConflict)
@@ -46,6 +54,21 @@ extension ShardCore {
             if [.quotaOfBytes, .quotaOfMessages].contains(reason) { counters.refusedQuota += 1 }
             return .refused(reason.outcome)
         }
+    }
+
+    /// Sets a message's event time, and moves the logical clocks past what its publisher has seen.
+    private func applyTimeHeaders(
+        _ body: inout MessageBody,
+        _ slot: Int
+    ) throws(PublishHeaders.Refusal) {
+        guard body.wantsStamp, let headers = body.headers else { return }
+        // This topic's own values are plausible even if they are in the future.
+        var limit = clock.clientLimit
+        let topic = askTopic(slot) { LogicalTime(hlc: $0.newestTime, lamport: $0.tail.nextLamport) }
+        limit.merge(topic)
+        let found = try TimeHeaders(headers, limit: limit)
+        body.eventTime = found.eventTime
+        clock.merge(found.after)
     }
 
     /// What a publish's headers ask for, as far as the topic allows it.
@@ -68,16 +91,18 @@ extension ShardCore {
 
     /// What a publisher hears of an outcome.
     func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: Int) -> PublishReply {
+        if let stamp = outcome.stamp, outcome.kind == .stored || outcome.kind == .duplicate {
+            return .stamped(outcome.first, isDuplicate: outcome.kind == .duplicate, stamp)
+        }
         let name = groups[slot].configuration.name
         switch outcome.kind {
         case .stored: return .stored(first: outcome.first, count: count)
         case .duplicate: return .duplicate(first: outcome.first, count: count)
-        case .dedupFull:
-            let text =
-                "The deduplication table (dedup_memory) is full. The message was not stored."
-                + " Publish without a message ID, or wait for the deduplication window to"
-                + " pass."
-            return .failed(.dedupFull, text, count: count)
+        case .eventTimeInvalid: return .failed(.badTime, TimeHeaders.eventTimeText, count: count)
+        case .afterInvalid: return .failed(.badTime, TimeHeaders.afterText, count: count)
+        case .lamportInvalid: return .failed(.badTime, TimeHeaders.lamportText, count: count)
+        case .clockUntrusted: return .failed(.clock, TimeHeaders.untrustedClockText, count: count)
+        case .dedupFull: return .failed(.dedupFull, Self.dedupFullText, count: count)
         case .tooLarge:
             let text =
                 "The payload, subject or message ID is too long. The message was not stored."
@@ -104,12 +129,7 @@ extension ShardCore {
                 "The last message ID of topic \(name) is still loading. The message was not"
                 + " stored. Try again in a moment."
             return .failed(.overloaded, text, count: count)
-        case .subjectInvalid:
-            let text =
-                "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without"
-                + " wildcards, and requires Nats-Expected-Last-Subject-Sequence. The message"
-                + " was not stored."
-            return .failed(.badArguments, text, count: count)
+        case .subjectInvalid: return .failed(.badArguments, Self.badSubjectText, count: count)
         case .timeToLiveRefused: return .failed(.timeToLive, noLifeText(name), count: count)
         case .timeToLiveInvalid: return .failed(.timeToLiveInvalid, Self.badLifeText, count: count)
         case .timesToLiveFull: return .failed(.limit, Self.livesFullText, count: count)
@@ -134,6 +154,14 @@ extension ShardCore {
             return .failed(.quota, quotaText(outcome.kind, slot), count: count)
         }
     }
+
+    private static let dedupFullText =
+        "The deduplication table (dedup_memory) is full. The message was not stored."
+        + " Publish without a message ID, or wait for the deduplication window to pass."
+
+    private static let badSubjectText =
+        "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without wildcards, and"
+        + " requires Nats-Expected-Last-Subject-Sequence. The message was not stored."
 
     /// Why a topic takes no more; it begins with the words that NATS clients know.
     private func quotaText(_ kind: PublishOutcome, _ slot: Int) -> String {

@@ -9,7 +9,10 @@ extension ShardCore {
     /// Takes a client's publish to the group at `slot`.
     func publish(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
         counters.publishes += 1
-        if groups[slot].outbox.isEmpty, groups[slot].outstandingForwards == 0, mayAdmit(slot) {
+        // Only the answer to a batch has room for the logical clocks.
+        if groups[slot].outbox.isEmpty, groups[slot].outstandingForwards == 0, mayAdmit(slot),
+            !body.wantsStamp
+        {
             return admit(slot, body, from: connection)
         }
         let length = body.encodedLength
@@ -31,6 +34,7 @@ extension ShardCore {
         else { return false }
         let id = groups[slot].id
         return raft.refusal == nil && !askStore { $0.mustWait(id) } && fullDisk == nil
+            && clock.isReady
             && (groups[slot].configuration.deleteAfterIdle == nil || hasClaim(slot)
                 || Mutant.claimIgnored.isOn)
             && (!groups[slot].configuration.isRestoring || isMetaCurrent)
@@ -193,11 +197,11 @@ extension ShardCore {
             }
             switch decide(slot, body, length: encoded.count) {
             case .accepted(let sequence):
-                state.record(sequence, .stored)
+                state.record(sequence, .stored, wantsStamp: body.wantsStamp)
                 fence = Group.Waiter.open
             case .duplicate(let first, let stored):
                 counters.duplicates += 1
-                state.record(first, .duplicate)
+                state.record(first, .duplicate, wantsStamp: body.wantsStamp)
                 if !Mutant.duplicateBeforeCommit.isOn { fence = max(fence, stored) }
             case .conflict(let last, let kind):
                 state.record(last, kind)
@@ -216,10 +220,6 @@ extension ShardCore {
         markDirty(slot)
     }
 
-    func sealIfFull(_ slot: Int, adding length: Int) {
-        if !groups[slot].topic.fits(length: length, wall: logTime(slot)) { seal(slot) }
-    }
-
     /// Closes the open chunk, appends it and starts its replication.
     func seal(_ slot: Int) {
         guard !groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft else { return }
@@ -228,7 +228,8 @@ extension ShardCore {
         let chunk = groups[slot].topic.seal(
             group: groups[slot].id,
             entry: entry,
-            expiry: expiryTime(slot)
+            expiry: expiryTime(slot),
+            lamport: clock.nextLamport
         )
         var place = groups[slot].waiters.count - 1
         while place >= 0, groups[slot].waiters[place].fence == Group.Waiter.open {

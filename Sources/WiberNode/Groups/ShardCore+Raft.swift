@@ -126,6 +126,7 @@ extension ShardCore {
     /// Appends a chunk that this node made as the leader; the core must be told separately.
     func append(_ slot: Int, _ chunk: Chunk) {
         groups[slot].topic.appended(chunk, digester: digester)
+        mergeLogEnd(slot)
         store.append(groups[slot].id, [chunk], tag: groups[slot].raft?.currentTerm ?? .zero)
         counters.chunksAppended += 1
     }
@@ -155,6 +156,7 @@ extension ShardCore {
             counters.truncations += 1
         }
         for chunk in accepted { groups[slot].topic.appended(chunk, digester: digester) }
+        topicClock(slot)
         if let last = accepted.last?.header, last.kind == .messages, pulls[id] == nil {
             catchUpPace.appended(last.index, of: id, at: time.now)
         }
@@ -282,8 +284,8 @@ extension ShardCore {
         )
         counters.roleChanges += 1
         if change.role == .leader { counters.elections += 1 }
-        groups[slot].leaderlessSince = change.leader == nil ? time.wall : nil
-        groups[slot].electedAt = change.role == .leader ? (time.wall, time.now) : nil
+        groups[slot].leaderlessSince = change.leader == nil ? clock.estimate : nil
+        groups[slot].electedAt = change.role == .leader ? time.now : nil
         if change.role == .leader {
             groups[slot].topic.beginLeading()
             // It would ask them again and again.
@@ -303,25 +305,13 @@ extension ShardCore {
         if groups[slot].id == .meta, change.role == .leader { formationProposed = false }
         markDirty(slot)
     }
-
-    /// The time that a leader stamps messages with (docs/invariants.md, "Log time").
-    func logTime(_ slot: Int) -> Timestamp { time.wall }
-
-    /// The time that expiry goes by: never ahead of the time at election plus what has passed.
-    func expiryTime(_ slot: Int) -> Timestamp {
-        guard let elected = groups[slot].electedAt else { return .zero }
-        if Mutant.expiryByWallClock.isOn { return time.wall }
-        let passed = time.now.since(elected.now).nanoseconds
-        let bound = elected.wall.rawValue &+ passed
-        return Timestamp(min(time.wall.rawValue, bound))
-    }
 }
 
 extension EntryKind {
     /// What the core must know about a chunk.
     package init(_ chunk: Chunk) {
         switch chunk.header.kind {
-        case .messages, .meta, .trim: self = .normal
+        case .messages, .meta, .trim, .time: self = .normal
         case .noOp: self = .noOp
         case .configuration:
             let decoded = chunk.bytes.withUnsafeBytes { bytes -> Configuration? in

@@ -132,6 +132,7 @@ extension ShardCore {
             groups[slot].applied = .zero
             return
         }
+        mergeLogEnd(slot)
         var options = RaftOptions(seed: seed)
         options.uncommittedBytesMax = store.uncommittedBytesMax
         groups[slot].raft = Raft(

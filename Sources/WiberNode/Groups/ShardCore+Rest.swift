@@ -24,6 +24,7 @@ extension ShardCore {
             advancePurges(slot)
             sweepRollups(slot)
             sweepRetention(slot)
+            sweepTime(slot)
             sweepMove(slot)
             sweepIdle(slot)
             takeUp(slot)
@@ -40,6 +41,6 @@ extension ShardCore {
             || groups[slot].importTask != nil
         return isWaitedFor || groups[slot].configuration.deleteAfterIdle != nil
             || groups[slot].configuration.isArchived
-            || groups[slot].isLeader && askTopic(slot) { $0.isBusy }
+            || groups[slot].isLeader && askTopic(slot) { $0.isBusy || $0.tail.awaitsTimeEntry }
     }
 }

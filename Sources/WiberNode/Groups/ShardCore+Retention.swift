@@ -11,7 +11,7 @@ extension ShardCore {
         guard groups[slot].isLeader, groups[slot].id != .meta, shutdown == nil,
             !groups[slot].configuration.isRestoring
         else { return }
-        let expired = groups[slot].topic.expireMessages(at: expiryTime(slot))
+        let expired = expireMessages(slot)
         counters.messagesExpired += UInt64(expired)
         guard
             groups[slot].topic.mayTrim || groups[slot].topic.idCount > 0
@@ -76,7 +76,7 @@ extension ShardCore {
 
     /// Whether nothing was heard of a replica's node for long, since this node leads at least.
     private func isAbsent(_ node: NodeID, _ slot: Int) -> Bool {
-        let elected = groups[slot].electedAt?.now ?? time.now
+        let elected = groups[slot].electedAt ?? time.now
         let heard = max(liveness[node] ?? elected, elected)
         return time.now.since(heard) > limits.replicaAbsence
     }

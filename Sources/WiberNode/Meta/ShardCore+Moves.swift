@@ -141,6 +141,8 @@ extension ShardCore {
     }
 
     /// Another voter that is well and has most of the log, and is not drained.
+    ///
+    /// A node whose clock is an outlier is the last choice.
     func heir(_ slot: Int, among nodes: [NodeID]) -> NodeID? {
         guard let raft = groups[slot].raft else { return nil }
         let well = nodes.filter { node in
@@ -153,6 +155,7 @@ extension ShardCore {
                 && hasNearlyAll(node, slot)
         }
         return well.max { one, other in
+            if clock.shuns(one.node) != clock.shuns(other.node) { return clock.shuns(one.node) }
             let ones = raft.progress(of: one)?.match ?? .zero
             let others = raft.progress(of: other)?.match ?? .zero
             return (ones, other) < (others, one)

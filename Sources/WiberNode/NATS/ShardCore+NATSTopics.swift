@@ -91,6 +91,14 @@ extension ShardCore {
             case .duplicate(let first, _):
                 let sequence = Sequence(first.rawValue &+ place)
                 NATSWriter.acknowledgement(stream, sequence, isDuplicate: true, into: &json)
+            case .stamped(let sequence, let isDuplicate, let stamp):
+                NATSWriter.acknowledgement(
+                    stream,
+                    sequence,
+                    isDuplicate: isDuplicate,
+                    stamp: stamp,
+                    into: &json
+                )
             case .failed(let code, let text, _):
                 NATSWriter.refusal(stream, code, text, into: &json)
             }

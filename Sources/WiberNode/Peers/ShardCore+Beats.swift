@@ -11,6 +11,7 @@ extension ShardCore {
         let now = time.now
         if nextBeat <= now {
             nextBeat = now + limits.beatInterval
+            updateClock()
             for place in peers.indices where peers[place].openLane != nil { sendBeat(to: place) }
             judgePeers()
             // A node that rests should not be woken twice for what can be done at once.
@@ -41,7 +42,7 @@ extension ShardCore {
         for slots in [first..<groups.count, 0..<first] {
             for slot in slots where raftDeadlines[slot] != .distantFuture {
                 let deadline = raftDeadlines[slot]
-                let mayStart = deadline <= time.now && mayCampaign
+                let mayStart = deadline <= time.now && mayCampaign && !abstains(slot)
                 if deadline <= time.now, groups[slot].isLeader {
                     step(slot, .deadline)
                 } else if mayStart, campaigns < Self.campaignsAtOnce {
@@ -108,6 +109,7 @@ extension ShardCore {
             sweepAll()
         }
         handOver()
+        handOverAsOutlier()
         finishJoining()
         advanceLameDuck()
         advanceShutdown()
@@ -158,21 +160,18 @@ extension ShardCore {
 
     func sendBeat(to place: Int) {
         let last = peers[place].lastBeat
-        sendFrame(
-            .beat(
-                Beat(
-                    incarnation: store.superblock.incarnation,
-                    sentAt: time.now.nanoseconds,
-                    wall: time.wall,
-                    isDiskStalled: isDiskStalled,
-                    formation: formation,
-                    level: level,
-                    echo: last?.sentAt ?? 0,
-                    echoAge: last.map { time.now.since($0.heardAt).nanoseconds } ?? 0
-                )
-            ),
-            to: place
+        var beat = Beat(
+            incarnation: store.superblock.incarnation,
+            sentAt: time.now.nanoseconds,
+            wall: time.wall,
+            isDiskStalled: isDiskStalled,
+            formation: formation,
+            level: level,
+            echo: last?.sentAt ?? 0,
+            echoAge: last.map { time.now.since($0.heardAt).nanoseconds } ?? 0
         )
+        clock.fill(&beat)
+        sendFrame(.beat(beat), to: place)
     }
 
     var isDiskStalled: Bool {
@@ -182,6 +181,7 @@ extension ShardCore {
     func receiveBeat(_ beat: Beat, from node: NodeID) {
         guard let place = place(of: node) else { return }
         peers[place].lastBeat = (beat.sentAt, time.now)
+        clock.receive(beat, from: node)
         if peers[place].formation != beat.formation {
             peers[place].formation = beat.formation
             mustDecideMeta = true  // Its store may be entered now.
@@ -235,7 +235,7 @@ extension ShardCore {
     func setHealth(_ health: PeerHealth, _ place: Int) {
         guard peers[place].health != health else { return }
         peers[place].health = health
-        peers[place].healthSince = time.wall
+        peers[place].healthSince = clock.estimate
         wakeAll()  // Reports say which replicas are well.
         if health != .suspect {
             // What waits for a node that can hold a topic may go on, or must go elsewhere.

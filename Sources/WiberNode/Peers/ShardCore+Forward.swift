@@ -70,7 +70,7 @@ extension ShardCore {
     ) {
         guard let place = place(of: node) else { return }
         let runs = outcomes.map {
-            ForwardRun(first: $0.first, count: $0.count, outcome: $0.kind)
+            ForwardRun(first: $0.first, count: $0.count, outcome: $0.kind, stamp: $0.stamp)
         }
         let body = ForwardReply(request: request, status: status, text: text, runs: runs)
         sendFrame(.forwardReply(body), to: place)
@@ -82,7 +82,12 @@ extension ShardCore {
         switch reply.status {
         case .stored:
             let outcomes = reply.runs.map {
-                BatchState.Outcome(first: $0.first, count: $0.count, kind: $0.outcome)
+                BatchState.Outcome(
+                    first: $0.first,
+                    count: $0.count,
+                    kind: $0.outcome,
+                    stamp: $0.stamp
+                )
             }
             let total = outcomes.reduce(0) { $0 + UInt64($1.count) }
             guard total == UInt64(forward.batch.count),

@@ -191,6 +191,7 @@ extension ShardCore {
                 receiveHello(hello, connection)
             } else if let node = lane.node, incoming[connection] === lane {
                 heard(node)
+                clock.merge(received: lane.reader.stamp)
                 receive(frame, from: node)
             } else {
                 return drop(connection, "the first frame is not HELLO")
@@ -289,6 +290,7 @@ extension ShardCore {
             frame,
             sequence: peers[place].frameSequence,
             version: peers[place].wireVersion,
+            stamp: clock.tick(),
             into: &peers[place].out
         )
         counters.framesSent += 1
@@ -303,6 +305,7 @@ extension ShardCore {
             chunks: chunks,
             sequence: peers[place].frameSequence,
             version: peers[place].wireVersion,
+            stamp: clock.tick(),
             into: &peers[place].out
         )
         counters.framesSent += 1

@@ -1,4 +1,5 @@
 public import WiberBase
+public import WiberTime
 import WiberTopic
 
 /// Where one node of the configuration listens.
@@ -83,6 +84,8 @@ public struct NodeConfiguration: Sendable {
     public var diskReserve: UInt64?
     /// The most bytes that its data directory may hold; `nil`: as many as there are.
     public var diskQuota: UInt64?
+    /// How it treats its clock.
+    public var clock = ClockSettings()
     /// What it may remember.
     public var memory = MemoryLimits()
     /// Whether it has an archive, where what limits let go stays readable.
@@ -155,6 +158,8 @@ public struct NodeLimits: Sendable {
     public var halfLine = Instant.Span.seconds(60)
     /// Bytes of `MSG` lines to one connection a turn.
     public var deliveryBytesPerTurn = 256 << 10
+    /// Bytes that all event-time subscriptions hold together. One that exceeds this is disconnected.
+    public var reorderBytes = 512 << 20
     /// Bytes of one HISTORY reply.
     public var historyBytes = 8 << 20
     /// Messages of one HISTORY reply.

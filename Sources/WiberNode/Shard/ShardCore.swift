@@ -25,7 +25,8 @@ public final class ShardCore {
     var recoveredGroups: [GroupID: Recovery.Group] = [:]
     var random: RandomSource
     /// The clocks at the last event.
-    var time: ShardTime
+    var time: ShardTime { didSet { clock.read(time) } }
+    let clock: NodeClock
     let startedAt: Instant
     var store: LogStore
     var meta = MetaState()
@@ -212,6 +213,7 @@ public final class ShardCore {
         self.store = store
         self.digester = digester
         self.time = time
+        clock = NodeClock(settings: configuration.clock, time: time)
         startedAt = time.now
         random = RandomSource(seed: seed)
         dedupBudget = DedupBudget(limit: configuration.memory.ids, seed: seed)
@@ -228,6 +230,7 @@ public final class ShardCore {
         addConfiguredPeers()
         recover(recovery)
         nodesChanged()
+        updateClock()
     }
 
     /// Takes in one event; what follows from it comes out of ``endTurn(at:effects:)``.
@@ -262,6 +265,7 @@ public final class ShardCore {
             continueRewrite()
         case .diskFull(let job, let path): diskFull(job, path)
         case .diskSpace(let free, let size): diskSpace(free, of: size)
+        case .clockError(let error): clock.setKernelError(error)
         case .readCompleted(let token, let result): readCompleted(token, result)
         case .recoveryCompleted(let token, let result): recoveryCompleted(token, result)
         case .archiveCompleted(let token, let result): archiveCompleted(token, result)

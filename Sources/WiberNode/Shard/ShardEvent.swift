@@ -16,7 +16,7 @@ public struct ConnectionID: Hashable, Sendable, CustomStringConvertible {
 public struct ShardTime: Sendable {
     /// The monotonic clock: timeouts and intervals.
     public var now: Instant
-    /// The wall clock: what messages are stamped with; safety never depends on it.
+    /// The system clock, which is one input to cluster time. Safety never depends on it.
     public var wall: Timestamp
     /// Both clocks.
     public init(now: Instant, wall: Timestamp) {
@@ -54,6 +54,8 @@ public enum ShardEvent: Sendable {
     case diskFull(DiskJob, path: String)
     /// How many bytes of the file system of the data directory are free, and how many it has.
     case diskSpace(free: UInt64, of: UInt64)
+    /// The kernel's maximum error for the system clock; `nil` if the clock is not synchronized.
+    case clockError(Instant.Span?)
     /// A `.runRead` is done.
     indirect case readCompleted(token: UInt64, Result<[Chunk], LogError>)
     /// A `.runRecovery` is done.

@@ -10,7 +10,7 @@ extension ShardCore {
     /// All figures of this shard, in a fixed order.
     public func metrics() -> [Metric] {
         clientMetrics() + natsMetrics() + publishMetrics() + removalMetrics() + clusterMetrics()
-            + levelMetrics()
+            + levelMetrics() + timeStatus.metrics + clock.metrics
             + backupMetrics() + archiveMetrics() + queueMetrics()
             + topicMetrics()
             + logMetrics()

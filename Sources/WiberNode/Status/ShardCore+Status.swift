@@ -2,6 +2,7 @@ import WiberBase
 import WiberLog
 import WiberMeta
 import WiberRaft
+import WiberTime
 import WiberTopic
 import WiberWire
 
@@ -45,7 +46,7 @@ extension ShardCore {
     /// The JSON of `/api/cluster`.
     public func clusterJSON() -> [UInt8] {
         let nodes = presentPeers.map { peer in
-            ClusterStatus.Node(
+            var node = ClusterStatus.Node(
                 id: peer.address.name,
                 host: peer.address.host,
                 port: peer.address.port,
@@ -64,6 +65,10 @@ extension ShardCore {
                 wire: peer.id == selfID ? configuration.wire : peer.wire,
                 software: software(of: peer)
             )
+            let status = clock.status(of: peer.id, named: node.id)
+            node.clock = status.state
+            node.clockOffset = status.reading?.clusterOffset
+            return node
         }
         return ClusterStatus(
             cluster: configuration.cluster,

@@ -9,6 +9,7 @@ public struct BulkPublisher {
 
     private let topic: String
     private let input: Int32
+    private let eventTime: () -> String?
     private var pipeline: PublishPipeline
     private var buffer: [UInt8] = []
     private var offset = 0
@@ -18,7 +19,16 @@ public struct BulkPublisher {
     private var inputError: Int32?
 
     /// Publishes to `topic` what comes from the descriptor `input`, by default standard input.
-    public init(_ line: LineClient, topic: String, window: Int, input: Int32 = 0) {
+    ///
+    /// `eventTime` is called once for each message, and returns `nil` if it has no event time.
+    public init(
+        _ line: LineClient,
+        topic: String,
+        window: Int,
+        input: Int32 = 0,
+        eventTime: @escaping () -> String? = { nil }
+    ) {
+        self.eventTime = eventTime
         self.topic = topic
         self.input = input
         pipeline = PublishPipeline(line, window: window)
@@ -100,7 +110,8 @@ public struct BulkPublisher {
     private mutating func add(_ text: ArraySlice<UInt8>) {
         let text = text.last == UInt8(ascii: "\r") ? text.dropLast() : text
         guard !text.isEmpty else { return }
-        pipeline.add(Array("PUB \(topic) ".utf8) + text + [13, 10])
+        let command = eventTime().map { "PUBAT \(topic) \($0) " } ?? "PUB \(topic) "
+        pipeline.add(Array(command.utf8) + text + [13, 10])
     }
 
     /// Reads what the input has; its last line may lack an end.

@@ -2,7 +2,8 @@
 public struct Completion: Sendable {
     /// The commands of the line protocol; those that take something end in a space.
     public static let commands = [
-        "PING", "PUB ", "PUBID ", "SUB ", "UNSUB ", "HISTORY ", "TOPICS", "STATS ", "HELP", "QUIT",
+        "PING", "PUB ", "PUBID ", "PUBAT ", "SUB ", "UNSUB ", "HISTORY ", "TOPICS", "STATS ",
+        "HELP", "QUIT",
     ]
 
     /// The names of topics.

@@ -6,6 +6,12 @@ public struct StoredMessage: Decodable, Equatable, Sendable {
     public let sequence: UInt64
     /// When the leader accepted the message: RFC 3339 in UTC, with nine fractional digits.
     public let time: String
+    /// The Lamport clock's value when the leader accepted the message.
+    public let lamport: UInt64?
+    /// When the event happened according to its producer, in the format of ``time``.
+    public let eventTime: String?
+    /// Whether the message missed the reorder window; `nil` unless the subscription is ordered.
+    public let isLate: Bool?
     /// The subject that the message was published to.
     public let subject: String
     /// The ID used for deduplication, if the publisher set one.
@@ -18,7 +24,9 @@ public struct StoredMessage: Decodable, Equatable, Sendable {
     private let dataBase64: String?
 
     private enum CodingKeys: String, CodingKey {
-        case sequence, time, subject, id, headers, data
+        case sequence, time, lamport, subject, id, headers, data
+        case eventTime = "event_time"
+        case isLate = "late"
         case headersBase64 = "headers_base64"
         case dataBase64 = "data_base64"
     }
@@ -39,6 +47,9 @@ public struct StoredMessage: Decodable, Equatable, Sendable {
     /// The message as a JSON object, with the server's keys.
     public var fields: [String: Any] {
         var fields: [String: Any] = ["sequence": sequence, "time": time, "subject": subject]
+        if let lamport { fields["lamport"] = lamport }
+        if let eventTime { fields["event_time"] = eventTime }
+        if let isLate { fields["late"] = isLate }
         if let id { fields["id"] = id }
         if let headers { fields["headers"] = headers }
         if let headersBase64 { fields["headers_base64"] = headersBase64 }

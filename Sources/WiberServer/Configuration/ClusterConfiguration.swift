@@ -1,6 +1,7 @@
 public import Foundation
 public import WiberBase
 public import WiberNode
+public import WiberTime
 import Yams
 
 /// A cluster as its YAML file describes it; `config check` and `serve` read the same.
@@ -27,6 +28,8 @@ public struct ClusterConfiguration: Sendable {
     public var levelMax: FeatureLevel?
     /// How a node leaves in lame duck mode.
     public var lameDuck = LameDuckConfiguration()
+    /// How a node treats its clock.
+    public var clock = ClockSettings()
     /// The topics to create.
     public var topics: [TopicConfiguration] = []
     /// What is odd, as `file:line:column: …`.
@@ -175,6 +178,7 @@ public struct ClusterConfiguration: Sendable {
         node.diskReserve = diskReserve
         node.diskQuota = diskQuota
         node.memory = memory
+        node.clock = clock
         node.hasArchive = archiveDirectory != nil
         node.tags = tags[name] ?? []
         node.onlyJoins = onlyJoins

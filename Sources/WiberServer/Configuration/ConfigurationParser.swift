@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberTime
 import Yams
 
 /// From YAML nodes to a ``ClusterConfiguration``.
@@ -33,7 +34,7 @@ struct ConfigurationParser {
         configuration.levelMax = parseLevel(fields["feature_level_max"])
         configuration.archiveDirectory = parseArchive(fields["archive"])
         parseDurability(fields)
-        parseClock(fields["clock"])
+        configuration.clock = parseClock(fields["clock"])
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
         configuration.nodes = parseNodes(fields["nodes"], root)
         configuration.tags = tags
@@ -88,17 +89,27 @@ struct ConfigurationParser {
         }
     }
 
-    private mutating func parseClock(_ node: Node?) {
+    private mutating func parseClock(_ node: Node?) -> ClockSettings {
+        var clock = ClockSettings()
         guard let node,
             let fields = reader.fields(node, "clock", known: ["policy", "assumed_error"])
-        else { return }
-        _ = reader.choice(
-            fields["policy"],
-            "clock.policy",
-            among: ["observe", "protect", "strict"]
-        )
-        _ = reader.duration(fields["assumed_error"], "clock.assumed_error")
-        reader.warn(node, "`clock` has no effect in this version.")
+        else { return clock }
+        let names = ClockSettings.Policy.allCases.map(\.rawValue)
+        if let name = reader.choice(fields["policy"], "clock.policy", among: names),
+            let policy = ClockSettings.Policy(rawValue: name)
+        {
+            clock.policy = policy
+        }
+        if let error = reader.duration(fields["assumed_error"], "clock.assumed_error") {
+            clock.assumedError = Instant.Span(nanoseconds: error)
+            if error < 1_000 || clock.assumedError > .seconds(10) {
+                reader.error(
+                    fields["assumed_error"],
+                    "`clock.assumed_error` must be from 1us to 10s. The default is 10ms."
+                )
+            }
+        }
+        return clock
     }
 
     private mutating func parseLameDuck(_ node: Node?) -> LameDuckConfiguration {

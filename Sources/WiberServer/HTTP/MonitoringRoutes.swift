@@ -16,7 +16,7 @@ final class RequestCounts: Sendable {
     }
 }
 
-/// The pages that nats-server's monitoring tools read.
+/// The monitoring pages: those that nats-server's tools read, and `/timez`.
 struct MonitoringRoutes: Sendable {
     let host: ShardHost
     let requests: RequestCounts
@@ -28,6 +28,7 @@ struct MonitoringRoutes: Sendable {
             return .json(try await host.inspect { $0.varzJSON(facts) })
         }
         page("/routez", router) { _ in .json(try await host.inspect { $0.routezJSON() }) }
+        page("/timez", router) { _ in .json(try await host.inspect { $0.timeJSON() }) }
         page("/connz", router) { query in .json(try await host.inspect { $0.connzJSON(query) }) }
         page("/subsz", router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
     }

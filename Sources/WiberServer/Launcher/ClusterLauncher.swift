@@ -112,15 +112,11 @@ public final class ClusterLauncher: Sendable {
         let errors = Pipe()
         forwardProblems(of: node, errors)
         let child = try await spawner.run { [self] in
-            let process = Process()
-            process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
-            process.arguments = [
-                "serve", "--config", configurationPath, "--node", node, "--data", dataDirectory,
-                "--parent", "\(getpid())",
-            ]
-            process.standardInput = FileHandle.nullDevice
-            // A node's log is in its console.log; here is the place for the cluster's story.
-            process.standardOutput = FileHandle.nullDevice
+            let process = NodeProcess.make(
+                node,
+                configurationPath: configurationPath,
+                dataDirectory: dataDirectory
+            )
             process.standardError = errors
             process.terminationHandler = { [events] process in
                 events.continuation.yield(

@@ -23,6 +23,8 @@ public struct NodeRunner: Sendable {
     public var configurationPath: String?
     /// Warnings about the configuration file, which are logged after the first line.
     public var warnings: [String]
+    /// A deliberate error of the wall clock, for demos and tests.
+    public var clockOffset: ClockOffset?
 
     /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -35,7 +37,8 @@ public struct NodeRunner: Sendable {
         logFormat: LogFormat = .text,
         isVerbose: Bool = false,
         configurationPath: String? = nil,
-        warnings: [String] = []
+        warnings: [String] = [],
+        clockOffset: ClockOffset? = nil
     ) {
         self.configuration = configuration
         self.directory = directory
@@ -44,6 +47,7 @@ public struct NodeRunner: Sendable {
         self.isVerbose = isVerbose
         self.configurationPath = configurationPath
         self.warnings = warnings
+        self.clockOffset = clockOffset
     }
 
     /// Opens the data, listens, and serves until SIGTERM or SIGINT, or SIGUSR2 for lame duck mode.
@@ -116,7 +120,15 @@ public struct NodeRunner: Sendable {
         for warning in warnings {
             logger.warning("check the configuration", metadata: ["what": "\(warning)"])
         }
+        if let clockOffset {
+            logger.warning(
+                "the clock is shifted by WIBER_CLOCK_OFFSET, which is only for demos and tests",
+                metadata: ["offset": "\(clockOffset.text)"]
+            )
+        }
     }
+
+    private var clock: SystemClock { SystemClock(offsetNanoseconds: clockOffset?.nanoseconds ?? 0) }
 
     private static func absolute(_ path: String) -> String {
         guard let resolved = realpath(path, nil) else { return path }
@@ -152,6 +164,7 @@ public struct NodeRunner: Sendable {
             disk: data.disk,
             archive: archive.map { DirectoryArchive($0) },
             clientsMax: clientsMax,
+            clock: clock,
             callbacks: ShardHost.Callbacks(
                 trace: { logger.log($0) },
                 tracesConnections: isVerbose,
@@ -188,7 +201,7 @@ public struct NodeRunner: Sendable {
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
             seed: random.next(),
-            time: ShardHost.time
+            time: clock.time
         )
     }
 

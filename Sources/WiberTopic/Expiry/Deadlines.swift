@@ -1,19 +1,26 @@
 import WiberBase
 
-/// When messages leave that have a time to live, the earliest first: a binary heap.
+/// When messages leave that have a time to live, the earliest first.
 ///
 /// It knows what was appended; who owns it says which messages are gone. What the leader has decided to
 /// let go is kept aside until it is gone for good, and comes back if the decision is given up.
 struct Deadlines {
-    struct Entry: Equatable {
+    struct Entry: Comparable {
         /// The message goes once log time is past this.
         var time: Timestamp
         var sequence: Sequence
         /// The size of its body, in bytes.
         var length: UInt32
+        /// Its time to live in seconds, rounded up, which fits the struct's padding.
+        fileprivate var seconds: UInt32
 
-        fileprivate func isBefore(_ other: Entry) -> Bool {
-            time == other.time ? sequence < other.sequence : time < other.time
+        /// The message's timestamp, or up to a second earlier.
+        var stamp: Timestamp {
+            Timestamp(time.rawValue - min(time.rawValue, UInt64(seconds) * 1_000_000_000))
+        }
+
+        static func < (left: Entry, right: Entry) -> Bool {
+            left.time == right.time ? left.sequence < right.sequence : left.time < right.time
         }
     }
 
@@ -24,7 +31,9 @@ struct Deadlines {
 
     /// The message that comes next; what is before it is here, from where this began.
     private(set) var next: Sequence
-    private var waiting: [Entry] = []
+    private var waiting = Heap<Entry>()
+    /// Due by the topic's newest time, but stored before a clock step and not due by their own.
+    private var postponed = Heap<Entry>()
     /// Due, and kept by the topic's floor.
     private var held: [Entry] = []
     /// Due, and on their way out.
@@ -35,7 +44,7 @@ struct Deadlines {
     init(from start: Sequence) { next = start }
 
     /// The messages that are known to have an end.
-    var count: Int { waiting.count + held.count + decided.count }
+    var count: Int { waiting.count + postponed.count + held.count + decided.count }
     /// The memory in use, about, in bytes.
     var byteCount: Int { count * Self.entrySize }
 
@@ -48,8 +57,14 @@ struct Deadlines {
         next = sequence.next
         guard let life else { return }
         let (end, isOver) = time.rawValue.addingReportingOverflow(life)
-        let entry = Entry(time: Timestamp(isOver ? .max : end), sequence: sequence, length: length)
-        insert(entry)
+        waiting.insert(
+            Entry(
+                time: Timestamp(isOver ? .max : end),
+                sequence: sequence,
+                length: length,
+                seconds: UInt32(clamping: life / 1_000_000_000 + min(1, life % 1_000_000_000))
+            )
+        )
     }
 
     /// There are no messages before `sequence` that are not here and have an end.
@@ -65,10 +80,17 @@ struct Deadlines {
 
     // MARK: What is due
 
-    /// Takes out the earliest message that was due before `time`.
-    mutating func popDue(before time: Timestamp) -> Entry? {
-        guard let first = waiting.first, first.time < time else { return nil }
-        return popFirst()
+    /// Takes out a message that was due before `time`, and also by the time that it ages against.
+    mutating func popDue(before time: Timestamp, agingTime: (Timestamp) -> Timestamp) -> Entry? {
+        if let first = postponed.first, first.time < agingTime(first.stamp) {
+            return postponed.popFirst()
+        }
+        while let first = waiting.first, first.time < time {
+            waiting.popFirst()
+            if first.time < agingTime(first.stamp) { return first }
+            postponed.insert(first)
+        }
+        return nil
     }
 
     /// A message that is due stays, as long as the floor is where it is.
@@ -78,7 +100,7 @@ struct Deadlines {
     mutating func release() {
         let entries = held
         held = []
-        for entry in entries { insert(entry) }
+        for entry in entries { waiting.insert(entry) }
     }
 
     /// A message that is due goes, as soon as the log says so.
@@ -86,53 +108,22 @@ struct Deadlines {
 
     /// What was decided and is not gone is due again.
     mutating func giveUp() {
-        while let entry = decided.popFirst() { insert(entry) }
-        if Mutant.deadlinesForgotten.isOn { waiting.removeAll() }
+        while let entry = decided.popFirst() { waiting.insert(entry) }
+        if Mutant.deadlinesForgotten.isOn { waiting = Heap() }
     }
 
     /// Forgets messages that are gone for good: those that come first, and all once there are many.
     mutating func prune(_ isGone: (Sequence) -> Bool) {
         while let entry = decided.first, isGone(entry.sequence) { decided.popFirst() }
-        while let entry = waiting.first, isGone(entry.sequence) { _ = popFirst() }
-        guard waiting.count + held.count > max(Self.lookMin, 2 * countAtLook) else { return }
+        while let entry = waiting.first, isGone(entry.sequence) { waiting.popFirst() }
+        guard count - decided.count > max(Self.lookMin, 2 * countAtLook) else { return }
         held.removeAll { isGone($0.sequence) }
         keep { !isGone($0.sequence) }
-        countAtLook = waiting.count + held.count
+        countAtLook = count - decided.count
     }
-
-    // MARK: The heap
 
     private mutating func keep(_ isKept: (Entry) -> Bool) {
         waiting.removeAll { !isKept($0) }
-        for place in (0..<waiting.count / 2).reversed() { sink(from: place) }
-    }
-
-    private mutating func insert(_ entry: Entry) {
-        waiting.append(entry)
-        var place = waiting.count - 1
-        while place > 0, entry.isBefore(waiting[(place - 1) / 2]) {
-            waiting.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
-        }
-    }
-
-    private mutating func popFirst() -> Entry? {
-        guard let first = waiting.first, let last = waiting.popLast() else { return nil }
-        if !waiting.isEmpty {
-            waiting[0] = last
-            sink(from: 0)
-        }
-        return first
-    }
-
-    private mutating func sink(from start: Int) {
-        var place = start
-        while 2 * place + 1 < waiting.count {
-            var child = 2 * place + 1
-            if child + 1 < waiting.count, waiting[child + 1].isBefore(waiting[child]) { child += 1 }
-            guard waiting[child].isBefore(waiting[place]) else { return }
-            waiting.swapAt(place, child)
-            place = child
-        }
+        postponed.removeAll { !isKept($0) }
     }
 }

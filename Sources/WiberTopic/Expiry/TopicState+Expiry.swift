@@ -23,12 +23,18 @@ extension TopicState {
     /// One that is as old as it may be stays. Those that are decided before all are known are right,
     /// too: a message's end depends on nothing else.
     ///
+    /// After a clock step, older messages age against an earlier time. `agingTime` returns that time
+    /// for a timestamp.
+    ///
     /// - Returns: how many go.
-    public mutating func expireMessages(at time: Timestamp) -> Int {
+    public mutating func expireMessages(
+        at time: Timestamp,
+        agingTime: (Timestamp) -> Timestamp = { _ in Timestamp(.max) }
+    ) -> Int {
         guard wantsDeadlines, !limitsWait, deadlines != nil else { return 0 }
         var count = 0
         while removals.queueCount < Self.removalQueueMax,
-            let entry = deadlines?.popDue(before: time)
+            let entry = deadlines?.popDue(before: time, agingTime: agingTime)
         {
             if isRemoved(entry.sequence) { continue }
             if entry.sequence >= floor, !Mutant.floorIgnored.isOn {

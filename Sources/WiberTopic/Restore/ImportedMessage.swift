@@ -6,13 +6,16 @@ public struct ImportedMessage: Equatable, Sendable {
     public var sequence: Sequence
     /// Its log time.
     public var time: Timestamp
+    /// Its Lamport value.
+    public var lamport: UInt64
     /// An encoded ``MessageBody``.
     public var body: ArraySlice<UInt8>
 
     /// A message.
-    public init(sequence: Sequence, time: Timestamp, body: ArraySlice<UInt8>) {
+    public init(sequence: Sequence, time: Timestamp, lamport: UInt64, body: ArraySlice<UInt8>) {
         self.sequence = sequence
         self.time = time
+        self.lamport = lamport
         self.body = body
     }
 }

@@ -45,6 +45,7 @@ extension TopicState {
         }
         var open = chunk
         header.baseSequence = first.sequence
+        header.baseLamport = first.lamport
         header.liveMessages &+= UInt64(open.count)
         header.liveBytes &+= bytes
         let count = open.count
@@ -120,7 +121,7 @@ extension TopicState {
                 guard message.sequence > last.sequence, message.time > last.time else {
                     throw .outOfOrder(message.sequence)
                 }
-                guard message.sequence == last.sequence.next,
+                guard message.sequence == last.sequence.next, message.lamport == last.lamport &+ 1,
                     chunk.fits(length: message.body.count, time: message.time)
                 else { break }
             }

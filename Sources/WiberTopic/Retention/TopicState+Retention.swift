@@ -53,7 +53,7 @@ extension TopicState {
         let before = header.firstSequence
         let removals = takeRemovals(&header, most: ChunkHeader.removalsMax)
         trim(&header, next: tail.nextSequence, expiry: expiry)
-        guard header.firstSequence > before || !removals.isEmpty || areIDsDue(expiry) else {
+        guard header.firstSequence > before || !removals.isEmpty || areIDsDue(wall) else {
             return nil
         }
         idsAreShort = false
@@ -140,10 +140,10 @@ extension TopicState {
 
     /// Whether moving log time forward is worth an entry: the last id of an idle topic has expired,
     /// or one had to be refused and others can go.
-    private func areIDsDue(_ expiry: Timestamp) -> Bool {
+    private func areIDsDue(_ time: Timestamp) -> Bool {
         let oldest = idsAreShort ? dedup.firstTime : dedup.lastTime
         // While limits wait none would go, and each entry would ask for the next one.
         guard let oldest, !limitsWait else { return false }
-        return oldest < windowStart(expiry)
+        return oldest < windowStart(time)
     }
 }

@@ -16,6 +16,8 @@ public struct Tail: Equatable, Sendable {
     public var liveBytes: UInt64 = 0
     /// The last chunk's checksum.
     public var checksum: UInt32 = 0
+    /// Whether a message with an event time has no `time` entry after it yet.
+    public var awaitsTimeEntry = false
 
     /// Before the first chunk.
     public init() {}
@@ -31,5 +33,6 @@ public struct Tail: Equatable, Sendable {
         liveMessages = header.liveMessages
         liveBytes = header.liveBytes
         checksum = header.checksum
+        awaitsTimeEntry = header.awaitsTimeEntry
     }
 }

@@ -136,11 +136,18 @@ extension TopicState {
 
     /// Closes the open chunk; the header says what the topic is after it, retention included.
     ///
-    /// Messages that are older than the retention's age at the time `expiry` go.
+    /// Messages that are older than the retention's age at the time `expiry` go. The first
+    /// message's Lamport value is at least `lamport`.
     ///
     /// - Precondition: the open chunk has a message, and `entry` comes right after the log.
-    public mutating func seal(group: GroupID, entry: EntryID, expiry: Timestamp) -> Chunk {
+    public mutating func seal(
+        group: GroupID,
+        entry: EntryID,
+        expiry: Timestamp,
+        lamport: UInt64 = 0
+    ) -> Chunk {
         var header = header(group: group, entry: entry)
+        header.baseLamport = max(header.baseLamport, lamport)
         header.liveMessages &+= UInt64(builder.count)
         header.liveBytes &+= openBytes
         if let (sequence, bytesBefore) = openRollup {
@@ -168,6 +175,7 @@ extension TopicState {
     ) -> Chunk {
         var header = header(group: group, entry: entry)
         header.kind = kind
+        if kind == .time { header.awaitsTimeEntry = false }
         let mayMove = builder.isEmpty && !configuration.isRestoring
         header.baseTime = mayMove ? max(wall, tail.lastTime.next) : tail.lastTime
         return Chunk.control(header, bytes: bytes)
@@ -184,6 +192,7 @@ extension TopicState {
         header.firstSequence = tail.firstSequence
         header.liveBytes = tail.liveBytes
         header.liveMessages = tail.liveMessages
+        header.awaitsTimeEntry = tail.awaitsTimeEntry
         return header
     }
 }

@@ -10,6 +10,7 @@ extension TopicState {
         rememberIDs(chunk, digester)
         tail = Tail(after: chunk.header, lastTime: max(tail.lastTime, chunk.lastTime))
         followLastID(chunk)
+        followEventTimes(chunk)
         removals.appended(chunk)
         if chunk.header.removalCount > 0, chunk.header.kind == .trim { index?.goneFromWithin() }
         feedIndex(chunk)
@@ -22,6 +23,7 @@ extension TopicState {
         tail = Tail(after: chunk.header, lastTime: max(tail.lastTime, chunk.lastTime))
         committed = tail
         followLastID(chunk)
+        lastEventStamp = nil  // A start does not read every chunk.
         removals.recovered(chunk)
         unfinishedRollups.committed(chunk.header)
         dedup.expire(before: windowStart(committed.lastTime))
@@ -38,6 +40,7 @@ extension TopicState {
         removals.truncated(from: index)
         tail = last.map { Tail(after: $0.header, lastTime: $0.lastTime) } ?? Tail()
         truncateLastID(last)
+        lastEventStamp = nil
         deadlines?.truncate(from: tail.nextSequence)
         noteDeadlineMemory()
         self.index?.truncate(from: tail.nextSequence)
@@ -96,6 +99,11 @@ extension TopicState {
         case .id: body.id.map(digester)
         case .content: digester(body.payload)
         }
+    }
+
+    private mutating func followEventTimes(_ chunk: Chunk) {
+        guard chunk.header.awaitsTimeEntry else { return }
+        if chunk.header.hasEventTimes || lastEventStamp == nil { lastEventStamp = chunk.lastTime }
     }
 
     private mutating func rememberIDs(_ chunk: Chunk, _ digester: Digester) {

@@ -3,7 +3,7 @@ import WiberSubject
 
 /// A topic as its log makes it: the same on every replica that has the same log.
 ///
-/// Nothing here is stored anywhere else. The leader decides in ``seal(group:entry:expiry:)`` what the
+/// Nothing here is stored anywhere else. The leader decides in ``seal(group:entry:expiry:lamport:)`` what the
 /// statistics are after a chunk, and writes them into its header; followers adopt them.
 ///
 /// 1. A message's sequence and time are decided when it is admitted, before it is in the log.
@@ -60,6 +60,8 @@ public struct TopicState {
     /// The subject of messages without one.
     let nameBytes: [UInt8]
     var rate = RateMeter()
+    /// Not earlier than the timestamp of the last message with an event time; `nil` if not known.
+    var lastEventStamp: Timestamp?
 
     /// An empty topic.
     ///
@@ -133,6 +135,14 @@ public struct TopicState {
     public var liveBytes: UInt64 { committed.liveBytes }
     /// The last message's time, or that of a later entry.
     public var lastTime: Timestamp { committed.lastTime }
+    /// The newest timestamp that was given, including the open chunk.
+    public var newestTime: Timestamp { openTime }
+    /// The timestamp of the message that limits would delete next, if it is loaded.
+    public var frontTime: Timestamp? { front.first?.time }
+    /// Since when the topic waits for a `time` entry; `nil` if it needs none.
+    public var awaitsTimeEntrySince: Timestamp? {
+        tail.awaitsTimeEntry ? lastEventStamp ?? tail.lastTime : nil
+    }
     /// The first message's time, if it is at hand.
     public var firstTime: Timestamp? {
         front.first.flatMap { $0.sequence == committed.firstSequence ? $0.time : nil }

@@ -80,6 +80,10 @@ public struct Beat: Sendable, Equatable {
     public var echo: UInt64
     /// How long ago that was, in nanoseconds.
     public var echoAge: UInt64
+    /// The maximum error of the sender's wall clock, in nanoseconds.
+    public var clockError: UInt64 = 0
+    /// The sender's cluster time; zero if no majority has confirmed it.
+    public var clusterTime = Timestamp.zero
     /// A beat.
     public init(
         incarnation: UInt64,
@@ -176,6 +180,14 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case quotaOfMessages = 50
     /// Not stored: the topic would have more bytes than its quota.
     case quotaOfBytes = 51
+    /// Not stored: `Wiber-Event-Time` is not a time.
+    case eventTimeInvalid = 60
+    /// Not stored: `Wiber-After` is not a number, or is too far ahead.
+    case afterInvalid = 61
+    /// Not stored: `Wiber-Lamport` is not a number, or is too large.
+    case lamportInvalid = 62
+    /// Not stored: the clock policy is strict, and the clocks do not agree.
+    case clockUntrusted = 63
 }
 
 /// Consecutive publishes of a batch that got consecutive sequences.
@@ -186,11 +198,15 @@ public struct ForwardRun: Sendable, Equatable {
     public var count: UInt32
     /// What became of them.
     public var outcome: PublishOutcome
+    /// The clocks of a single message whose publisher asked for them.
+    public var stamp: LogicalTime?
     /// A run.
-    public init(first: Sequence, count: UInt32, outcome: PublishOutcome) {
+    public init(first: Sequence, count: UInt32, outcome: PublishOutcome, stamp: LogicalTime? = nil)
+    {
         self.first = first
         self.count = count
         self.outcome = outcome
+        self.stamp = stamp
     }
 }
 

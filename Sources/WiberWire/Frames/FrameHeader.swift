@@ -10,8 +10,13 @@ import WiberBase
 ///     8     4     sequence  counts the frames of a lane
 ///     12    4     body      CRC-32C of the body
 ///     16    4     checksum  CRC-32C of bytes 0 ..< 16; checked before the length is used
+///
+/// Except in greetings, the body ends with the sender's hybrid logical clock and Lamport clock,
+/// 8 bytes each.
 struct FrameHeader {
     static let size = 20
+    /// The size of the logical clocks at the end of a body, in bytes.
+    static let stampSize = 16
     /// Where the body's checksum stands.
     static let bodyChecksumOffset = 12
     /// Where the header's own checksum stands, and what it covers ends.
@@ -23,6 +28,9 @@ struct FrameHeader {
     var kind: FrameKind
     var sequence: UInt32
     var bodyChecksum: UInt32
+
+    /// The size of the body without the logical clocks, in bytes.
+    var contentLength: Int { Int(length) - (kind.isGreeting ? 0 : Self.stampSize) }
 
     /// Reads a header; `agreed` is the version that the lane has.
     static func decode(
@@ -47,6 +55,9 @@ struct FrameHeader {
             throw .invalid(field: "version", value: UInt64(version))
         }
         guard let kind else { throw .invalid(field: "kind", value: UInt64(number)) }
+        guard kind.isGreeting || length >= stampSize else {
+            throw .invalid(field: "length", value: UInt64(length))
+        }
         return FrameHeader(
             length: length,
             kind: kind,

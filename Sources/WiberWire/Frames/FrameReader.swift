@@ -9,6 +9,8 @@ public struct FrameReader: Sendable {
     public var version = WireVersions.supported.highest
     /// What is wrong with the lane; `nil` while it is sound.
     public private(set) var damage: CodecError?
+    /// The highest logical clocks in the frames that the last ``read(_:into:)`` completed.
+    public private(set) var stamp = LogicalTime.zero
 
     /// At the start of a lane.
     public init() {}
@@ -28,8 +30,10 @@ public struct FrameReader: Sendable {
     ///   trusted, so nothing more is ever read.
     public mutating func read(_ bytes: UnsafeRawBufferPointer, into frames: inout [Frame]) -> Bool {
         guard damage == nil else { return false }
+        var stamp = LogicalTime.zero
+        defer { self.stamp = stamp }
         do {
-            try append(bytes, into: &frames)
+            try append(bytes, into: &frames, &stamp)
             return true
         } catch {
             damage = error
@@ -40,17 +44,18 @@ public struct FrameReader: Sendable {
 
     private mutating func append(
         _ bytes: UnsafeRawBufferPointer,
-        into frames: inout [Frame]
+        into frames: inout [Frame],
+        _ stamp: inout LogicalTime
     ) throws(CodecError) {
         if rest.isEmpty {
-            let used = try Self.parse(bytes, version, into: &frames)
+            let used = try Self.parse(bytes, version, into: &frames, &stamp)
             rest.append(contentsOf: bytes[used...])
             return
         }
         rest.append(contentsOf: bytes)
         let version = version
         let used = try rest.withUnsafeBufferPointer { bytes throws(CodecError) in
-            try Self.parse(UnsafeRawBufferPointer(bytes), version, into: &frames)
+            try Self.parse(UnsafeRawBufferPointer(bytes), version, into: &frames, &stamp)
         }
         if used == rest.count {
             rest.removeAll(keepingCapacity: rest.capacity <= 256 << 10)
@@ -63,7 +68,8 @@ public struct FrameReader: Sendable {
     private static func parse(
         _ bytes: UnsafeRawBufferPointer,
         _ version: UInt8,
-        into frames: inout [Frame]
+        into frames: inout [Frame],
+        _ stamp: inout LogicalTime
     ) throws(CodecError) -> Int {
         var offset = 0
         while bytes.count - offset >= FrameHeader.size {
@@ -75,7 +81,12 @@ public struct FrameReader: Sendable {
             guard CRC32C.checksum(body) == header.bodyChecksum else {
                 throw .checksumMismatch(field: "frame")
             }
-            frames.append(try decode(header.kind, body))
+            let content = UnsafeRawBufferPointer(rebasing: body[..<header.contentLength])
+            frames.append(try decode(header.kind, content))
+            if !header.kind.isGreeting {
+                var reader = ByteReader(body, at: header.contentLength)
+                stamp.merge(try logicalTime(&reader))
+            }
             offset += length
         }
         return offset
@@ -158,7 +169,7 @@ public struct FrameReader: Sendable {
         guard let formation = Beat.Formation(rawValue: code) else {
             throw .invalid(field: "formation", value: UInt64(code))
         }
-        return Beat(
+        var beat = Beat(
             incarnation: incarnation,
             sentAt: sentAt,
             wall: wall,
@@ -168,6 +179,13 @@ public struct FrameReader: Sendable {
             echo: try reader.integer(),
             echoAge: try reader.integer()
         )
+        beat.clockError = try reader.integer()
+        beat.clusterTime = try reader.identifier()
+        return beat
+    }
+
+    private static func logicalTime(_ reader: inout ByteReader) throws(CodecError) -> LogicalTime {
+        LogicalTime(hlc: try reader.identifier(), lamport: try reader.integer())
     }
 
     private static func forwardReply(
@@ -194,7 +212,11 @@ public struct FrameReader: Sendable {
             guard let outcome = PublishOutcome(rawValue: code) else {
                 throw .invalid(field: "outcome", value: UInt64(code))
             }
-            runs.append(ForwardRun(first: first, count: count, outcome: outcome))
+            let stamp = try reader.integer(UInt8.self) == 0 ? nil : try logicalTime(&reader)
+            guard stamp == nil || count == 1 else {
+                throw .invalid(field: "count", value: UInt64(count))
+            }
+            runs.append(ForwardRun(first: first, count: count, outcome: outcome, stamp: stamp))
         }
         return ForwardReply(request: request, status: status, text: text, runs: runs)
     }

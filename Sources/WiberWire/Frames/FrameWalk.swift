@@ -32,7 +32,8 @@ package enum FrameWalk {
             else { return }
             let end = offset + FrameHeader.size + Int(header.length)
             guard end <= bytes.count else { return }
-            visit(kind(header.kind), offset..<end, offset + FrameHeader.size..<end)
+            let body = offset + FrameHeader.size
+            visit(kind(header.kind), offset..<end, body..<body + header.contentLength)
             offset = end
         }
     }

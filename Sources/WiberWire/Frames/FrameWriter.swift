@@ -8,10 +8,13 @@ public enum FrameWriter {
         _ frame: Frame,
         sequence: UInt32,
         version: UInt8 = WireVersions.supported.highest,
+        stamp: LogicalTime = .zero,
         into bytes: inout [UInt8]
     ) {
-        let start = begin(kind(of: frame), sequence, version, &bytes)
+        let kind = kind(of: frame)
+        let start = begin(kind, sequence, version, &bytes)
         body(of: frame, into: &bytes)
+        if !kind.isGreeting { write(stamp, &bytes) }
         end(start, &bytes)
     }
 
@@ -29,12 +32,14 @@ public enum FrameWriter {
         chunks: [Chunk],
         sequence: UInt32,
         version: UInt8 = WireVersions.supported.highest,
+        stamp: LogicalTime = .zero,
         into bytes: inout [UInt8]
     ) {
         let start = begin(.raft, sequence, version, &bytes)
         bytes.appendInteger(group.rawValue)
         bytes += message
         for chunk in chunks { bytes += chunk.bytes }
+        write(stamp, &bytes)
         end(start, &bytes)
     }
 
@@ -45,7 +50,7 @@ public enum FrameWriter {
         _ bytes: inout [UInt8]
     ) -> Int {
         let start = bytes.count
-        if start == 0 { bytes.reserveCapacity(224) }  // Most turns say no more to a node.
+        if start == 0 { bytes.reserveCapacity(256) }  // Most turns say no more to a node.
         bytes.appendInteger(UInt32(0))
         bytes.append(kind.rawValue)
         bytes.append(kind.isGreeting && version > 4 ? WireVersions.greeting : version)
@@ -160,6 +165,13 @@ public enum FrameWriter {
         bytes.appendInteger(beat.level.rawValue)
         bytes.appendInteger(beat.echo)
         bytes.appendInteger(beat.echoAge)
+        bytes.appendInteger(beat.clockError)
+        bytes.appendInteger(beat.clusterTime.rawValue)
+    }
+
+    private static func write(_ stamp: LogicalTime, _ bytes: inout [UInt8]) {
+        bytes.appendInteger(stamp.hlc.rawValue)
+        bytes.appendInteger(stamp.lamport)
     }
 
     private static func write(_ reply: ForwardReply, _ bytes: inout [UInt8]) {
@@ -171,6 +183,8 @@ public enum FrameWriter {
             bytes.appendInteger(run.first.rawValue)
             bytes.appendInteger(run.count)
             bytes.append(run.outcome.rawValue)
+            bytes.append(run.stamp == nil ? 0 : 1)
+            if let stamp = run.stamp { write(stamp, &bytes) }
         }
     }
 }

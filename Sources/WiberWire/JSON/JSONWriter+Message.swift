@@ -5,11 +5,15 @@ extension JSONWriter {
     /// Writes a message, as a value.
     ///
     /// `subject` is that of messages without one. What is no text is written as base64, as
-    /// `headers_base64` and `data_base64`; a subject is written as far as it is text.
-    public mutating func object(_ message: Message, subject: String) {
+    /// `headers_base64` and `data_base64`; a subject is written as far as it is text. `isLate` is
+    /// given only in event-time order.
+    public mutating func object(_ message: Message, subject: String, isLate: Bool? = nil) {
         object { json in
             json.field("sequence", message.sequence.rawValue)
             json.field("time", message.time)
+            json.field("lamport", message.lamport)
+            if let eventTime = message.body.eventTime { json.field("event_time", eventTime) }
+            if let isLate { json.field("late", isLate) }
             json.key("subject")
             if let subject = message.body.subject, UTF8Check.isValid(subject) {
                 json.string(subject)

@@ -72,9 +72,10 @@ public struct JSONWriter: Sendable {
     }
 
     /// Writes a field with three digits after the point.
-    public mutating func field(_ name: String, thousandths: UInt64) {
+    public mutating func field(_ name: String, thousandths: UInt64, isNegative: Bool = false) {
         key(name)
         value { writer in
+            if isNegative, thousandths > 0 { writer.bytes.append(UInt8(ascii: "-")) }
             writer.bytes.appendDecimal(thousandths / 1_000)
             writer.bytes.append(UInt8(ascii: "."))
             let rest = thousandths % 1_000
@@ -82,6 +83,13 @@ public struct JSONWriter: Sendable {
                 writer.bytes.append(UInt8(ascii: "0") + UInt8(digit))
             }
         }
+    }
+
+    /// Writes a signed number of nanoseconds as milliseconds with three decimals, or null.
+    public mutating func field(_ name: String, millisecondsOf nanoseconds: Int64?) {
+        guard let nanoseconds else { return field(name, String?.none) }
+        let microseconds = (nanoseconds.magnitude + 500) / 1_000
+        field(name, thousandths: microseconds, isNegative: nanoseconds < 0)
     }
 
     /// Writes a time field, as RFC 3339 in UTC.

@@ -8,6 +8,12 @@ public enum LineErrorCode: String, Sendable, CaseIterable {
     case badNumber = "BAD_NUMBER"
     /// A topic's name, a subject or a message id has characters that it cannot have.
     case badName = "BAD_NAME"
+    /// An event time or a logical clock value cannot be read, or is implausible.
+    case badTime = "BAD_TIME"
+    /// The window of an event-time subscription is not a duration in the allowed range.
+    case badWindow = "BAD_WINDOW"
+    /// The clock policy is strict, and the clocks do not agree; nothing was stored.
+    case clock = "CLOCK"
     /// A line, or what stands before its text, is too long.
     case tooLong = "TOO_LONG"
     /// A line did not end in time.

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberTime
 
 /// Takes one line apart; nothing is copied.
 struct LineParser {
@@ -18,8 +19,9 @@ struct LineParser {
             packed = packed << 8 | UInt64(isLower ? byte - 32 : byte)
         }
         switch packed {
-        case 0x50_5542: return try publish(hasID: false)  // PUB
-        case 0x50_5542_4944: return try publish(hasID: true)  // PUBID
+        case 0x50_5542: return try publish(.plain)  // PUB
+        case 0x50_5542_4944: return try publish(.withID)  // PUBID
+        case 0x50_5542_4154: return try publish(.withEventTime)  // PUBAT
         default: return try parseControl(packed, command)
         }
     }
@@ -48,8 +50,15 @@ struct LineParser {
 
     // MARK: Commands
 
-    private mutating func publish(hasID: Bool) throws(LineError) -> LineRequest {
-        let usage = hasID ? "PUBID <topic> <id> <text>" : "PUB <topic> <text>"
+    /// The publish commands, with their usage.
+    private enum PublishForm: String {
+        case plain = "PUB <topic> <text>"
+        case withID = "PUBID <topic> <id> <text>"
+        case withEventTime = "PUBAT <topic> <time> <text>"
+    }
+
+    private mutating func publish(_ form: PublishForm) throws(LineError) -> LineRequest {
+        let usage = form.rawValue
         let topic = word()
         let isSubject = try check(name: topic, usage)
         var request = PublishRequest(
@@ -58,7 +67,12 @@ struct LineParser {
             id: nil,
             payload: line
         )
-        if hasID {
+        if form == .withEventTime {
+            let time = word()
+            guard !time.isEmpty else { throw arguments(usage) }
+            request.eventTime = time.count > 64 ? nil : Timestamp(eventTime: text(time))
+            guard request.eventTime != nil else { throw Self.badTime }
+        } else if form == .withID {
             let id = word()
             guard !id.isEmpty else { throw arguments(usage) }
             guard id.count <= LineLimits.idLengthMax else {
@@ -84,16 +98,40 @@ struct LineParser {
     }
 
     private mutating func subscribe() throws(LineError) -> LineRequest {
-        let usage = "SUB <topic> [from] [JSON]"
+        let usage = "SUB <topic> [from] [ORDER <window> [DROP] [CURSOR <cursor>]] [JSON]"
         let topic = word()
         try checkControl()
         _ = try check(name: topic, usage)
-        var isJSON = take("JSON")
-        let from = isJSON ? nil : try optionalNumber("from")
-        isJSON = isJSON || take("JSON")
+        var options = SubscribeOptions(from: nil, format: .text)
+        if !isNext("JSON"), !isNext("ORDER") {
+            options.from = try optionalNumber("from").map { Sequence($0) }
+        }
+        if take("JSON") { options.format = .json }
+        if take("ORDER") { options.order = try order() }
+        if options.format == .text, take("JSON") { options.format = .json }
         try end(usage)
-        let start = from.map { Sequence($0) }
-        return .subscribe(topic, SubscribeOptions(from: start, format: isJSON ? .json : .text))
+        return .subscribe(topic, options)
+    }
+
+    private mutating func order() throws(LineError) -> SubscribeOptions.Order {
+        guard let window = DurationText.parse(word()), ReorderWindow.range.contains(window) else {
+            throw LineError(
+                code: .badWindow,
+                text: "Invalid window: use a duration from 1ms to 1h, such as ORDER 250ms."
+            )
+        }
+        var order = SubscribeOptions.Order(window: window)
+        order.dropsLate = take("DROP")
+        order.wantsCursors = take("CURSOR")
+        guard order.wantsCursors, !take("-") else { return order }
+        order.cursor = ReorderCursor(text(word()))
+        guard order.cursor != nil else {
+            throw LineError(
+                code: .badArguments,
+                text: "Invalid cursor: use - or the value from the last CURSOR line."
+            )
+        }
+        return order
     }
 
     private mutating func history() throws(LineError) -> LineRequest {
@@ -154,6 +192,15 @@ struct LineParser {
         return false
     }
 
+    private func isNext(_ keyword: String) -> Bool {
+        var copy = self
+        return copy.take(keyword)
+    }
+
+    private func text(_ word: UnsafeRawBufferPointer) -> String {
+        String(decoding: word, as: UTF8.self)
+    }
+
     private func checkControl() throws(LineError) {
         guard line.count <= LineLimits.controlLengthMax else {
             throw LineError(code: .tooLong, text: "The request exceeds 4 KiB.")
@@ -208,6 +255,12 @@ struct LineParser {
     private static let badID = LineError(
         code: .badName,
         text: "Invalid message ID: use UTF-8 text without control characters."
+    )
+
+    private static let badTime = LineError(
+        code: .badTime,
+        text: "Invalid event time: use RFC 3339, such as 2026-01-31T12:00:00.250Z, or"
+            + " nanoseconds since 1970. The message was not stored."
     )
 
     /// Far above every sequence, far below what could overflow.

@@ -1,12 +1,13 @@
 public import WiberBase
+public import WiberTime
 
 /// A request of the line protocol; byte ranges are borrowed from the line.
 public enum LineRequest {
     /// `PING`
     case ping
-    /// `PUB <topic> <text>` and `PUBID <topic> <id> <text>`
+    /// `PUB <topic> <text>`, `PUBID <topic> <id> <text>` and `PUBAT <topic> <time> <text>`
     case publish(PublishRequest)
-    /// `SUB <topic> [from] [JSON]`
+    /// `SUB <topic> [from] [ORDER <window> [DROP] [CURSOR <cursor>]] [JSON]`
     case subscribe(UnsafeRawBufferPointer, SubscribeOptions)
     /// `UNSUB <topic>`
     case unsubscribe(UnsafeRawBufferPointer)
@@ -36,15 +37,33 @@ public struct SubscribeOptions: Equatable, Sendable {
         case json
     }
 
+    /// Delivery by event time.
+    public struct Order: Equatable, Sendable {
+        /// How much disorder is corrected, within `ReorderWindow.range`.
+        public var window: Instant.Span
+        /// Whether late messages are dropped instead of flagged.
+        public var dropsLate = false
+        /// Whether the client gets `CURSOR` lines.
+        public var wantsCursors = false
+        /// Where to resume. It takes the place of ``SubscribeOptions/from``.
+        public var cursor: ReorderCursor?
+
+        /// Creates options that flag late messages.
+        public init(window: Instant.Span) { self.window = window }
+    }
+
     /// The first sequence to deliver; `nil` delivers only new messages.
     public var from: Sequence?
     /// How messages are written.
     public var format: Format
+    /// `nil` delivers in the order of the log.
+    public var order: Order?
 
     /// Creates options.
-    public init(from: Sequence?, format: Format) {
+    public init(from: Sequence?, format: Format, order: Order? = nil) {
         self.from = from
         self.format = format
+        self.order = order
     }
 }
 
@@ -57,6 +76,8 @@ public struct PublishRequest {
     /// What identifies the message: UTF-8 without spaces and control characters, 1 to
     /// ``LineLimits/idLengthMax`` bytes.
     public var id: UnsafeRawBufferPointer?
+    /// The producer's time.
+    public var eventTime: Timestamp?
     /// The text.
     public var payload: UnsafeRawBufferPointer
 }

@@ -1,4 +1,5 @@
 public import WiberBase
+public import WiberTime
 
 /// Writes what a node says on the line protocol; every line ends in CR LF.
 public enum LineWriter {
@@ -32,13 +33,28 @@ public enum LineWriter {
         topic: [UInt8],
         subject: String,
         _ message: Message,
+        isLate: Bool? = nil,
         into bytes: inout [UInt8]
     ) {
         head(topic: topic, message, into: &bytes)
         var json = JSONWriter()
-        json.object(message, subject: subject)
+        json.object(message, subject: subject, isLate: isLate)
         bytes += json.bytes
         bytes.appendLiteral("\r\n")
+    }
+
+    /// Writes `LATE <topic> <sequence>`, which precedes a late message in text format.
+    public static func late(topic: [UInt8], _ sequence: Sequence, into bytes: inout [UInt8]) {
+        bytes.appendLiteral("LATE ")
+        bytes += topic
+        bytes += " \(sequence)\r\n".utf8
+    }
+
+    /// Writes `CURSOR <topic> <cursor>`.
+    public static func cursor(topic: [UInt8], _ cursor: ReorderCursor, into bytes: inout [UInt8]) {
+        bytes.appendLiteral("CURSOR ")
+        bytes += topic
+        bytes += " \(cursor)\r\n".utf8
     }
 
     private static func head(topic: [UInt8], _ message: Message, into bytes: inout [UInt8]) {
@@ -87,9 +103,11 @@ public enum LineWriter {
             ("PING", "Check the connection. Replies PONG."),
             ("PUB <topic> <text>", "Store a message. Replies OK <sequence> once it is durable."),
             ("PUBID <topic> <id> <text>", "Like PUB, but deduplicate by message ID."),
+            ("PUBAT <topic> <time> <text>", "Like PUB, with an event time."),
             (
-                "SUB <topic> [from] [JSON]",
-                "Subscribe to new messages, or start at a sequence number."
+                "SUB <topic> [from] [ORDER <window> [DROP]] [JSON]",
+                "Subscribe to new messages, or start at a sequence number. ORDER delivers by"
+                    + " event time."
             ),
             ("UNSUB <topic>", "Unsubscribe from a topic."),
             (

@@ -11,6 +11,14 @@ public enum NATSHeaders {
         of key: StaticString,
         in headers: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer? {
+        valueOrEmpty(of: key, in: headers).flatMap { $0.isEmpty ? nil : $0 }
+    }
+
+    /// The same as ``value(of:in:)``, but an empty value is returned too.
+    public static func valueOrEmpty(
+        of key: StaticString,
+        in headers: UnsafeRawBufferPointer
+    ) -> UnsafeRawBufferPointer? {
         var start = 0
         while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
@@ -19,10 +27,19 @@ public enum NATSHeaders {
                 line[key.utf8CodeUnitCount] == UInt8(ascii: ":"),
                 (0..<key.utf8CodeUnitCount).allSatisfy({ line[$0] == key.utf8Start[$0] })
             else { continue }
-            let value = trimmed(line[(key.utf8CodeUnitCount + 1)...])
-            return value.isEmpty ? nil : value
+            return trimmed(line[(key.utf8CodeUnitCount + 1)...])
         }
         return nil
+    }
+
+    /// Whether the name of some header starts with `Wiber-`.
+    public static func hasWiberHeader(_ headers: UnsafeRawBufferPointer) -> Bool {
+        var start = 0
+        while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
+            start = end + 1
+            if headers[start...].starts(with: "Wiber-".utf8) { return true }
+        }
+        return false
     }
 
     /// All values of each name, in the order in which the names come first.

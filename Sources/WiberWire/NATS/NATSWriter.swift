@@ -92,10 +92,14 @@ public enum NATSWriter {
     }
 
     /// Writes what a publisher hears once its message is safe: `{"stream":"…","seq":1}`.
+    ///
+    /// `stamp` adds `hlc` and `lamport`, as strings because JSON numbers lose precision. Strict
+    /// clients reject unknown fields, so only a publisher that sent a `Wiber-` header gets them.
     public static func acknowledgement(
         _ stream: String,
         _ sequence: Sequence,
         isDuplicate: Bool,
+        stamp: LogicalTime? = nil,
         into bytes: inout [UInt8]
     ) {
         var json = JSONWriter()
@@ -103,6 +107,10 @@ public enum NATSWriter {
             json.field("stream", stream)
             json.field("seq", sequence.rawValue)
             if isDuplicate { json.field("duplicate", true) }
+            if let stamp {
+                json.field("hlc", String(stamp.hlc.rawValue))
+                json.field("lamport", String(stamp.lamport))
+            }
         }
         bytes += json.bytes
     }
@@ -120,10 +128,11 @@ public enum NATSWriter {
             case .overloaded: (429, 10_167)
             case .dedupFull: (503, 10_023)
             case .diskFull: (503, 10_047)
-            case .quota: (503, 10_077)
+            case .quota, .clock: (503, 10_077)
             case .conflict: (400, 10_071)
             case .idConflict: (400, 10_070)
             case .badArguments: (400, 10_193)
+            case .badTime: (400, 10_003)
             case .timeToLive: (400, 10_166)
             case .timeToLiveInvalid: (400, 10_165)
             case .kept: (400, 10_111)

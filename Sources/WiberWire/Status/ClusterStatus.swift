@@ -1,4 +1,5 @@
 public import WiberBase
+public import WiberTime
 
 /// What a node says about the cluster, from what it has heard (contract: `/api/cluster`).
 public struct ClusterStatus: Sendable {
@@ -36,6 +37,10 @@ public struct ClusterStatus: Sendable {
         public var wire: WireVersions?
         /// The release that it runs, if that is known.
         public var software: String?
+        /// The state of its clock.
+        public var clock = ClockState.unsynchronized
+        /// Its clock minus cluster time, in nanoseconds, if that is known.
+        public var clockOffset: Int64?
         /// A node.
         public init(
             id: String,
@@ -135,6 +140,8 @@ public struct ClusterStatus: Sendable {
                     if let roundTrip = node.roundTrip {
                         json.field("rtt_ms", thousandths: roundTrip.nanoseconds / 1_000)
                     }
+                    json.field("clock", node.clock.rawValue)
+                    json.field("clock_offset_ms", millisecondsOf: node.clockOffset)
                     node.writeVersions(into: &json)
                 }
             }

@@ -50,7 +50,7 @@ struct Shell: ParsableCommand {
             let text = try line.connection.line()
             if let message = MessageLine(text) {
                 show(message)
-            } else if text.hasPrefix("INFO ") {
+            } else if ["INFO ", "LATE ", "CURSOR "].contains(where: { text.hasPrefix($0) }) {
                 Terminal.say(text)
             } else {
                 return text

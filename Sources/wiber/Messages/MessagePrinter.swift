@@ -21,7 +21,9 @@ enum MessagePrinter {
             // Milliseconds are enough for people. JSON has all nine digits.
             let time = Terminal.safe(String(message.time.prefix(23))) + "Z"
             let subject = Terminal.safe(message.subject)
-            let line = "\(message.sequence)  \(time)  \(subject)  \(Self.oneLine(message.payload))"
+            let mark = message.isLate == true ? "LATE  " : ""
+            let payload = Self.oneLine(message.payload)
+            let line = "\(message.sequence)  \(time)  \(mark)\(subject)  \(payload)"
             let headers = Self.headerLines(message).map { "    " + Terminal.safe($0) }
             Terminal.say(([line] + headers).joined(separator: "\n"))
         }
@@ -68,6 +70,9 @@ enum MessagePrinter {
         var headers = message.headers ?? [:]
         // The text protocol stores an ID without the header that NATS clients use for it.
         if let id = message.id, headers["Nats-Msg-Id"] == nil { headers["Nats-Msg-Id"] = [id] }
+        if let time = message.eventTime, headers[EventTimeArgument.header] == nil {
+            headers[EventTimeArgument.header] = [time]
+        }
         let lines = headers.sorted { $0.key < $1.key }
             .flatMap { name, values in values.map { "\(name): \($0)" } }
         return lines + (message.headersBase64.map { ["(headers) base64:\($0)"] } ?? [])

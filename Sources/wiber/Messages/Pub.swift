@@ -19,6 +19,7 @@ struct Pub: ParsableCommand {
               wiber pub orders "42 paid" --id order-42
               wiber pub orders.new --file order.json -H Region:EU
               wiber pub orders.new "order {{Count}}" --templates --count 10
+              wiber pub readings "21.5" --event-time 2026-11-23T08:00:00Z
               tail -f access.log | wiber pub access
               wiber pub lights on --core
             """,
@@ -36,6 +37,14 @@ struct Pub: ParsableCommand {
     var file: String?
     @Option(help: "Set a message ID. A repeat within the deduplication window is not stored again.")
     var id: Word?
+    @Option(
+        help: ArgumentHelp(
+            "Set when the event happened: an RFC 3339 time, nanoseconds since 1970, or `now`.",
+            valueName: "time"
+        ),
+        transform: { try EventTimeArgument($0) }
+    )
+    var eventTime: EventTimeArgument?
     @Option(help: ArgumentHelp("Send the message this many times.", valueName: "n")) var count = 1
     @Flag(help: "Send like a core NATS client: create no topic and wait for no acknowledgement.")
     var core = false
@@ -51,6 +60,7 @@ struct Pub: ParsableCommand {
     private var readsLines: Bool { payload == nil && file == nil }
 
     func validate() throws {
+        let hasTimeHeader = message.fields.contains { $0.name == EventTimeArgument.header }
         let rules: [(holds: Bool, problem: String)] = [
             ((1...65_536).contains(window), "--window must be from 1 to 65536."),
             ((1...1_000_000_000).contains(count), "--count must be from 1 to 1000000000."),
@@ -60,6 +70,10 @@ struct Pub: ParsableCommand {
             (
                 id == nil || !readsLines && count == 1,
                 "--id identifies one message. Pass a payload or --file, without --count."
+            ),
+            (
+                eventTime == nil || !hasTimeHeader,
+                "Use either --event-time or the \(EventTimeArgument.header) header, not both."
             ),
             (
                 SubjectFilter(topic.text)?.isLiteral == true,
@@ -101,6 +115,8 @@ struct Pub: ParsableCommand {
         guard topic.fitsTextProtocol, count == 1, message.header.isEmpty, !message.templates else {
             return false
         }
+        // No command takes both an ID and an event time.
+        guard id == nil || eventTime == nil else { return false }
         guard let body else { return true }
         return !body.isEmpty && !body.contains(10) && !body.contains(13)
             && String(validating: body, as: UTF8.self) != nil
@@ -109,8 +125,15 @@ struct Pub: ParsableCommand {
     // MARK: The text protocol
 
     private func store(_ text: String, on line: LineClient, _ report: inout PublishReport) throws {
-        let request = id.map { "PUBID \(topic) \($0) \(text)" } ?? "PUB \(topic) \(text)"
-        let answer = try awaitingAcknowledgement { try line.request(request) }
+        let command =
+            if let id {
+                "PUBID \(topic) \(id)"
+            } else if let eventTime {
+                "PUBAT \(topic) \(eventTime.text)"
+            } else {
+                "PUB \(topic)"
+            }
+        let answer = try awaitingAcknowledgement { try line.request("\(command) \(text)") }
         let words = answer.split(separator: " ")
         guard let sequence = words.first.flatMap({ UInt64($0) }) else {
             throw ClientError.unexpected(answer)
@@ -122,7 +145,7 @@ struct Pub: ParsableCommand {
         promptForLines()
         var bar = ProgressBar(what: "stored")
         defer { bar.finish() }
-        var publisher = BulkPublisher(line, topic: topic.text, window: window)
+        var publisher = BulkPublisher(line, topic: topic.text, window: window) { eventTime?.text }
         let (stored, sequence) = try publisher.run { bar.show($0) }
         bar.finish()
         report.stored(count: stored, last: sequence)
@@ -178,7 +201,10 @@ struct Pub: ParsableCommand {
     }
 
     private var headers: [NATSHeaderField] {
-        message.fields + (id.flatMap { NATSHeaderField("Nats-Msg-Id:\($0)") }.map { [$0] } ?? [])
+        var lines: [String] = []
+        if let id { lines.append("Nats-Msg-Id:\(id)") }
+        if let eventTime { lines.append("\(EventTimeArgument.header):\(eventTime.text)") }
+        return message.fields + lines.compactMap { NATSHeaderField($0) }
     }
 
     private func forEachPayload(_ body: [UInt8]?, _ send: ([UInt8]) throws -> Void) throws {

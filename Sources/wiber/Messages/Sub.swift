@@ -15,10 +15,17 @@ struct Sub: ParsableCommand {
             messages whether or not they are stored, like `nats sub`. This works with any NATS \
             server. Add --from, --since or --all to read a subject from the topic that captures it.
 
+            With --order event-time, messages are held back and shown in the order of their event \
+            times (see `wiber pub --event-time`). A message is late if an earlier one has an event \
+            time that is more than --window after its own. A late message is shown at once and \
+            marked LATE. One second after the last message with an event time, all held messages \
+            are shown.
+
             Examples:
               wiber sub orders
               wiber sub orders --all --subject 'orders.eu.*'
               wiber sub orders --from 1 --count 10 --json
+              wiber sub readings --order event-time --window 250ms
               wiber sub 'orders.*.new' --queue workers
             """,
         aliases: ["subscribe"]
@@ -32,9 +39,12 @@ struct Sub: ParsableCommand {
         help: ArgumentHelp("Share the messages with this queue group.", valueName: "name")
     )
     var queue: Word?
+    @OptionGroup var ordering: OrderOptions
     @OptionGroup var read: ReadOptions
 
     private var replays: Bool { all || read.from != nil || read.since != nil }
+    /// Whether live NATS messages cannot serve the request.
+    private var needsTopic: Bool { replays || ordering.clause != nil }
 
     func validate() throws {
         if let count, count < 1 { throw ValidationError("--count must be at least 1.") }
@@ -46,6 +56,9 @@ struct Sub: ParsableCommand {
                 "--core and --queue show only live messages. Remove --all, --from or --since."
             )
         }
+        if ordering.order == .eventTime, core || queue != nil {
+            throw ValidationError("--order event-time reads a topic. Remove --core and --queue.")
+        }
         if queue != nil, read.subject != nil {
             throw ValidationError("With --queue, pass the filter in place of the topic.")
         }
@@ -56,9 +69,9 @@ struct Sub: ParsableCommand {
 
     func run() throws {
         try read.client.guarded {
-            if core || queue != nil || !topic.isName && !replays { return try listen() }
+            if core || queue != nil || !topic.isName && !needsTopic { return try listen() }
             let line = try LineClient(servers: read.client.server)
-            if !line.isWiber, !replays { return try listen() }
+            if !line.isWiber, !needsTopic { return try listen() }
             var subscription = try subscription(on: line)
             try subscription.run(on: line)
         }
@@ -85,6 +98,7 @@ struct Sub: ParsableCommand {
             topic: name,
             servers: read.client.server,
             start: position,
+            order: ordering.clause,
             count: count ?? .max,
             greeting: read.printer == .text ? greeting : nil
         ) { message in

@@ -1,5 +1,6 @@
 import Foundation
 import WiberServer
+import WiberTime
 
 /// A subscription to a topic that resumes on another node when its connection is lost.
 struct TopicSubscription {
@@ -15,8 +16,11 @@ struct TopicSubscription {
 
     private let topic: String
     private let servers: String
+    private let order: String?
     private let show: (StoredMessage) -> Bool
     private var start: Start
+    /// Where an ordered subscription resumes, because its sequences do not ascend.
+    private var cursor: ReorderCursor?
     private var left: Int
     private var greeting: String?
     /// When the subscription was lost; `nil` while it is active.
@@ -24,11 +28,13 @@ struct TopicSubscription {
 
     /// `show` returns whether a message counts toward `count`.
     ///
-    /// `greeting` is printed once the first node has confirmed the subscription.
+    /// `greeting` is printed once the first node has confirmed the subscription. `order` is the
+    /// `ORDER` clause of `SUB`, or `nil` for sequence order.
     init(
         topic: String,
         servers: String,
         start: Start,
+        order: String?,
         count: Int,
         greeting: String?,
         show: @escaping (StoredMessage) -> Bool
@@ -36,6 +42,7 @@ struct TopicSubscription {
         self.topic = topic
         self.servers = servers
         self.start = start
+        self.order = order
         self.left = count
         self.greeting = greeting
         self.show = show
@@ -63,27 +70,40 @@ struct TopicSubscription {
     }
 
     private mutating func receive(from line: LineClient) throws {
-        switch start {
-        case .at(let next): _ = try line.request("SUB \(topic) \(next) JSON")
-        case .new(let last):
-            // A lagging replica reports an old end, and SUB knows better. The reported end is
-            // only used if this node fails before it sends a message.
-            start = .at(last &+ 1)
-            _ = try line.request("SUB \(topic) JSON")
-        }
+        _ = try line.request(nextRequest())
         if lostAt != nil { Terminal.complain("Reconnected to \(line.connection.address).") }
         if let greeting { Terminal.complain(greeting) }
         (lostAt, greeting) = (nil, nil)
         line.connection.timeout = 0
         while left > 0 {
             let text = try line.connection.line()
+            if text.hasPrefix("CURSOR ") {
+                cursor = text.split(separator: " ").last.flatMap { ReorderCursor(String($0)) }
+                guard cursor != nil else { throw ClientError.unexpected(text) }
+                continue
+            }
             guard let message = MessageLine(text) else {
                 throw text.hasPrefix("INFO {\"topic_deleted\"")
                     ? ClientError.refused("Topic \(topic) was deleted.")
                     : ClientError.unexpected(text)
             }
             if show(try StoredMessage.decode(message.text)) { left -= 1 }
-            start = .at(message.sequence &+ 1)
+            if order == nil { start = .at(message.sequence &+ 1) }
+            cursor?.skip &+= 1
+        }
+    }
+
+    /// The `SUB` that starts the subscription, or resumes it after the last message.
+    private mutating func nextRequest() -> String {
+        if let order, let cursor { return "SUB \(topic) \(order) CURSOR \(cursor) JSON" }
+        let options = order.map { "\($0) CURSOR - JSON" } ?? "JSON"
+        switch start {
+        case .at(let next): return "SUB \(topic) \(next) \(options)"
+        case .new(let last):
+            // A lagging replica reports an old end, and SUB knows better. The reported end is
+            // only used if this node fails before it sends a message.
+            start = .at(last &+ 1)
+            return "SUB \(topic) \(options)"
         }
     }
 

@@ -60,6 +60,21 @@ enum Units {
         return "\(seconds / length)\(name)"
     }
 
+    /// A measured duration, without its sign: `0.142 ms`, `2.000 s`, `60.0 d`.
+    static func measured(milliseconds: Double) -> String {
+        let size = abs(milliseconds)
+        let units: [(String, Double)] = [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000)]
+        if let (name, length) = units.first(where: { size >= 2 * $0.1 }) {
+            return String(format: "%.1f ", size / length) + name
+        }
+        return size < 1_000 ? String(format: "%.3f ms", size) : String(format: "%.3f s", size / 1e3)
+    }
+
+    /// The difference between two clocks: `+4.012 ms`, `-2.000 s`.
+    static func offset(milliseconds: Double) -> String {
+        (milliseconds < 0 ? "-" : "+") + measured(milliseconds: milliseconds)
+    }
+
     private static func decimal(_ value: Double) -> String {
         let text = String(format: "%.1f", value)
         return text.hasSuffix(".0") ? String(text.dropLast(2)) : text

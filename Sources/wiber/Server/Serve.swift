@@ -15,6 +15,9 @@ struct Serve: AsyncParsableCommand {
             On SIGTERM or Ctrl-C, the node transfers its leadership and stops. On SIGUSR2, it \
             first enters lame duck mode and asks its clients to reconnect elsewhere.
 
+            For demos and tests, the environment variable WIBER_CLOCK_OFFSET shifts the node's \
+            clock by a signed duration, such as +2s or -300ms.
+
             Examples:
               wiber serve
               wiber serve --config cluster.yaml --node n1
@@ -49,7 +52,8 @@ struct Serve: AsyncParsableCommand {
                 archive: cluster.archiveDirectory,
                 logFormat: logFormat == .json ? .json : .text,
                 configurationPath: config,
-                warnings: cluster.warnings
+                warnings: cluster.warnings,
+                clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment)
             ).run()
         } catch {
             Terminal.complain("wiber: \(error)")

@@ -14,7 +14,7 @@ extension ClusterCommand {
                 UNDER-REPLICATED while one of its replicas is down or behind. A topic with NO \
                 LEADER accepts no messages. META is the node's role in the Raft group that manages \
                 nodes and topics. TOPICS counts the node's replicas, and LEADS counts the topics \
-                that it leads.
+                that it leads. CLOCK is the state of its clock, which `wiber time` explains.
 
                 Examples:
                   wiber cluster status

@@ -62,7 +62,9 @@ struct ClusterOverview {
         if leaderless > 0 { facts.append("\(Units.count(leaderless, "topic")) without a leader") }
         if behind > 0 { facts.append("\(Units.count(behind, "topic")) under-replicated") }
         if leaderless + behind == 0, !topics.isEmpty { facts.append("all topics fully replicated") }
-        let word = down + leaderless + behind == 0 ? "Healthy" : "Degraded"
+        let outliers = nodes.count { $0.isUp && $0.clock == "outlier" }
+        if outliers > 0 { facts.append("\(Units.count(outliers, "node")) with a wrong clock") }
+        let word = down + leaderless + behind + outliers == 0 ? "Healthy" : "Degraded"
         return "\(word): \(facts.joined(separator: ", "))."
     }
 }

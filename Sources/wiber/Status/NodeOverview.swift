@@ -16,6 +16,10 @@ struct NodeOverview {
     let replicas: Int
     let leaders: Int
     let roundTripMilliseconds: Double?
+    /// `ok`, `warn`, `outlier` or `unsynchronized`; `nil` if the answering node is too old to know.
+    let clock: String?
+    /// Its clock minus cluster time.
+    let clockOffsetMilliseconds: Double?
     let tags: [String]
     let version: String?
     /// The feature levels that it supports, such as `1-5`.
@@ -35,6 +39,8 @@ struct NodeOverview {
         replicas = fields["replicas"] as? Int ?? 0
         leaders = fields["leaders"] as? Int ?? 0
         roundTripMilliseconds = fields["rtt_ms"] as? Double
+        clock = fields["clock"] as? String
+        clockOffsetMilliseconds = fields["clock_offset_ms"] as? Double
         tags = fields["tags"] as? [String] ?? []
         version = fields["version"] as? String
         if let low = fields["feature_level_min"] as? Int,

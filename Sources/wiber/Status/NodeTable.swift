@@ -24,6 +24,7 @@ enum NodeTable {
             Column("TOPICS", .number) { Units.count($0.replicas) },
             Column("LEADS", .number) { Units.count($0.leaders) },
             Column("RTT", .number) { roundTrip(to: $0) },
+            Column("CLOCK", .text) { clock(of: $0) },
             Column("VERSION", .text) { $0.version ?? "-" },
         ]
         // Feature levels differ only during an upgrade, and many clusters have no tags.
@@ -45,6 +46,14 @@ enum NodeTable {
         }
         if node.isLeaving { return text + ", leaving" }
         return node.isDrained ? text + ", drained" : text
+    }
+
+    /// The offset is shown only if something is wrong with it.
+    private static func clock(of node: NodeOverview) -> String {
+        guard node.isUp, let state = node.clock else { return "-" }
+        let text = TimeOverview.label(state)
+        guard state != "ok", let offset = node.clockOffsetMilliseconds else { return text }
+        return "\(text) \(Units.offset(milliseconds: offset))"
     }
 
     private static func roundTrip(to node: NodeOverview) -> String {

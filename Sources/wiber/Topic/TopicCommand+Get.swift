@@ -72,7 +72,8 @@ extension Terminal {
     /// A message, one of its parts a line.
     fileprivate static func message(_ json: String) throws {
         let message = try object(json)
-        var rows = ["sequence", "time", "subject", "id"].compactMap { key in
+        let keys = ["sequence", "time", "lamport", "event_time", "subject", "id"]
+        var rows = keys.compactMap { key in
             message[key].map { [key, safe(text($0))] }
         }
         let headers = message["headers"] as? [String: [String]] ?? [:]

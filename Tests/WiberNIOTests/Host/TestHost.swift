@@ -73,7 +73,7 @@ final class TestHost: Sendable {
             reader: { plan throws(LogError) in try plan.run(on: disk) },
             digester: sha256Digester,
             seed: 1,
-            time: ShardHost.time
+            time: SystemClock().time
         )
     }
 

@@ -56,7 +56,12 @@ struct RestoreTests {
             for message in try MessageBlock(block).messages {
                 try message.body.withUnsafeBytes { bytes in
                     let body = try MessageBody.decode(bytes)
-                    let hasRoom = builder.append(message.sequence, message.time, body)
+                    let hasRoom = builder.append(
+                        message.sequence,
+                        message.time,
+                        lamport: message.lamport,
+                        body
+                    )
                     #expect(hasRoom)
                 }
                 if builder.count == most { small.append(writer.block(.messages, builder.finish())) }

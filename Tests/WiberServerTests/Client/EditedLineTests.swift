@@ -62,7 +62,7 @@ struct EditedLineTests {
 
     @Test func `tab completes commands, then topics`() {
         let completion = Completion(topics: ["notes", "numbers", "x"])
-        #expect(completion.lines(for: "p") == ["PING", "PUB ", "PUBID "])
+        #expect(completion.lines(for: "p") == ["PING", "PUB ", "PUBID ", "PUBAT "])
         #expect(completion.lines(for: "hi") == ["HISTORY "])
         #expect(completion.lines(for: "pub n") == ["pub notes ", "pub numbers "])
         #expect(completion.lines(for: "PING n") == [])

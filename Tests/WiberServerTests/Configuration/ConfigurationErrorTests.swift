@@ -112,6 +112,8 @@ struct ConfigurationErrorTests {
         ("auto_create_topics: maybe", "Invalid auto_create_topics: expected true or false"),
         ("clock: { policy: protec }", "Did you mean 'protect'?"),
         ("clock: { assumed_error: -1ms }", "Invalid clock.assumed_error: expected a duration"),
+        ("clock: { assumed_error: 1m }", "`clock.assumed_error` must be from 1us to 10s"),
+        ("clock: { assumed_error: 5ns }", "`clock.assumed_error` must be from 1us to 10s"),
         ("lame_duck: { duration: 5s }", "`lame_duck.grace` must not be longer than"),
         ("lame_duck: { duration: 48h }", "`lame_duck.duration` must be at most 24h"),
         ("lame_duck: { durations: 5s }", "Did you mean 'duration'?"),

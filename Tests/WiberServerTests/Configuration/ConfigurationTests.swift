@@ -2,6 +2,7 @@ import Foundation
 import Testing
 import WiberBase
 import WiberNode
+import WiberTime
 
 @testable import WiberServer
 
@@ -36,7 +37,7 @@ struct ConfigurationTests {
             disk_quota: 100GiB
             durability: fsync
             auto_create_topics: false
-            clock: { policy: protect, assumed_error: 10ms }
+            clock: { policy: strict, assumed_error: 25ms }
             lame_duck: { duration: 1m, grace: 5s }
             topics:
               - name: notifications
@@ -62,7 +63,9 @@ struct ConfigurationTests {
         #expect(try cluster.node("n1").tags == [])
         #expect(!cluster.autoCreateTopics)
         #expect(cluster.lameDuck.duration == .seconds(60) && cluster.lameDuck.grace == .seconds(5))
-        #expect(cluster.warnings.map { $0.contains("`clock` has no effect") } == [true])
+        let clock = try cluster.node("n2").clock
+        #expect(clock.policy == .strict && clock.assumedError == .milliseconds(25))
+        #expect(cluster.warnings.isEmpty)
         #expect(cluster.nodes.map(\.name) == ["n1", "n2", "n3"], "sorted by id")
         #expect(
             cluster.nodes[0]

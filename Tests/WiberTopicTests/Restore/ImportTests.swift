@@ -18,6 +18,7 @@ struct ImportTests {
             ImportedMessage(
                 sequence: Sequence($0),
                 time: Timestamp(1_000 &+ $0 &* step),
+                lamport: $0,
                 body: [0, UInt8(ascii: "x"), UInt8(ascii: "y")]
             )
         }
@@ -194,6 +195,7 @@ struct ImportTests {
         let message = ImportedMessage(
             sequence: Sequence(5),
             time: Timestamp(10_000),
+            lamport: 5,
             body: [4, 1, 0, UInt8(ascii: "i"), UInt8(ascii: "x")]
         )
         _ = try restore([message], &topic)

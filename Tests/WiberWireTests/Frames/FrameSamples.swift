@@ -104,7 +104,7 @@ enum FrameSamples {
     }
 
     private static func beat(_ isDiskStalled: Bool) -> Beat {
-        Beat(
+        var beat = Beat(
             incarnation: 3,
             sentAt: 1_000_000_001,
             wall: Timestamp(1_795_394_164_000_000_001),
@@ -114,6 +114,9 @@ enum FrameSamples {
             echo: 999,
             echoAge: 12
         )
+        beat.clockError = 10_000_000
+        beat.clusterTime = Timestamp(1_795_394_164_000_000_002)
+        return beat
     }
 
     private static let forward = ForwardPublish(
@@ -130,7 +133,12 @@ enum FrameSamples {
         text: "",
         runs: [
             ForwardRun(first: Sequence(100), count: 5, outcome: .stored),
-            ForwardRun(first: Sequence(3), count: 1, outcome: .duplicate),
+            ForwardRun(
+                first: Sequence(3),
+                count: 1,
+                outcome: .duplicate,
+                stamp: LogicalTime(hlc: Timestamp(7), lamport: 8)
+            ),
             ForwardRun(first: .zero, count: 1, outcome: .dedupFull),
         ]
     )

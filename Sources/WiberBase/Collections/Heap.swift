@@ -1,0 +1,61 @@
+/// A binary min-heap. Insertion and removal take O(log n).
+public struct Heap<Element: Comparable> {
+    /// The elements in heap order, which is not sorted order.
+    @usableFromInline var storage: [Element] = []
+
+    /// Creates an empty heap.
+    @inlinable public init() {}
+
+    /// The number of elements.
+    @inlinable public var count: Int { storage.count }
+    /// Whether the heap has no elements.
+    @inlinable public var isEmpty: Bool { storage.isEmpty }
+    /// The smallest element.
+    @inlinable public var first: Element? { storage.first }
+    /// All elements, in no particular order.
+    @inlinable public var unordered: [Element] { storage }
+
+    /// Adds an element.
+    @inlinable public mutating func insert(_ element: Element) {
+        storage.append(element)
+        var place = storage.count - 1
+        while place > 0, element < storage[(place - 1) / 2] {
+            storage.swapAt(place, (place - 1) / 2)
+            place = (place - 1) / 2
+        }
+    }
+
+    /// Removes and returns the smallest element.
+    @discardableResult
+    @inlinable public mutating func popFirst() -> Element? {
+        guard let first = storage.first, let last = storage.popLast() else { return nil }
+        if !storage.isEmpty {
+            storage[0] = last
+            sink(from: 0)
+        }
+        return first
+    }
+
+    /// Removes the matching elements, in O(n).
+    @inlinable public mutating func removeAll(where isRemoved: (Element) -> Bool) {
+        storage.removeAll(where: isRemoved)
+        for place in (0..<storage.count / 2).reversed() { sink(from: place) }
+    }
+
+    @inlinable mutating func sink(from start: Int) {
+        storage.withUnsafeMutableBufferPointer { elements in
+            var place = start
+            let element = elements[place]
+            while 2 * place + 1 < elements.count {
+                var child = 2 * place + 1
+                if child + 1 < elements.count, elements[child + 1] < elements[child] { child += 1 }
+                guard elements[child] < element else { break }
+                elements[place] = elements[child]
+                place = child
+            }
+            elements[place] = element
+        }
+    }
+}
+
+extension Heap: Sendable where Element: Sendable {}

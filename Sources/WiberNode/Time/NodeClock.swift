@@ -1,0 +1,142 @@
+import WiberBase
+import WiberTime
+import WiberWire
+
+/// A node's cluster clock and logical clocks (docs/time.md).
+///
+/// All methods work at the time of the last ``read(_:)``.
+final class NodeClock {
+    private var cluster: ClusterClock
+    private var logical = LogicalClock()
+    private var now: Instant
+    /// Cluster time at `now`.
+    private(set) var estimate: Timestamp
+    /// Frames whose hybrid logical clock was too far ahead to be merged.
+    private(set) var farFutureCount: UInt64 = 0
+    /// The memory of all event-time subscriptions.
+    let reorderMemory = ReorderMemory()
+
+    init(settings: ClockSettings, time: ShardTime) {
+        cluster = ClusterClock(settings: settings, now: time.now, wall: time.wall)
+        now = time.now
+        estimate = cluster.estimate(at: now)
+    }
+
+    // MARK: Measuring
+
+    func read(_ time: ShardTime) {
+        now = time.now
+        cluster.read(now: now, wall: time.wall)
+        estimate = cluster.estimate(at: now)
+    }
+
+    func setKernelError(_ error: Instant.Span?) { cluster.kernelError = error }
+
+    /// Adds this node's part of a probe to a heartbeat.
+    func fill(_ beat: inout Beat) {
+        beat.clockError = cluster.error.nanoseconds
+        beat.clusterTime = cluster.isConfirmed ? estimate : .zero
+    }
+
+    func receive(_ beat: Beat, from node: NodeID) {
+        let probe = ClockProbe(
+            incarnation: beat.incarnation,
+            echo: Instant(nanoseconds: beat.echo),
+            echoAge: Instant.Span(nanoseconds: beat.echoAge),
+            sentAt: Instant(nanoseconds: beat.sentAt),
+            wall: beat.wall,
+            error: Instant.Span(nanoseconds: beat.clockError),
+            clusterTime: beat.clusterTime
+        )
+        cluster.receive(probe, from: node, at: now)
+        estimate = cluster.estimate(at: now)
+    }
+
+    /// Recomputes cluster time, and returns the nodes whose state changed.
+    func update(
+        selfID: NodeID,
+        voters: [NodeID],
+        newestStored: @autoclosure () -> Timestamp,
+        hasLeft: (NodeID) -> Bool
+    ) -> [NodeID] {
+        cluster.configure(selfID: selfID, voters: voters)
+        cluster.forgetPeers(where: hasLeft)
+        if !cluster.isConfirmed { cluster.noteStored(newestStored()) }
+        cluster.update(at: now)
+        estimate = cluster.estimate(at: now)
+        return cluster.takeChanges()
+    }
+
+    // MARK: Logical clocks
+
+    /// The clocks for a frame to another node.
+    func tick() -> LogicalTime {
+        // An unconfirmed estimate is only this node's system clock, which must not spread.
+        logical.tick(at: cluster.isConfirmed ? estimate : logical.latest.hlc)
+    }
+
+    /// Merges the clocks of frames from another node.
+    func merge(received stamp: LogicalTime) {
+        if !Mutant.lamportNotMerged.isOn { logical.merge(lamport: stamp.lamport) }
+        guard !Mutant.hlcNotMerged.isOn else { return }
+        if !logical.merge(hlc: stamp.hlc, at: estimate), cluster.isConfirmed { farFutureCount += 1 }
+    }
+
+    /// Merges values that this node has stored, or that a client has seen.
+    func merge(_ stamp: LogicalTime) {
+        logical.merge(lamport: stamp.lamport)
+        logical.merge(hlc: stamp.hlc, at: estimate)
+    }
+
+    var latest: LogicalTime { logical.latest }
+    var nextLamport: UInt64 { logical.nextLamport }
+    /// The highest values that `Wiber-After` and `Wiber-Lamport` may have.
+    var clientLimit: LogicalTime { logical.clientLimit(at: estimate) }
+
+    // MARK: Topics
+
+    /// The earliest timestamp for a topic's next message.
+    func timestamp(for topic: TopicClock) -> Timestamp {
+        guard topic.lead(over: estimate, at: now) == nil else { return topic.time(at: now) }
+        return logical.nextTimestamp(at: estimate)
+    }
+
+    /// The time against which a message with this timestamp ages.
+    func agingTime(of stamp: Timestamp, in topic: TopicClock) -> Timestamp {
+        cluster.agingTime(of: stamp, in: topic, at: now)
+    }
+
+    /// How far a topic's timestamps are in the future; `nil` if they are not, or if that is unknown.
+    func lead(of topic: TopicClock) -> Instant.Span? {
+        cluster.isConfirmed ? topic.lead(over: estimate, at: now) : nil
+    }
+
+    // MARK: Policy
+
+    /// Whether publishes may be admitted. Just after a start, they wait for the first probes.
+    var isReady: Bool { cluster.isReady(at: now) }
+
+    /// Whether a node should not lead because of its clock.
+    func shuns(_ node: NodeID) -> Bool {
+        cluster.settings.policy != .observe && cluster.state(of: node) == .outlier
+    }
+
+    /// Whether the strict policy forbids this node to stamp messages.
+    func refusesPublishes(as selfID: NodeID) -> Bool {
+        cluster.settings.policy == .strict && (cluster.quality != .synchronized || shuns(selfID))
+    }
+
+    // MARK: Status
+
+    func status(of node: NodeID, named name: String) -> TimeStatus.Node {
+        TimeStatus.Node(
+            name: name,
+            state: cluster.state(of: node),
+            reading: cluster.reading(of: node, at: now)
+        )
+    }
+
+    func status(own: TimeStatus.Node, peers: [TimeStatus.Node]) -> TimeStatus {
+        TimeStatus(own: own, peers: peers, clock: cluster, latest: logical.latest, at: now)
+    }
+}

@@ -1,0 +1,15 @@
+public import WiberBase
+
+/// The fixed rules of event-time order. Every reader must use the same ones to get the same order.
+public enum ReorderWindow {
+    /// The allowed lengths of a window.
+    public static let range = Instant.Span.milliseconds(1)...Instant.Span.seconds(3_600)
+    /// After this much log time without an event time, all held messages are released.
+    public static let quietTime = Instant.Span.seconds(1)
+    /// An event time that is further ahead of its message's timestamp cannot be ordered.
+    public static let aheadMax = Instant.Span.seconds(1)
+    /// The most messages that a reader holds.
+    public static let messagesMax = 100_000
+    /// The most bytes of stored messages that a reader holds (32 MiB).
+    public static let bytesMax = 32 << 20
+}

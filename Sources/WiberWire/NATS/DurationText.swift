@@ -1,0 +1,68 @@
+import WiberBase
+
+/// Durations in Go's notation, which NATS uses: `250ms`, `1.5s` or `1h30m`.
+enum DurationText {
+    private static let second: UInt64 = 1_000_000_000
+
+    static func isDigit(_ byte: UInt8) -> Bool { (48...57).contains(byte) }
+
+    /// Returns `nil` if the text is not a duration, or if the value overflows.
+    static func parse(_ text: some Collection<UInt8>) -> Instant.Span? {
+        guard !text.isEmpty else { return nil }
+        var rest = ArraySlice(text)
+        var sum: UInt64 = 0
+        while !rest.isEmpty {
+            let digits = rest.prefix(while: isDigit)
+            rest = rest[digits.endIndex...]
+            var fraction: ArraySlice<UInt8> = []
+            if rest.first == UInt8(ascii: ".") {
+                fraction = rest.dropFirst().prefix(while: isDigit)
+                rest = rest[(rest.startIndex + 1 + fraction.count)...]
+            }
+            let name = rest.prefix { !isDigit($0) && $0 != UInt8(ascii: ".") }
+            rest = rest[name.endIndex...]
+            guard !(digits.isEmpty && fraction.isEmpty), let unit = unit(name),
+                let part = scaled(digits, fraction: fraction, unit: unit)
+            else { return nil }
+            let (total, isOver) = sum.addingReportingOverflow(part)
+            guard !isOver else { return nil }
+            sum = total
+        }
+        return Instant.Span(nanoseconds: sum)
+    }
+
+    private static func unit(_ name: ArraySlice<UInt8>) -> UInt64? {
+        switch String(decoding: name, as: UTF8.self) {
+        case "ns": 1
+        case "us", "\u{b5}s", "\u{3bc}s": 1_000
+        case "ms": 1_000_000
+        case "s": second
+        case "m": 60 * second
+        case "h": 3_600 * second
+        case _: nil
+        }
+    }
+
+    /// A decimal number of units; what is less than a nanosecond is left out.
+    private static func scaled(
+        _ digits: ArraySlice<UInt8>,
+        fraction: ArraySlice<UInt8>,
+        unit: UInt64
+    ) -> UInt64? {
+        var number: UInt64 = 0
+        for digit in digits {
+            let (tens, isOver) = number.multipliedReportingOverflow(by: 10)
+            let (sum, isMore) = tens.addingReportingOverflow(UInt64(digit - 48))
+            guard !isOver, !isMore else { return nil }
+            number = sum
+        }
+        let (whole, isOver) = number.multipliedReportingOverflow(by: unit)
+        var (part, scale): (UInt64, UInt64) = (0, unit)
+        for digit in fraction {
+            scale /= 10
+            part += UInt64(digit - 48) * scale  // Less than ten units of at most an hour.
+        }
+        let (sum, isMore) = whole.addingReportingOverflow(part)
+        return isOver || isMore ? nil : sum
+    }
+}

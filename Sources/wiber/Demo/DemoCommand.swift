@@ -1,0 +1,43 @@
+import ArgumentParser
+import Foundation
+import WiberServer
+
+/// The command `wiber demo`.
+struct DemoCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "demo",
+        abstract: "Watch a feature at work on a temporary cluster.",
+        subcommands: [TimeDemo.self]
+    )
+
+    /// Standard output is closed or full.
+    private struct OutputFailure: Error, CustomStringConvertible {
+        var description: String { "Cannot write to standard output. The output is incomplete." }
+    }
+
+    /// Runs a demo on a temporary cluster, and turns a failure into a message and an exit status.
+    static func perform(
+        environments: [[String: String]],
+        settings: String,
+        _ body: @escaping @Sendable (TemporaryCluster) throws -> Void
+    ) async throws {
+        do {
+            try await TemporaryCluster.run(environments: environments, settings: settings, body)
+        } catch {
+            Terminal.complain("wiber: \(error)")
+            if case TemporaryCluster.Failure.interrupted = error { throw ExitCode(130) }
+            throw ExitCode(1)
+        }
+    }
+
+    /// Prints a paragraph.
+    ///
+    /// Unlike `Terminal.say`, it throws on failure, so that the cluster is still removed.
+    static func say(_ text: String) throws {
+        do {
+            try FileHandle.standardOutput.write(contentsOf: Data((text + "\n\n").utf8))
+        } catch {
+            throw OutputFailure()
+        }
+    }
+}

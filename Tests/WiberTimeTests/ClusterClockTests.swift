@@ -85,6 +85,16 @@ struct ClusterClockTests {
         #expect(abs(lab.error) < Self.millisecond)
     }
 
+    @Test func `a fast clock and a topic in the future do not age an earlier message`() {
+        var lab = ClockLab(ownSkew: Self.year, peers: [Peer(), Peer(isUp: false)])
+        let (stamp, future) = (lab.trueTime, Timestamp(lab.trueTime.rawValue + Self.year.magnitude))
+        var topic = TopicClock()
+        topic.follow(future, at: lab.now)
+        lab.clock.noteStored(future)
+        lab.run(milliseconds: 2_000)
+        #expect(lab.clock.agingTime(of: stamp, in: topic, at: lab.now) <= lab.trueTime)
+    }
+
     @Test func `clocks that all disagree give their median`() {
         let lab = settled([Peer(skew: 5 * ClockLab.second), Peer(skew: 9 * ClockLab.second)])
         #expect(lab.clock.quality == .disputed)

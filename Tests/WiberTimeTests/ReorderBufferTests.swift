@@ -4,7 +4,9 @@ import WiberTime
 
 @Suite("Reorder buffer")
 struct ReorderBufferTests {
-    /// A message of the log. Times are in milliseconds.
+    /// A message of the log.
+    ///
+    /// Times are in milliseconds.
     struct Entry {
         var time: UInt64
         var event: UInt64?

@@ -1,4 +1,6 @@
-/// A binary min-heap. Insertion and removal take O(log n).
+/// A binary min-heap.
+///
+/// Insertion and removal take O(log n).
 public struct Heap<Element: Comparable> {
     /// The elements in heap order, which is not sorted order.
     @usableFromInline var storage: [Element] = []
@@ -42,16 +44,23 @@ public struct Heap<Element: Comparable> {
         for place in (0..<storage.count / 2).reversed() { sink(from: place) }
     }
 
+    /// Moves the hole down to a leaf, then the element back up.
+    ///
+    /// A sinking element usually belongs near the leaves, so this saves half of the comparisons.
     @inlinable mutating func sink(from start: Int) {
         storage.withUnsafeMutableBufferPointer { elements in
             var place = start
             let element = elements[place]
             while 2 * place + 1 < elements.count {
-                var child = 2 * place + 1
-                if child + 1 < elements.count, elements[child + 1] < elements[child] { child += 1 }
-                guard elements[child] < element else { break }
+                let left = 2 * place + 1
+                let right = min(left + 1, elements.count - 1)
+                let child = left &+ (elements[right] < elements[left] ? 1 : 0)
                 elements[place] = elements[child]
                 place = child
+            }
+            while place > start, element < elements[(place - 1) / 2] {
+                elements[place] = elements[(place - 1) / 2]
+                place = (place - 1) / 2
             }
             elements[place] = element
         }

@@ -2,7 +2,9 @@
 ///
 /// If event A happened before event B, both of A's values are smaller than B's.
 public struct LogicalTime: Equatable, Sendable {
-    /// The hybrid logical clock. For a message, this is its timestamp.
+    /// The hybrid logical clock.
+    ///
+    /// For a message, this is its timestamp.
     public var hlc: Timestamp
     /// The Lamport clock.
     public var lamport: UInt64

@@ -75,7 +75,8 @@ extension ShardCore {
         )
         if peers[place].isRefusalNews {
             peers[place].isRefusalNews = false
-            stepAll(.laneRefused(peers[place].id))
+            // This starts elections at once, which an outlier leaves to the other nodes.
+            if !clock.shuns(selfID) { stepAll(.laneRefused(peers[place].id)) }
         }
         if peers[place].failedDials == 1 {
             trace(

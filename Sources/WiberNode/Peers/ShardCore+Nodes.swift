@@ -244,6 +244,7 @@ extension ShardCore {
         recoveredGroups[.meta] = store.describe(.meta)
         trace(.info, "joining cluster", [("cluster_id", "\(cluster)"), ("as", "\(id)")])
         activate(ShardCore.metaSlot)
+        updateClock()  // The provisional number may be another node's.
     }
 
     /// The nodes for one that knows none.

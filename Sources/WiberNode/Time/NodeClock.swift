@@ -7,6 +7,9 @@ import WiberWire
 /// All methods work at the time of the last ``read(_:)``.
 final class NodeClock {
     private var cluster: ClusterClock
+    /// Copies of what each publish reads, because a call on `cluster` would copy all of it.
+    private let policy: ClockSettings.Policy
+    private(set) var isConfirmed = false
     private var logical = LogicalClock()
     private var now: Instant
     /// Cluster time at `now`.
@@ -18,6 +21,7 @@ final class NodeClock {
 
     init(settings: ClockSettings, time: ShardTime) {
         cluster = ClusterClock(settings: settings, now: time.now, wall: time.wall)
+        policy = settings.policy
         now = time.now
         estimate = cluster.estimate(at: now)
     }
@@ -27,7 +31,14 @@ final class NodeClock {
     func read(_ time: ShardTime) {
         now = time.now
         cluster.read(now: now, wall: time.wall)
-        estimate = cluster.estimate(at: now)
+        refresh()
+    }
+
+    private func refresh() {
+        func read(_ cluster: inout ClusterClock) -> (Timestamp, Bool) {
+            (cluster.estimate(at: now), cluster.isConfirmed)
+        }
+        (estimate, isConfirmed) = read(&cluster)
     }
 
     func setKernelError(_ error: Instant.Span?) { cluster.kernelError = error }
@@ -49,7 +60,7 @@ final class NodeClock {
             clusterTime: beat.clusterTime
         )
         cluster.receive(probe, from: node, at: now)
-        estimate = cluster.estimate(at: now)
+        refresh()
     }
 
     /// Recomputes cluster time, and returns the nodes whose state changed.
@@ -63,7 +74,7 @@ final class NodeClock {
         cluster.forgetPeers(where: hasLeft)
         if !cluster.isConfirmed { cluster.noteStored(newestStored()) }
         cluster.update(at: now)
-        estimate = cluster.estimate(at: now)
+        refresh()
         return cluster.takeChanges()
     }
 
@@ -72,7 +83,7 @@ final class NodeClock {
     /// The clocks for a frame to another node.
     func tick() -> LogicalTime {
         // An unconfirmed estimate is only this node's system clock, which must not spread.
-        logical.tick(at: cluster.isConfirmed ? estimate : logical.latest.hlc)
+        logical.tick(at: isConfirmed ? estimate : logical.latest.hlc)
     }
 
     /// Merges the clocks of frames from another node.
@@ -108,25 +119,36 @@ final class NodeClock {
 
     /// How far a topic's timestamps are in the future; `nil` if they are not, or if that is unknown.
     func lead(of topic: TopicClock) -> Instant.Span? {
-        cluster.isConfirmed ? topic.lead(over: estimate, at: now) : nil
+        isConfirmed ? topic.lead(over: estimate, at: now) : nil
     }
 
     // MARK: Policy
 
-    /// Whether publishes may be admitted. Just after a start, they wait for the first probes.
-    var isReady: Bool { cluster.isReady(at: now) }
+    /// Whether publishes may be admitted.
+    ///
+    /// Just after a start, they wait for the first probes.
+    func isReady(electedAt: Instant?) -> Bool {
+        isConfirmed || cluster.isReady(at: now, electedAt: electedAt ?? now)
+    }
 
     /// Whether a node should not lead because of its clock.
     func shuns(_ node: NodeID) -> Bool {
-        cluster.settings.policy != .observe && cluster.state(of: node) == .outlier
+        policy != .observe && cluster.state(of: node) == .outlier
     }
 
     /// Whether the strict policy forbids this node to stamp messages.
     func refusesPublishes(as selfID: NodeID) -> Bool {
-        cluster.settings.policy == .strict && (cluster.quality != .synchronized || shuns(selfID))
+        policy == .strict && (cluster.quality != .synchronized || shuns(selfID))
     }
 
     // MARK: Status
+
+    /// The range that contains the true time; `nil` until a majority has been measured.
+    var bounds: ClosedRange<Timestamp>? {
+        cluster.quality == .unsynchronized ? nil : cluster.bounds(at: now)
+    }
+
+    func reading(of node: NodeID) -> ClockReading? { cluster.reading(of: node, at: now) }
 
     func status(of node: NodeID, named name: String) -> TimeStatus.Node {
         TimeStatus.Node(

@@ -8,110 +8,116 @@ final class ReorderMemory {
     fileprivate(set) var lateCount: UInt64 = 0
 }
 
-/// A text-protocol subscription that delivers by event time.
+/// A text-protocol subscription that delivers by event time, and its share of the node's memory.
+final class OrderedReader {
+    private let memory: ReorderMemory
+    private var delivery: OrderedDelivery
+
+    init(_ order: SubscribeOptions.Order, at cursor: ReorderCursor, memory: ReorderMemory) {
+        self.memory = memory
+        delivery = OrderedDelivery(order, at: cursor)
+    }
+
+    deinit { memory.byteCount -= delivery.byteCount }
+
+    /// Lends the subscription's state for a batch of messages.
+    func update<Result>(_ body: (inout OrderedDelivery) -> Result) -> Result {
+        let (bytes, late) = (delivery.byteCount, delivery.lateCount)
+        let result = body(&delivery)
+        memory.byteCount += delivery.byteCount - bytes
+        memory.lateCount += delivery.lateCount - late
+        return result
+    }
+}
+
+/// Turns the messages of a log into lines in event-time order.
 ///
 /// A held message is kept as the line that the client will get, so it is never read twice.
-final class OrderedReader {
-    /// Writes a message's `MSG` line. The flag says whether the message is late.
-    typealias Writer = (Message, Bool, inout [UInt8]) -> Void
-
-    /// The memory that a held message takes beyond its line, in bytes.
-    private static let overhead = 80
-    /// A line's memory is reused up to this size, in bytes.
-    private static let reusedMax = 1_024
-
+struct OrderedDelivery {
     private let order: SubscribeOptions.Order
-    private let memory: ReorderMemory
     private var buffer: ReorderBuffer
-    /// The held lines, by their tags in `buffer`.
-    private var lines: [[UInt8]] = []
-    private var freeTags: [UInt32] = []
-    private var byteCount = 0
+    private var lines = HeldLines()
     /// Messages that the client received before it resumed, and must not get again.
     private var skip: UInt64
     private var isCursorDue = true
+    fileprivate private(set) var lateCount: UInt64 = 0
 
-    init(_ order: SubscribeOptions.Order, at cursor: ReorderCursor, memory: ReorderMemory) {
+    fileprivate init(_ order: SubscribeOptions.Order, at cursor: ReorderCursor) {
         self.order = order
-        self.memory = memory
         buffer = ReorderBuffer(window: order.window, cursor: cursor)
         skip = cursor.skip
     }
 
-    deinit { memory.byteCount -= byteCount }
+    fileprivate var byteCount: Int {
+        lines.byteCount + buffer.count * MemoryLayout<ReorderBuffer.Held>.stride
+    }
 
     /// Takes the log's next message, and writes every message that is due.
-    func add(_ message: Message, into out: inout [UInt8], write: Writer) {
+    ///
+    /// `write` appends the message's line. Its flag says whether the message is late.
+    mutating func add(
+        _ message: Message,
+        into out: inout [UInt8],
+        write: (Bool, inout [UInt8]) -> Void
+    ) {
         advance(to: message.time, unread: message.sequence, into: &out)
-        let tag = freeTags.last ?? UInt32(lines.count)
         let placement = buffer.add(
             message.sequence,
             at: message.time,
             eventTime: message.body.eventTime,
             size: message.length,
-            tag: tag
+            tag: lines.nextTag
         )
         switch placement {
         case .held:
-            if freeTags.popLast() == nil { lines.append([]) }
-            write(message, false, &lines[Int(tag)])
-            account(lines[Int(tag)].count + Self.overhead)
+            lines.add { write(false, &$0) }
             release(into: &out)
-        case .unordered: if isWanted() { write(message, false, &out) }
+        case .unordered: if isWanted() { write(false, &out) }
         case .late:
-            memory.lateCount += 1
-            if !order.dropsLate, isWanted() { write(message, true, &out) }
+            lateCount += 1
+            if !order.dropsLate, isWanted() { write(true, &out) }
         case .repeated: break
         }
     }
 
     /// Writes the messages that are due once log time has reached `logTime`.
-    func advance(to logTime: Timestamp, unread: Sequence, into out: inout [UInt8]) {
+    mutating func advance(to logTime: Timestamp, unread: Sequence, into out: inout [UInt8]) {
         buffer.advance(to: logTime, unread: unread)
         release(into: &out)
     }
 
     /// Writes a `CURSOR` line, if the client wants them and has received messages since the last.
-    func writeCursor(topic: [UInt8], unread: Sequence, into out: inout [UInt8]) {
+    mutating func writeCursor(topic: [UInt8], unread: Sequence, into out: inout [UInt8]) {
         guard order.wantsCursors, isCursorDue else { return }
         isCursorDue = false
         LineWriter.cursor(topic: topic, cursor(unread: unread), into: &out)
     }
 
     /// The options that continue this subscription on another node.
-    func resumption(unread: Sequence) -> SubscribeOptions.Order {
+    mutating func resumption(unread: Sequence) -> SubscribeOptions.Order {
         var resumed = order
         resumed.cursor = cursor(unread: unread)
         return resumed
     }
 
-    private func cursor(unread: Sequence) -> ReorderCursor {
+    private mutating func cursor(unread: Sequence) -> ReorderCursor {
         var cursor = buffer.cursor(unread: unread)
         cursor.skip = skip
         return cursor
     }
 
-    private func release(into out: inout [UInt8]) {
+    private mutating func release(into out: inout [UInt8]) {
         while let held = buffer.release() {
-            let place = Int(held.tag)
-            if isWanted() { out += lines[place] }
-            account(-lines[place].count - Self.overhead)
-            lines[place].removeAll(keepingCapacity: lines[place].capacity <= Self.reusedMax)
-            freeTags.append(held.tag)
+            if isWanted() { lines.copy(held.tag, into: &out) }
+            lines.remove(held.tag)
         }
-        if buffer.count == 0, lines.count > 64 { (lines, freeTags) = ([], []) }
     }
 
     /// Counts a message as delivered, and returns whether the client still needs it.
-    private func isWanted() -> Bool {
+    private mutating func isWanted() -> Bool {
         isCursorDue = true
         guard skip > 0 else { return true }
         skip -= 1
         return false
-    }
-
-    private func account(_ change: Int) {
-        byteCount += change
-        memory.byteCount += change
     }
 }

@@ -1,6 +1,6 @@
-import WiberBase
+package import WiberBase
 import WiberRaft
-import WiberTime
+package import WiberTime
 import WiberTopic
 package import WiberWire
 
@@ -36,25 +36,31 @@ extension ShardCore {
 
     /// The time for an entry without messages.
     ///
-    /// This is the time that the newest entry ages against. A wrong clock therefore reaches a
-    /// topic only through a publish to it.
-    func logTime(_ slot: Int) -> Timestamp { agingTime(of: groups[slot].topic.newestTime, slot) }
+    /// In a topic, it advances only by elapsed time. A wrong clock therefore reaches a topic only
+    /// through a publish to it, and never through an election or a restart.
+    func logTime(_ slot: Int) -> Timestamp {
+        let now = agingTime(of: askTopic(slot) { $0.newestTime }, slot)
+        return slot == Self.metaSlot ? now : min(now, topicClock(slot).time(at: time.now))
+    }
 
-    /// The time against which the oldest message ages. Later messages age at least as fast.
+    /// The time against which the oldest message ages.
+    ///
+    /// Later messages age at least as fast.
     func expiryTime(_ slot: Int) -> Timestamp {
-        agingTime(of: groups[slot].topic.frontTime ?? .zero, slot)
+        if Mutant.expiryByWallClock.isOn { return time.wall }
+        return agingTime(of: askTopic(slot) { $0.frontTime } ?? .zero, slot)
     }
 
     func agingTime(of stamp: Timestamp, _ slot: Int) -> Timestamp {
-        if Mutant.expiryByWallClock.isOn { return time.wall }
-        return clock.agingTime(of: stamp, in: topicClock(slot))
+        clock.agingTime(of: stamp, in: topicClock(slot))
     }
 
     /// Deletes the messages whose time to live is over, and returns their number.
     func expireMessages(_ slot: Int) -> Int {
         guard groups[slot].topic.deadlineCount > 0 else { return 0 }
         let topic = topicClock(slot)
-        return groups[slot].topic.expireMessages(at: logTime(slot)) { [clock] stamp in
+        let latest = agingTime(of: groups[slot].topic.newestTime, slot)
+        return groups[slot].topic.expireMessages(at: latest) { [clock] stamp in
             clock.agingTime(of: stamp, in: topic)
         }
     }
@@ -62,8 +68,9 @@ extension ShardCore {
     /// Brings a topic's clock up to date with its log.
     @discardableResult
     func topicClock(_ slot: Int) -> TopicClock {
+        let newest = askTopic(slot) { $0.newestTime }
         let group = groups[slot]
-        group.clock.follow(group.topic.newestTime, at: time.now)
+        group.clock.follow(newest, at: time.now)
         return group.clock
     }
 
@@ -156,4 +163,15 @@ extension ShardCore {
         }
         return status
     }
+
+    // MARK: Inspection by the simulator
+
+    /// Whether a majority has confirmed cluster time since this node started.
+    package var isClockConfirmed: Bool { clock.isConfirmed }
+
+    /// The range that contains the true time; `nil` until a majority has been measured.
+    package var clusterTimeBounds: ClosedRange<Timestamp>? { clock.bounds }
+
+    /// The measurement of a node's system clock; `nil` without a recent probe.
+    package func clockReading(of node: NodeID) -> ClockReading? { clock.reading(of: node) }
 }

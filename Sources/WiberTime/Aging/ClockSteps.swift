@@ -17,7 +17,9 @@ struct ClockSteps {
     /// Oldest first.
     private var steps: [Step] = []
 
-    /// Notes that cluster time moved. Moves of up to a second are ignored.
+    /// Notes that cluster time moved.
+    ///
+    /// Moves of up to a second are ignored.
     mutating func record(from before: Timestamp, to after: Timestamp) {
         if after > before.adding(ClockLimits.leadMax) {
             steps.append(Step(end: after, size: after.rawValue - before.rawValue))

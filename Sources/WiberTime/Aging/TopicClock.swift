@@ -11,14 +11,23 @@ public struct TopicClock: Sendable {
 
     private var newest = Timestamp.zero
     private var since = Instant.zero
+    /// The first timestamp from which on this replica has seen no jump.
+    private var steadySince = Timestamp.zero
     private var wasAhead = false
 
     /// Creates the clock of an empty topic.
     public init() {}
 
-    /// Notes the newest timestamp in the log. Repeating a value changes nothing.
+    /// Notes the newest timestamp in the log.
+    ///
+    /// Repeating a value changes nothing.
     public mutating func follow(_ timestamp: Timestamp, at now: Instant) {
         guard timestamp != newest else { return }
+        let elapsed = now.since(since).nanoseconds
+        let latest = newest.adding(elapsed).adding(elapsed / Self.slowdown + ClockLimits.leadMax)
+        if newest == .zero || timestamp > latest || timestamp < steadySince {
+            steadySince = timestamp
+        }
         newest = timestamp
         since = now
     }
@@ -28,6 +37,14 @@ public struct TopicClock: Sendable {
         guard newest != .zero else { return .zero }
         let elapsed = now.since(since).nanoseconds
         return newest.adding(elapsed - elapsed / Self.slowdown)
+    }
+
+    /// The time against which a message ages if cluster time cannot say how old it is.
+    ///
+    /// Timestamps may have jumped before this replica began to follow them, so an earlier message
+    /// is only as old as the time that has passed since.
+    func time(for stamp: Timestamp, at now: Instant) -> Timestamp {
+        time(at: now).subtracting(steadySince.subtracting(stamp.rawValue).rawValue)
     }
 
     /// How far the topic is ahead of `clusterTime`; `nil` if that is a second or less.

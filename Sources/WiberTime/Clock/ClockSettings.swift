@@ -2,7 +2,9 @@ public import WiberBase
 
 /// The `clock` section of the configuration.
 public struct ClockSettings: Equatable, Sendable {
-    /// What a node does about a wrong clock. Cluster time is used under every policy.
+    /// What a node does about a wrong clock.
+    ///
+    /// Cluster time is used under every policy.
     public enum Policy: String, CaseIterable, Sendable {
         /// Only report it.
         case observe

@@ -88,7 +88,9 @@ public struct ClusterClock {
     /// It matters only until ``isConfirmed``.
     public mutating func noteStored(_ timestamp: Timestamp) { newestStored = timestamp }
 
-    /// Recomputes cluster time and the states. Call it once per heartbeat interval.
+    /// Recomputes cluster time and the states.
+    ///
+    /// Call it once per heartbeat interval.
     public mutating func update(at now: Instant) {
         var clocks: [ClockRange] = []
         var claims: [ClockRange] = []
@@ -104,7 +106,7 @@ public struct ClusterClock {
         var bounds = claims.median(of: majority)
         // With a voter missing, a wrong clock could narrow the hull until it excludes the truth.
         if let hull, clocks.count == voters.count { bounds = hull }
-        moveEstimate(into: median, at: now)
+        moveEstimate(into: median, of: clocks, at: now)
         firstMajorityAt = firstMajorityAt ?? now
         measured = Measurement(bounds: bounds, reached: median.low, at: now)
         quality = hull == nil ? .disputed : .synchronized
@@ -112,7 +114,11 @@ public struct ClusterClock {
         judge(against: isSharp ? median : ClockRange(estimateOffset), hull: hull, at: now)
     }
 
-    private mutating func moveEstimate(into median: ClockRange, at now: Instant) {
+    private mutating func moveEstimate(
+        into median: ClockRange,
+        of clocks: [ClockRange],
+        at now: Instant
+    ) {
         let before = estimateOffset
         let mayHaveStamped = firstMajorityAt != nil && isReady(at: now)
         if !isConfirmed, let peerTime = peerClusterTime(at: now) {
@@ -122,9 +128,9 @@ public struct ClusterClock {
             estimateOffset = systemOffset
             isConfirmed = true
         } else if !isConfirmed {
-            // No clock has a majority. Take the earlier one, unless the log shows it to be behind.
-            let earlier = Timestamp(offset: median.low, at: now).adding(ClockLimits.leadMax)
-            estimateOffset = newestStored > earlier ? median.high : median.low
+            // No clock has a majority. Take the earliest that the log does not show to be behind.
+            let floor = newestStored.subtracting(ClockLimits.leadMax).offset(at: now)
+            estimateOffset = clocks.map(\.low).filter { $0 >= floor }.min() ?? median.high
         }
         estimateOffset = median.clamp(estimateOffset)
         guard mayHaveStamped else { return }
@@ -201,12 +207,17 @@ public struct ClusterClock {
         return Instant.Span(nanoseconds: min(claimed.nanoseconds, ClockLimits.errorMax))
     }
 
-    /// Whether messages may be stamped: a majority agreed, or the node has waited a second for that.
-    public func isReady(at now: Instant) -> Bool {
-        isConfirmed || now.since(firstMajorityAt ?? startedAt) >= Self.patience
+    /// Whether messages may be stamped: a majority agreed, or the node has waited a second for it.
+    ///
+    /// A node that started alone can win an election before its first probes return. Until it has
+    /// measured a majority, the wait therefore begins again at `electedAt`.
+    public func isReady(at now: Instant, electedAt: Instant = .zero) -> Bool {
+        isConfirmed || now.since(firstMajorityAt ?? max(startedAt, electedAt)) >= Self.patience
     }
 
-    /// The best estimate of cluster time. It can step backward.
+    /// The best estimate of cluster time.
+    ///
+    /// It can step backward.
     public func estimate(at now: Instant) -> Timestamp {
         Timestamp(offset: estimateOffset, at: now)
     }
@@ -229,7 +240,14 @@ public struct ClusterClock {
         guard let measured else { return .zero }
         let drift = settings.drift(over: now.since(measured.at))
         let reached = Timestamp(offset: measured.reached - drift, at: now)
-        return stamp > reached ? topic.time(at: now) : steps.discount(reached, for: stamp)
+        let estimate = estimate(at: now)
+        let topicTime = topic.time(for: stamp, at: now)
+        guard stamp <= estimate.adding(ClockLimits.leadMax) else { return topicTime }
+        // With a voter missing, one slow clock holds `reached` back. Expiry then goes on by a time
+        // that both the topic's clock and the estimate, less its largest error, have passed.
+        let passed = steps.discount(estimate, for: stamp)
+            .subtracting(UInt64(ClockLimits.outlierOffset))
+        return max(steps.discount(reached, for: stamp), min(passed, topicTime))
     }
 
     /// Measures a node's system clock; `nil` without a recent probe.
@@ -244,7 +262,9 @@ public struct ClusterClock {
     }
 }
 
-/// A measurement of one node's system clock. Values are in nanoseconds.
+/// A measurement of one node's system clock.
+///
+/// Values are in nanoseconds.
 public struct ClockReading: Equatable, Sendable {
     /// That clock minus this node's system clock, as of its last heartbeat.
     public var offset: Int64

@@ -26,7 +26,9 @@ public struct ReorderBuffer: Sendable {
         case repeated
     }
 
-    /// A message that the buffer holds. The caller keeps its contents.
+    /// A message that the buffer holds.
+    ///
+    /// The caller keeps its contents.
     public struct Held: Comparable, Sendable {
         /// The producer's time.
         public let eventTime: Timestamp
@@ -37,10 +39,10 @@ public struct ReorderBuffer: Sendable {
         public let tag: UInt32
 
         /// Orders by event time, then by sequence.
-        public static func < (left: Self, right: Self) -> Bool {
-            (left.eventTime.rawValue, left.sequence.rawValue)
-                < (right.eventTime.rawValue, right.sequence.rawValue)
-        }
+        public static func < (left: Self, right: Self) -> Bool { left.key < right.key }
+
+        /// One wide number compares without a branch.
+        private var key: UInt128 { UInt128(eventTime.rawValue) << 64 | UInt128(sequence.rawValue) }
     }
 
     private let window: Instant.Span
@@ -56,7 +58,9 @@ public struct ReorderBuffer: Sendable {
     /// Messages held since `position.start` was computed.
     private var heldSinceStart = 0
 
-    /// Creates a buffer that continues at `cursor`. Read the log from `cursor.start`.
+    /// Creates a buffer that continues at `cursor`.
+    ///
+    /// Read the log from `cursor.start`.
     public init(
         window: Instant.Span,
         cursor: ReorderCursor,
@@ -81,7 +85,9 @@ public struct ReorderBuffer: Sendable {
         position.watermark = max(position.watermark, highest)
     }
 
-    /// Takes the next message of the log. `size` is its stored size in bytes.
+    /// Takes the next message of the log.
+    ///
+    /// `size` is its stored size in bytes.
     public mutating func add(
         _ sequence: Sequence,
         at timestamp: Timestamp,

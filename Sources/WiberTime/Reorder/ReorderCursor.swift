@@ -4,7 +4,9 @@ public import WiberBase
 ///
 /// Its text is the four fields in decimal, separated by dots.
 public struct ReorderCursor: Equatable, Sendable, CustomStringConvertible {
-    /// The sequence at which to read the log again. No earlier message is still held.
+    /// The sequence at which to read the log again.
+    ///
+    /// No earlier message is still held.
     public var start: Sequence
     /// The first sequence that had not been read.
     public var next: Sequence

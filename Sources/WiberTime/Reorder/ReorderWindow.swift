@@ -1,6 +1,8 @@
 public import WiberBase
 
-/// The fixed rules of event-time order. Every reader must use the same ones to get the same order.
+/// The fixed rules of event-time order.
+///
+/// Every reader must use the same ones to get the same order.
 public enum ReorderWindow {
     /// The allowed lengths of a window.
     public static let range = Instant.Span.milliseconds(1)...Instant.Span.seconds(3_600)

@@ -12,7 +12,7 @@ struct Deadlines {
         /// The size of its body, in bytes.
         var length: UInt32
         /// Its time to live in seconds, rounded up, which fits the struct's padding.
-        fileprivate var seconds: UInt32
+        var seconds: UInt32
 
         /// The message's timestamp, or up to a second earlier.
         var stamp: Timestamp {
@@ -81,7 +81,10 @@ struct Deadlines {
     // MARK: What is due
 
     /// Takes out a message that was due before `time`, and also by the time that it ages against.
-    mutating func popDue(before time: Timestamp, agingTime: (Timestamp) -> Timestamp) -> Entry? {
+    mutating func popDue(
+        before time: Timestamp,
+        agingTime: (Timestamp) -> Timestamp = { _ in Timestamp(.max) }
+    ) -> Entry? {
         if let first = postponed.first, first.time < agingTime(first.stamp) {
             return postponed.popFirst()
         }

@@ -21,8 +21,8 @@ struct FrameHeader {
     static let bodyChecksumOffset = 12
     /// Where the header's own checksum stands, and what it covers ends.
     static let checksumOffset = 16
-    /// The largest body, in bytes: an append of 2 MiB and one chunk more.
-    static let lengthMax = 4 << 20
+    /// The largest body, in bytes: an append of 2 MiB, one chunk more, and the logical clocks.
+    static let lengthMax = (4 << 20) + stampSize
 
     var length: UInt32
     var kind: FrameKind

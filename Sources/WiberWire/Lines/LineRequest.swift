@@ -45,7 +45,9 @@ public struct SubscribeOptions: Equatable, Sendable {
         public var dropsLate = false
         /// Whether the client gets `CURSOR` lines.
         public var wantsCursors = false
-        /// Where to resume. It takes the place of ``SubscribeOptions/from``.
+        /// Where to resume.
+        ///
+        /// It takes the place of ``SubscribeOptions/from``.
         public var cursor: ReorderCursor?
 
         /// Creates options that flag late messages.

@@ -41,6 +41,24 @@ extension EndToEnd {
             }
         }
 
+        @Test func `a start with a wrong clock leaves topics alone that get no publish`() throws {
+            let (cluster, clocks) = try Cluster.withFakeClocks(
+                nodes: 1,
+                "topics: [{ name: t }, { name: aged, retention: { max_age: 1d } }, { name: empty }]"
+            )
+            let node = cluster.nodes[0]
+            for topic in ["t", "aged"] { try node.store(topic, headers: ["Nats-Msg-Id: one"]) }
+            for offset in [day * 365, .zero] {
+                try node.terminate()
+                clocks[0].set(offset)
+                try node.startAndWait()
+                try node.waitForClusterTime(plus: offset)
+            }
+            for topic in ["t", "aged", "empty"] {
+                #expect(try WallTime.isNow(node.store(topic).time), "\(topic)")
+            }
+        }
+
         @Test func `a leader whose clock is a year ahead for one publish leaves no trace`() throws {
             let (cluster, clocks) = try Cluster.withFakeClocks(
                 nodes: 3,

@@ -63,6 +63,15 @@ struct EventOrderTests {
         for place in 0..<3 { #expect(timeEntries(lab, place) == 2) }
     }
 
+    @Test func `a subscription that waits for its topic keeps its order`() {
+        let lab = NodeLab(nodes: 1)
+        let client = subscribe(lab, 0)
+        #expect(lab.answers(client) == ["OK subscribed to news"])
+        publish(lab, [20, 10])
+        lab.run(for: .seconds(2))
+        #expect(events(client) == [10, 20])
+    }
+
     @Test func `a relayed subscription survives the loss of its replica`() throws {
         var options = NodeLab.Options()
         options.nodes = 4

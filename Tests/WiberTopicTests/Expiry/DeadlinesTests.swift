@@ -6,7 +6,7 @@ import WiberBase
 @Suite("The ends of messages, earliest first")
 struct DeadlinesTests {
     private func entry(_ time: UInt64, _ sequence: UInt64) -> Deadlines.Entry {
-        Deadlines.Entry(time: Timestamp(time), sequence: Sequence(sequence), length: 1)
+        Deadlines.Entry(time: Timestamp(time), sequence: Sequence(sequence), length: 1, seconds: 1)
     }
 
     private func popAll(_ deadlines: inout Deadlines, before time: UInt64) -> [UInt64] {
@@ -48,7 +48,7 @@ struct DeadlinesTests {
             switch Int.random(in: 0...99, using: &random) {
             case 0..<70:
                 let hasLife = Int.random(in: 0...3, using: &random) > 0
-                let life = hasLife ? UInt64.random(in: 0...200, using: &random) : nil
+                let life = hasLife ? UInt64.random(in: 1...200, using: &random) : nil
                 deadlines.append(Sequence(next), Timestamp(time), life, 1)
                 if let life { model.append(entry(time + life, next)) }
                 next += 1

@@ -20,6 +20,11 @@ enum PublishReply: Equatable {
         }
     }
 
+    /// How many of the publishes are stored, now or as duplicates.
+    var acknowledgedCount: UInt32 {
+        if case .failed = self { 0 } else { count }
+    }
+
     /// Writes a line for each.
     func write(into out: inout [UInt8]) {
         for place in 0..<UInt64(count) {
@@ -62,6 +67,8 @@ struct ReplyQueue {
         var count: UInt32
         var byteCount: Int
         var state: State
+        /// When the first publish arrived; ``Instant/zero`` for other requests.
+        var arrival = Instant.zero
     }
 
     private var slots = RingBuffer<Slot>()
@@ -77,8 +84,12 @@ struct ReplyQueue {
     private(set) var byteCount = 0
 
     /// Adds a request whose reply comes later; returns its slot.
-    mutating func add(byteCount: Int = 0) -> UInt64 {
-        append(Slot(before: requestsEver, count: 1, byteCount: byteCount, state: .pending))
+    ///
+    /// A publish that may be acknowledged gives its `arrival`, for the latency histogram.
+    mutating func add(byteCount: Int = 0, arrival: Instant = .zero) -> UInt64 {
+        var slot = Slot(before: requestsEver, count: 1, byteCount: byteCount, state: .pending)
+        slot.arrival = arrival
+        append(slot)
         self.byteCount += byteCount
         return firstSlot + UInt64(slots.count) - 1
     }
@@ -117,12 +128,16 @@ struct ReplyQueue {
     }
 
     /// Answers a slot; later answers to the same slot are ignored.
-    mutating func complete(_ slot: UInt64, _ state: State) {
-        guard slot >= firstSlot, slot - firstSlot < UInt64(slots.count) else { return }
+    ///
+    /// - Returns: The slot's arrival time and request count, or `nil` if the answer is ignored.
+    @discardableResult
+    mutating func complete(_ slot: UInt64, _ state: State) -> (arrival: Instant, count: UInt32)? {
+        guard slot >= firstSlot, slot - firstSlot < UInt64(slots.count) else { return nil }
         let place = Int(slot - firstSlot)
-        guard case .pending = slots[place].state else { return }
+        guard case .pending = slots[place].state else { return nil }
         slots[place].state = state
         if isUnordered { known.append(slot) }
+        return (slots[place].arrival, slots[place].count)
     }
 
     /// How many requests a slot stands for.

@@ -20,7 +20,8 @@ final class Session {
 
         /// The options that continue it on another node.
         func resumption() -> SubscribeOptions {
-            SubscribeOptions(from: next, format: format, order: reader?.resumption(unread: next))
+            let order = reader?.update { $0.resumption(unread: next) }
+            return SubscribeOptions(from: next, format: format, order: order)
         }
     }
 

@@ -17,8 +17,8 @@ extension ShardCore {
             let cursor = order.cursor ?? ReorderCursor(start: start)
             return OrderedReader(order, at: cursor, memory: clock.reorderMemory)
         }
-        withOut(of: connection) {
-            reader?.writeCursor(topic: group.nameBytes, unread: start, into: &$0)
+        withOut(of: connection) { out in
+            reader?.update { $0.writeCursor(topic: group.nameBytes, unread: start, into: &out) }
         }
         let subscription = Session.Subscription(
             group: group.id,
@@ -96,10 +96,12 @@ extension ShardCore {
     ) {
         let end = groups[slot].topic.committed
         withOut(of: connection) { out in
-            if unread >= end.nextSequence {
-                reader.advance(to: end.lastTime, unread: unread, into: &out)
+            reader.update { delivery in
+                if unread >= end.nextSequence {
+                    delivery.advance(to: end.lastTime, unread: unread, into: &out)
+                }
+                delivery.writeCursor(topic: groups[slot].nameBytes, unread: unread, into: &out)
             }
-            reader.writeCursor(topic: groups[slot].nameBytes, unread: unread, into: &out)
         }
         touch(connection)
     }
@@ -156,22 +158,30 @@ extension ShardCore {
         var written = 0
         var delivered: UInt64 = 0
         var reached = next
-        withOut(of: connection) { out in
-            let before = out.count
+        func forEachMessage(_ visit: (Message) -> Void) {
             chunk.forEachMessage(from: start) { message in
                 guard !contents.isRemoved(message.sequence) else { return true }
-                if let reader {
-                    reader.add(message, into: &out, write: line)
-                } else {
-                    line(message, nil, &out)
-                }
+                visit(message)
                 reached = message.sequence.next
                 delivered += 1
                 return true
             }
+        }
+        withOut(of: connection) { out in
+            let before = out.count
+            if let reader {
+                reader.update { delivery in
+                    forEachMessage { message in
+                        delivery.add(message, into: &out) { line(message, $0, &$1) }
+                    }
+                }
+            } else {
+                forEachMessage { line($0, nil, &out) }
+            }
             written = out.count - before
         }
         counters.delivered += delivered
+        if sessions[connection]?.isRelayed == true { counters.relayedDeliveries += delivered }
         next = max(reached, chunk.header.nextSequence, next.next)
         guard reader != nil else { return max(1, written) }
         if clock.reorderMemory.byteCount > limits.reorderBytes {

@@ -79,7 +79,8 @@ extension ShardCore {
     /// Starts the subscriptions and publishes that waited for a topic, in order.
     func topicAppeared(_ name: [UInt8], _ slot: Int) {
         for (connection, options) in waitingSubscriptions.take(name) {
-            let start = SubscribeOptions(from: options.from ?? Sequence(1), format: options.format)
+            var start = options
+            start.from = options.from ?? Sequence(1)
             if groups[slot].relaysReads {
                 follow(slot, start, for: connection)
             } else {

@@ -37,6 +37,7 @@ extension ShardCore {
     }
 
     private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
+        counters.textPublishes &+= 1
         var body = MessageBody(payload: publish.payload)
         body.id = publish.id
         body.eventTime = publish.eventTime
@@ -58,8 +59,7 @@ extension ShardCore {
             )
         }
         hear(publish, connection)
-        let length = publish.payload.count
-        let replySlot = sessions[connection]?.replies.add(byteCount: length) ?? 0
+        let replySlot = addPublishReply(to: connection, byteCount: publish.payload.count)
         waitForTopic(Array(publish.topic), connection, body, at: replySlot)
     }
 

@@ -36,6 +36,7 @@ extension ShardCore {
         counters.clientBytesReceived += UInt64(bytes.count)
         touch(connection)
         guard let session = sessions[connection], !session.isQuitting else { return }
+        if session.isRelayed { counters.relayedBytesReceived += UInt64(bytes.count) }
         if session.isUndecided {
             let known = session.inbox + Array(bytes)
             switch known.withUnsafeBytes(NATSScanner.isNATS) {
@@ -199,8 +200,24 @@ extension ShardCore {
         complete(connection, slot, [.failed(code, text, count: 1)])
     }
 
+    /// Reserves the reply slot of a publish that has just arrived.
+    func addPublishReply(to connection: ConnectionID, byteCount: Int) -> UInt64 {
+        sessions[connection]?.replies.add(byteCount: byteCount, arrival: time.now) ?? 0
+    }
+
+    /// Acknowledges a run of publishes that are stored with consecutive sequences.
+    func complete(_ connection: ConnectionID, _ slot: UInt64, storedFrom first: Sequence) {
+        if let run = sessions[connection]?.replies.complete(slot, .sequences(first: first)) {
+            counters.latencies.publish.record(time.now.since(run.arrival), count: run.count)
+        }
+        touch(connection)
+    }
+
     func complete(_ connection: ConnectionID, _ slot: UInt64, _ replies: [PublishReply]) {
-        sessions[connection]?.replies.complete(slot, .publishes(replies))
+        if let run = sessions[connection]?.replies.complete(slot, .publishes(replies)) {
+            let count = replies.reduce(0) { $0 + $1.acknowledgedCount }
+            counters.latencies.publish.record(time.now.since(run.arrival), count: count)
+        }
         touch(connection)
     }
 
@@ -247,6 +264,7 @@ extension ShardCore {
         let isHalfLine = session.inbox.isEmpty || !isCongested(session) && !holdsRequests
         if !session.out.isEmpty {
             counters.clientBytesSent += UInt64(session.out.count)
+            if session.isRelayed { counters.relayedBytesSent += UInt64(session.out.count) }
             emit(.write(connection, session.out))
             session.out = []
         }

@@ -11,6 +11,9 @@ extension ShardCore {
         if let took = catchUpPace.committed(id, through: through, at: time.now) {
             publishLoad.waited(took)
         }
+        if groups[slot].isLeader {
+            counters.latencies.committed(through: through, inGroupAt: slot, at: time.now)
+        }
         while groups[slot].applied < through {
             let index = groups[slot].applied.next
             guard let chunk = askStore({ $0.chunk(id, at: index) }) else {
@@ -57,8 +60,7 @@ extension ShardCore {
             groups[slot].waiters.popFirst()
             switch waiter.answer {
             case .run(let connection, let replySlot, let first):
-                sessions[connection]?.replies.complete(replySlot, .sequences(first: first))
-                touch(connection)
+                complete(connection, replySlot, storedFrom: first)
             case .duplicate(let connection, let replySlot, let first):
                 complete(connection, replySlot, [.duplicate(first: first, count: 1)])
             case .conflict(let connection, let replySlot, let last, let kind):
@@ -97,8 +99,7 @@ extension ShardCore {
                 first.stamp == nil
             {
                 rest.removeFirst()
-                sessions[connection]?.replies.complete(replySlot, .sequences(first: first.first))
-                touch(connection)
+                complete(connection, replySlot, storedFrom: first.first)
                 continue
             }
             var replies: [PublishReply] = []

@@ -34,7 +34,7 @@ extension ShardCore {
         else { return false }
         let id = groups[slot].id
         return raft.refusal == nil && !askStore { $0.mustWait(id) } && fullDisk == nil
-            && clock.isReady
+            && clock.isReady(electedAt: groups[slot].electedAt)
             && (groups[slot].configuration.deleteAfterIdle == nil || hasClaim(slot)
                 || Mutant.claimIgnored.isOn)
             && (!groups[slot].configuration.isRestoring || isMetaCurrent)
@@ -47,7 +47,7 @@ extension ShardCore {
             answer(slot, sequence, to: connection, byteCount: length)
         case .duplicate(let first, let index):
             counters.duplicates += 1
-            let replySlot = sessions[connection]?.replies.add() ?? 0
+            let replySlot = addPublishReply(to: connection, byteCount: 0)
             let fence = Mutant.duplicateBeforeCommit.isOn ? .zero : index
             wait(slot, .duplicate(connection, slot: replySlot, of: first), fence)
         case .conflict(let last, let kind):
@@ -88,7 +88,7 @@ extension ShardCore {
         {
             sessions[connection]?.replies.extend(replySlot, byteCount: byteCount)
         } else {
-            let replySlot = sessions[connection]?.replies.add(byteCount: byteCount) ?? 0
+            let replySlot = addPublishReply(to: connection, byteCount: byteCount)
             groups[slot].waiters.append(
                 Group.Waiter(
                     fence: Group.Waiter.open,
@@ -116,7 +116,7 @@ extension ShardCore {
             sessions[connection]?.replies.extend(run.slot, byteCount: length)
             replySlot = run.slot
         } else {
-            replySlot = sessions[connection]?.replies.add(byteCount: length) ?? 0
+            replySlot = addPublishReply(to: connection, byteCount: length)
         }
         groups[slot].outbox[newest].append(body, connection: connection, slot: replySlot)
         groups[slot].outboxBytes += length

@@ -135,6 +135,7 @@ extension ShardCore {
     func propose(_ slot: Int, _ chunk: Chunk) {
         if chunk.header.kind == .messages {
             catchUpPace.appended(chunk.header.index, of: groups[slot].id, at: time.now)
+            counters.latencies.appended(chunk.header.index, inGroupAt: slot, at: time.now)
         }
         groups[slot].proposedBytes &+= UInt64(chunk.bytes.count)
         append(slot, chunk)
@@ -179,6 +180,7 @@ extension ShardCore {
         let took = time.now.since(logJobSince)
         logJobSince = time.now
         counters.flushNanoseconds &+= took.nanoseconds
+        counters.latencies.fsync.record(took)
         if took > limits.slowFlush {
             counters.slowFlushes += 1
             let milliseconds = took.nanoseconds / 1_000_000
@@ -283,6 +285,7 @@ extension ShardCore {
             ]
         )
         counters.roleChanges += 1
+        counters.latencies.forgetAppends(inGroupAt: slot)
         if change.role == .leader { counters.elections += 1 }
         groups[slot].leaderlessSince = change.leader == nil ? clock.estimate : nil
         groups[slot].electedAt = change.role == .leader ? time.now : nil

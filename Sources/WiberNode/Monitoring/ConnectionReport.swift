@@ -22,6 +22,8 @@ struct ConnectionReport {
     var name = ""
     var language = ""
     var version = ""
+    /// Whether the client is not reading its output, so that the socket's buffer is full.
+    var isSlow = false
     /// When and why it ended; `nil` if it has not.
     var end: (at: Timestamp, reason: String)?
 
@@ -43,6 +45,7 @@ struct ConnectionReport {
         json.field("uptime", ElapsedText.uptime(uptime))
         json.field("idle", ElapsedText.uptime(idle))
         json.field("pending_bytes", UInt64(clamping: pendingBytes))
+        if isSlow { json.field("slow", true) }
         json.field("in_msgs", messagesIn)
         json.field("out_msgs", messagesOut)
         json.field("in_bytes", bytesIn)

@@ -61,7 +61,8 @@ extension ShardCore {
             idle: time.now.since(session.lastHeard),
             pendingBytes: session.out.count,
             messagesIn: session.requestCount,
-            subscriptionCount: session.subscriptions.count
+            subscriptionCount: session.subscriptions.count,
+            isSlow: isSlow(session)
         )
     }
 
@@ -83,8 +84,14 @@ extension ShardCore {
             subscriptionCount: client.subscriptions.count,
             name: client.options.name,
             language: client.options.language,
-            version: client.options.version
+            version: client.options.version,
+            isSlow: client.unwritableSince != nil
         )
+    }
+
+    /// Whether the client is not reading its output.
+    func isSlow(_ session: Session) -> Bool {
+        (nats.clients[session.connection]?.unwritableSince ?? session.unwritableSince) != nil
     }
 
     /// Remembers a connection that ends now.
@@ -92,6 +99,7 @@ extension ShardCore {
         var report = self.report(session)
         let reason = nats.clients[session.connection]?.closeReason ?? .clientClosed
         report.end = (at: time.wall, reason: reason.rawValue)
+        report.isSlow = false
         if closedConnections.count >= Self.closedConnectionsMax { closedConnections.popFirst() }
         closedConnections.append(report)
     }

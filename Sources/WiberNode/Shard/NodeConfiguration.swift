@@ -158,7 +158,9 @@ public struct NodeLimits: Sendable {
     public var halfLine = Instant.Span.seconds(60)
     /// Bytes of `MSG` lines to one connection a turn.
     public var deliveryBytesPerTurn = 256 << 10
-    /// Bytes that all event-time subscriptions hold together. One that exceeds this is disconnected.
+    /// Bytes that all event-time subscriptions hold together.
+    ///
+    /// One that exceeds this is disconnected.
     public var reorderBytes = 512 << 20
     /// Bytes of one HISTORY reply.
     public var historyBytes = 8 << 20

@@ -16,7 +16,9 @@ public struct ConnectionID: Hashable, Sendable, CustomStringConvertible {
 public struct ShardTime: Sendable {
     /// The monotonic clock: timeouts and intervals.
     public var now: Instant
-    /// The system clock, which is one input to cluster time. Safety never depends on it.
+    /// The system clock, which is one input to cluster time.
+    ///
+    /// Safety never depends on it.
     public var wall: Timestamp
     /// Both clocks.
     public init(now: Instant, wall: Timestamp) {
@@ -153,9 +155,13 @@ public struct Metric: Sendable {
         case counter
         /// Moves freely.
         case gauge
+        /// Counts observations in cumulative buckets. ``Metric/suffix`` names the series.
+        case histogram
     }
     /// The name in Prometheus form.
     public var name: String
+    /// `_bucket`, `_sum` or `_count` for a series of a histogram, and otherwise empty.
+    public var suffix = ""
     /// What it counts, in a sentence.
     public var help: String
     /// How it behaves.

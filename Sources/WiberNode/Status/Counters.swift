@@ -1,4 +1,4 @@
-/// What a shard counts; plain integers, read by `/metrics`.
+/// The counters and histograms of a shard, read by `/metrics`.
 struct Counters {
     var turns: UInt64 = 0
     var connectionsOpened: UInt64 = 0
@@ -76,4 +76,11 @@ struct Counters {
     /// Appends of other nodes whose entries were not taken, since memory is full of others.
     var appendsEmptied: UInt64 = 0
     var flushNanoseconds: UInt64 = 0
+    /// Publishes of this node's text-protocol clients.
+    var textPublishes: UInt64 = 0
+    /// The part of the client traffic that belongs to other nodes, which proxy for their clients.
+    var relayedBytesReceived: UInt64 = 0
+    var relayedBytesSent: UInt64 = 0
+    var relayedDeliveries: UInt64 = 0
+    var latencies = Latencies()
 }

@@ -12,7 +12,7 @@ extension ShardCore {
         clientMetrics() + natsMetrics() + publishMetrics() + removalMetrics() + clusterMetrics()
             + levelMetrics() + timeStatus.metrics + clock.metrics
             + backupMetrics() + archiveMetrics() + queueMetrics()
-            + topicMetrics()
+            + topicMetrics() + healthMetrics() + counters.latencies.metrics
             + logMetrics()
     }
 

@@ -102,12 +102,49 @@ extension ShardCore {
     }
 
     /// The JSON of `/api/topics`: an array.
-    public func topicsJSON() -> [UInt8] {
+    public func topicsJSON() -> [UInt8] { topicsPage(search: "", offset: 0, limit: .max).json }
+
+    /// One page of the topics whose names contain `search`, as a JSON array sorted by name.
+    ///
+    /// The search is case-sensitive. `total` counts the matching topics on all pages.
+    public func topicsPage(search: String, offset: Int, limit: Int) -> (json: [UInt8], total: Int) {
+        let wanted = Array(search.utf8)
+        var matches: [(name: String, slot: Int)] = []
+        for (slot, group) in groups.enumerated() where group.id != .meta && !group.isVacant {
+            let name = group.nameBytes
+            guard name.indices.contains(where: { name[$0...].starts(with: wanted) }) else {
+                continue
+            }
+            matches.append((group.configuration.name, slot))
+        }
+        matches.sort { $0.name < $1.name }
         var json = JSONWriter()
-        let slots = groups.indices.filter { groups[$0].id != .meta && !groups[$0].isVacant }
-            .sorted { groups[$0].configuration.name < groups[$1].configuration.name }
-        json.array(slots) { json, slot in status(slot).write(into: &json) }
-        return json.bytes
+        json.array(matches.dropFirst(max(0, offset)).prefix(max(0, limit))) { json, match in
+            status(match.slot).write(into: &json)
+        }
+        return (json.bytes, matches.count)
+    }
+
+    /// The addresses of the cluster's current nodes, including this node.
+    public func nodeAddresses() -> [NodeAddress] { presentPeers.map(\.address) }
+
+    /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
+    public func topicName(capturing subject: String) -> String? {
+        let slot = meta.group(capturing: subject).flatMap { slotOfGroup[$0] }
+        return slot.map { groups[$0].configuration.name }
+    }
+
+    /// A literal subject that the topic captures: its own name if possible.
+    ///
+    /// - Returns: `nil` if the topic does not exist, or has only wildcard subjects that do not
+    ///   match its name.
+    public func defaultSubject(ofTopic name: String) -> String? {
+        guard let slot = slotOfName[Array(name.utf8)] else { return nil }
+        let topic = groups[slot].configuration
+        // No group captures a subject with wildcards.
+        return ([topic.ownSubject ?? name] + topic.subjects).first {
+            meta.group(capturing: $0) == groups[slot].id
+        }
     }
 
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
@@ -134,6 +171,7 @@ extension ShardCore {
             status.bytes = report?.bytes ?? 0
             status.lastTime = (report?.next ?? Sequence(1)) > Sequence(1) ? report?.lastTime : nil
         } else {
+            status.commitIndex = group.applied.rawValue
             status.firstSequence = group.topic.firstSequence.rawValue
             status.lastSequence = group.topic.appliedNextSequence.previous.rawValue
             status.messages = group.topic.liveMessages

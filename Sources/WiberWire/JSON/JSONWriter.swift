@@ -108,6 +108,22 @@ public struct JSONWriter: Sendable {
         raw(flag ? "true" : "false")
     }
 
+    /// Writes a number value.
+    public mutating func number(_ number: UInt64) { value { $0.bytes.appendDecimal(number) } }
+
+    /// Writes microseconds as a value in seconds, without trailing zeros: `0.00025`, `10`.
+    public mutating func seconds(microseconds: UInt64) {
+        value { writer in
+            writer.bytes.appendDecimal(microseconds / 1_000_000)
+            var (rest, unit) = (microseconds % 1_000_000, UInt64(100_000))
+            if rest > 0 { writer.bytes.append(UInt8(ascii: ".")) }
+            while rest > 0 {
+                writer.bytes.append(UInt8(ascii: "0") + UInt8(rest / unit))
+                (rest, unit) = (rest % unit, unit / 10)
+            }
+        }
+    }
+
     /// Writes a text value.
     public mutating func string(_ text: String) {
         var text = text

@@ -31,6 +31,8 @@ public struct TopicStatus: Sendable {
     public var target: [String]?
     /// The leader's term.
     public var term: UInt64 = 0
+    /// The last committed entry; `nil` if the answering node has no replica.
+    public var commitIndex: UInt64?
     /// The first message's sequence.
     public var firstSequence: UInt64 = 1
     /// The last message's sequence; one less than the first if there is none.
@@ -78,6 +80,7 @@ public struct TopicStatus: Sendable {
             }
             if let target { json.array("moving_to", target) { $0.string($1) } }
             json.field("term", term)
+            json.field("commit_index", commitIndex)
             json.field("first_sequence", firstSequence)
             json.field("last_sequence", lastSequence)
             json.field("messages", messages)

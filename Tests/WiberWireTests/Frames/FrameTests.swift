@@ -160,7 +160,8 @@ struct FrameTests {
 
     @Test func `the largest frame is read, in pieces too, and a larger one refused at its header`()
     {
-        let frame = Frame.raft(GroupID(1), [UInt8](repeating: 7, count: FrameHeader.lengthMax - 8))
+        let count = FrameHeader.lengthMax - FrameHeader.stampSize - 8
+        let frame = Frame.raft(GroupID(1), [UInt8](repeating: 7, count: count))
         let bytes = FrameSamples.bytes([frame])
         var lane = Lane()
         for start in stride(from: 0, to: bytes.count, by: 60_000) {

@@ -25,10 +25,10 @@ struct HistoryWriterTests {
             id: Array("a-1".utf8)
         ) { writer.add($0) }
         #expect(writer.count == 2)
-        let time = "2026-11-23T00:36:04.000000001Z"
-        let first = #"{"sequence":4,"time":"\#(time)","subject":"t","data":"say \"hi\"\n"}"#
+        let time = #""time":"2026-11-23T00:36:04.000000001Z","lamport":0"#
+        let first = #"{"sequence":4,\#(time),"subject":"t","data":"say \"hi\"\n"}"#
         let second =
-            #"{"sequence":5,"time":"\#(time)","subject":"t.eu","id":"a-1","data_base64":"/wAB"}"#
+            #"{"sequence":5,\#(time),"subject":"t.eu","id":"a-1","data_base64":"/wAB"}"#
         #expect(writer.byteCount == first.utf8.count + second.utf8.count + 1)
         #expect(
             written { writer.finish(into: &$0) }

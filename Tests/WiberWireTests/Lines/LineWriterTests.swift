@@ -83,7 +83,7 @@ struct LineWriterTests {
         #expect(
             Set(names) == [
                 "PING", "PUB", "PUBID", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP",
-                "QUIT",
+                "QUIT", "PUBAT",
             ]
         )
     }

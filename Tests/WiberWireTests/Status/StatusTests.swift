@@ -19,6 +19,7 @@ struct StatusTests {
             TopicStatus.Replica(node: "n2", role: "follower", matchIndex: nil, isCurrent: nil),
         ]
         topic.term = 4
+        topic.commitIndex = 9
         topic.firstSequence = 3
         topic.lastSequence = 12
         topic.messages = 10
@@ -34,7 +35,8 @@ struct StatusTests {
                 + #""subjects":["orders","orders.>"],"leader":"n1","replicas":["#
                 + #"{"node":"n1","role":"leader","match_index":9,"current":true},"#
                 + #"{"node":"n2","role":"follower","match_index":null,"current":false}],"#
-                + #""term":4,"first_sequence":3,"last_sequence":12,"messages":10,"bytes":1280,"removed":0,"#
+                + #""term":4,"commit_index":9,"#
+                + #""first_sequence":3,"last_sequence":12,"messages":10,"bytes":1280,"removed":0,"#
                 + #""first_time":null,"last_time":"2026-11-23T00:36:04.000000001Z","#
                 + #""subscribers":2,"publish_rate":12.500,"retention":{"max_age_ms":86400000,"#
                 + #""max_bytes":null,"max_messages":1000,"max_per_subject":null},"#
@@ -93,11 +95,13 @@ struct StatusTests {
                 + #""nodes":[{"id":"n1","host":"::1","port":9101,"#
                 + #""http_port":13101,"state":"alive","drained":false,"leaving":false,"meta":"voter","#
                 + #""tags":[],"replicas":4,"leaders":2,"#
-                + #""since":"2026-11-23T00:36:04.000000001Z","version":null},"#
+                + #""since":"2026-11-23T00:36:04.000000001Z","#
+                + #""clock":"unsynchronized","clock_offset_ms":null,"version":null},"#
                 + #"{"id":"n2","host":"::1","port":9101,"http_port":13101,"state":"alive","#
                 + #""drained":false,"leaving":false,"meta":"voter","#
                 + #""tags":["ssd","zone:a"],"replicas":4,"leaders":2,"#
                 + #""since":"2026-11-23T00:36:04.000000001Z","rtt_ms":1.250,"#
+                + #""clock":"unsynchronized","clock_offset_ms":null,"#
                 + #""version":"0.1.0","feature_level_min":1,"feature_level_max":1,"#
                 + #""wire_version_min":5,"wire_version_max":5}]}"#
         )

@@ -1,0 +1,68 @@
+import WiberBase
+import WiberRaft
+import WiberTopic
+import WiberWire
+
+/// The size and health of all topics in the cluster, as one node sees them.
+///
+/// Health follows the same rules as `wiber cluster status`.
+struct TopicTotals {
+    private(set) var topics: UInt64 = 0
+    private(set) var messages: UInt64 = 0
+    private(set) var bytes: UInt64 = 0
+    /// Topics with a leader, of which a voting replica is down or behind.
+    private(set) var underReplicated: UInt64 = 0
+    private(set) var leaderless: UInt64 = 0
+    /// By node number minus one: the most committed entries that one of its replicas lacks.
+    private(set) var lagEntries: [UInt64]
+    /// These count as neither leaders nor in sync, because a report can be several seconds old.
+    private let downNodes: [NodeID]
+
+    init(nodeCount: Int, downNodes: [NodeID]) {
+        lagEntries = Array(repeating: 0, count: nodeCount)
+        self.downNodes = downNodes
+    }
+
+    /// Adds a topic, with the leader's view of its replicas if the leader has reported one.
+    mutating func add(_ group: Group, replicas: [TopicReport.Replica]?) {
+        topics += 1
+        let isHere = group.memberID != nil
+        messages &+= isHere ? group.topic.liveMessages : group.report?.messages ?? 0
+        bytes &+= isHere ? group.topic.liveBytes : group.report?.bytes ?? 0
+        if group.leader.map(downNodes.contains) ?? true {
+            leaderless += 1
+        } else if isUnderReplicated(group, replicas) {
+            underReplicated += 1
+        }
+        if let replicas { addLag(of: replicas) }
+    }
+
+    private func isUnderReplicated(_ group: Group, _ replicas: [TopicReport.Replica]?) -> Bool {
+        // A learner is an additional copy that is still being filled, so it does not count.
+        func isVoter(_ node: NodeID) -> Bool {
+            group.raft?.configuration.learners.contains { $0.node == node } != true
+        }
+        guard let replicas else {
+            return group.members.contains { downNodes.contains($0.node) && isVoter($0.node) }
+        }
+        return replicas.contains { replica in
+            (!replica.isCurrent || downNodes.contains(replica.node)) && isVoter(replica.node)
+        }
+    }
+
+    private mutating func addLag(of replicas: [TopicReport.Replica]) {
+        // A report has no commit index. The last entry that a majority has stands in for it.
+        var committed = LogIndex.zero
+        for replica in replicas where replica.match > committed {
+            let copies = replicas.count { $0.match >= replica.match }
+            if copies > replicas.count / 2 { committed = replica.match }
+        }
+        for replica in replicas where replica.match < committed {
+            let place = Int(replica.node.rawValue) - 1
+            // A new leader does not know how far a node is that has been down since the election.
+            let isKnown = replica.match > .zero || !downNodes.contains(replica.node)
+            guard isKnown, lagEntries.indices.contains(place) else { continue }
+            lagEntries[place] = max(lagEntries[place], committed.rawValue - replica.match.rawValue)
+        }
+    }
+}

@@ -1,0 +1,85 @@
+import Testing
+import WiberBase
+import WiberWire
+
+@testable import WiberNode
+
+@Suite("Latency histograms")
+struct LatencyTests {
+    private func count(_ histogram: LatencyHistogram) -> UInt64 { histogram.counts.reduce(0, +) }
+
+    private func latencies(_ lab: NodeLab, _ place: Int) throws -> Latencies {
+        try #require(lab.machines[place].core).counters.latencies
+    }
+
+    @Test func `buckets include their bound, and are cumulative only for Prometheus`() {
+        var histogram = LatencyHistogram()
+        histogram.record(Instant.Span(nanoseconds: 100_000))
+        histogram.record(Instant.Span(nanoseconds: 101_000), count: 2)
+        histogram.record(.seconds(11))
+        var json = JSONWriter()
+        json.object(histogram.write)
+        #expect(
+            String(decoding: json.bytes, as: UTF8.self)
+                == #"{"bounds":[0.0001,0.00025,0.0005,0.001,0.0025,0.005,0.01,0.025,0.05,0.1,0.25,"#
+                + #"0.5,1,2.5,5,10],"counts":[1,2,0,0,0,0,0,0,0,0,0,0,0,0,0,0,1],"sum":11.000302}"#
+        )
+        let lines = histogram.metrics(name: "x", help: "").map {
+            "\($0.suffix) \($0.labels.first?.1 ?? "-") \($0.value)"
+        }
+        #expect(lines.prefix(2) == ["_bucket 0.0001 1.0", "_bucket 0.00025 3.0"])
+        #expect(
+            lines.suffix(4) == [
+                "_bucket 10 3.0", "_bucket +Inf 4.0", "_sum - 11.000302", "_count - 4.0",
+            ]
+        )
+    }
+
+    @Test func `entries are timed until their commit, but not across a role change`() {
+        var latencies = Latencies()
+        latencies.appended(LogIndex(1), inGroupAt: 2, at: .zero)
+        latencies.appended(LogIndex(2), inGroupAt: 2, at: .zero)
+        latencies.committed(through: LogIndex(9), inGroupAt: 1, at: .zero + .seconds(1))
+        latencies.committed(through: LogIndex(1), inGroupAt: 2, at: .zero + .milliseconds(3))
+        latencies.forgetAppends(inGroupAt: 2)
+        latencies.committed(through: LogIndex(2), inGroupAt: 2, at: .zero + .seconds(1))
+        #expect(count(latencies.commit) == 1)
+        #expect(latencies.commit.sumMicroseconds == 3_000)
+    }
+
+    @Test func `a publish counts on the client's node, and its commit on the leader`() throws {
+        let lab = NodeLab.news()
+        let leader = try #require(lab.leader("news"))
+        let follower = (leader + 1) % 3
+        lab.ask(node: leader, "PUB news a", "PUB news b")
+        lab.ask(node: follower, "PUB news c", "PUBID news id d", "PUBID news id d")
+        let (onLeader, onFollower) = (try latencies(lab, leader), try latencies(lab, follower))
+        #expect(count(onLeader.publish) == 2)
+        #expect(count(onFollower.publish) == 3)
+        #expect(count(onLeader.commit) >= 2)
+        #expect(count(onFollower.commit) == 0)
+        #expect(count(onFollower.fsync) > 0)
+        #expect((1..<300_000).contains(onFollower.publish.sumMicroseconds))
+    }
+
+    @Test func `a refused publish does not count`() throws {
+        let lab = NodeLab.news()
+        let client = lab.natsClient(0)
+        let refusal = lab.publish(client, "news", "Nats-Expected-Last-Sequence: 7")
+        #expect(refusal.contains("wrong last sequence"))
+        #expect(count(try latencies(lab, 0).publish) == 0)
+        _ = lab.publish(client, "news", "Nats-Expected-Last-Sequence: 0")
+        #expect(count(try latencies(lab, 0).publish) == 1)
+    }
+
+    @Test func `publish latency includes the wait for the disks`() throws {
+        let lab = NodeLab.news()
+        for machine in lab.machines { machine.isDiskHung = true }
+        let client = lab.connect(to: 0)
+        lab.ask(client, "PUB news a")
+        lab.run(for: .milliseconds(150))
+        for machine in lab.machines { machine.isDiskHung = false }
+        #expect(lab.answers(client) == ["OK 1"])
+        #expect((145_000..<500_000).contains(try latencies(lab, 0).publish.sumMicroseconds))
+    }
+}

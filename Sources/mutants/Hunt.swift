@@ -105,6 +105,9 @@ extension Mutant {
             .configurationKept, .learnerCounts, .placementIgnored, .snapshotOfUncommitted:
             .nodes(.moves)
         case .conditionOnCommitted: .nodes(.operations)
+        case .delayAssumedSymmetric, .expiryByWallClock, .hlcNotMerged, .lamportNotMerged,
+            .lateNotFlagged, .windowIgnored:
+            .nodes(.clocks)
         case .claimIgnored: .nodes(.visits)
         case .nodeNumberReused, .nodeNumberListed, .nodeForgottenEarly, .doneInTransfer:
             .nodes(.nodes)

@@ -26,20 +26,16 @@ extension World {
             && sound.allSatisfy { $0.core?.erasures ?? 0 == 0 }
     }
 
-    /// Whether what limits and times to live ask for is gone from the topic that has some, by the clock of
-    /// its leader.
+    /// Whether the topic `keys` has deleted all that its limits and times to live ask for.
     private var areLimitsKept: Bool {
         guard let place = leader(of: "keys"), let core = machines[place].core else { return true }
         let floor = core.keepFrom("keys")
-        let wall = time(place).wall.rawValue
-        let due = wall - min(wall, Self.expiryPatience)
-        return ledger.isWithin(settings.keysMax, "keys", floor: floor)
-            && ledger.hasNothingDue(before: due, "keys", floor: floor)
+        let isOverdue = ledger.topics["keys"]?.live.keys.contains { sequence in
+            sequence < floor ?? .max && checker.expiry.isOverdue(sequence, of: "keys", at: now)
+        }
+        return isOverdue != true && ledger.isWithin(settings.keysMax, "keys", floor: floor)
             && ledger.isRolledUp("keys")
     }
-
-    /// How long a message may stay after its end while all is well, in nanoseconds.
-    private static var expiryPatience: UInt64 { 3_000_000_000 }
 
     private func view(_ core: ShardCore, _ id: GroupID) -> GroupView? {
         for slot in 0..<core.groupCount {

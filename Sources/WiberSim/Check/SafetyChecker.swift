@@ -39,6 +39,10 @@ final class SafetyChecker {
     private var placements = PlacementAudit()
     /// The groups of topics that ended because nobody used them.
     var ended: Set<GroupID> = []
+    var causality = CausalityChecker()
+    var expiry = ExpiryChecker()
+    /// The committed messages of the topic with event times.
+    var eventLog: [EventTimeModel.Row] = []
 
     /// Notes a violation unless `condition` holds; the first one counts.
     func require(_ condition: Bool, _ check: String, _ text: @autoclosure () -> String) {
@@ -67,11 +71,13 @@ final class SafetyChecker {
             machine.hasFormed = true
             machine.id = core.nodeNumber
         }
+        if !core.isClockConfirmed { machine.unconfirmedAt = now }
         checkLevel(of: core, on: machine, world)
         let total = core.totalStepCount
         if total != machine.seenInTotal { look(at: core, on: machine, world) }
         machine.seenInTotal = total
         if world.statistics.turns % 64 == 0 {
+            ClockChecker(world: world).checkBounds(of: core, on: machine)
             let queue = core.queueOverLimit
             require(queue == nil, "limits", "\(machine.name): \(queue ?? "")")
         }
@@ -212,6 +218,7 @@ final class SafetyChecker {
                 require(place < known, "log", "entry \(index) of \(view.name) cannot be read")
                 continue
             }
+            if world.ledger.restores[view.name] == nil { causality.applied(chunk, on: machine) }
             if place < known, let entry = groups[view.id]?.entries[place] {
                 require(
                     entry.checksum == chunk.header.checksum && entry.term == chunk.header.term,
@@ -261,6 +268,9 @@ final class SafetyChecker {
             let limit = view.name == "keys" ? world.settings.keysMax : nil
             let problem = world.ledger.counted(view.name, chunk, limit: limit)
             require(problem == nil, "statistics", problem ?? "")
+            for sequence in world.ledger.topic(view.name).expired {
+                expiry.checkExpired(sequence, of: view.name, world)
+            }
         }
         guard chunk.header.kind == .messages else { return }
         if view.name == "keys", let quota = world.settings.keysQuota {
@@ -270,6 +280,7 @@ final class SafetyChecker {
                 "\(chunk.id) leaves \(chunk.header.liveMessages) messages, over the quota of \(quota)"
             )
         }
+        let leader = groups[view.id]?.leaders[chunk.header.term].map { world.machines[$0] }
         chunk.forEachMessage { message in
             let bytes = Array(message.body.payload)
             let problem = world.ledger.committed(
@@ -279,6 +290,9 @@ final class SafetyChecker {
                 bytes
             )
             require(problem == nil, "log and clients", problem ?? "")
+            if let publish = world.ledger.publish(bytes, in: view.name) {
+                checkTimes(of: message, publish, leader: leader, world)
+            }
             return problem == nil
         }
     }

@@ -24,6 +24,7 @@ extension Ledger {
         let topic = self.topic(name)
         var time = max(topic.lastTime, chunk.header.baseTime.rawValue)
         topic.leaving = []
+        topic.expired = []
         var dependents: [Dependent] = []
         chunk.forEachMessage { message in
             let subject = message.body.subject.map { String(decoding: $0, as: UTF8.self) } ?? name
@@ -119,8 +120,9 @@ extension Ledger {
         let isOver = message.end.map { $0 < time + timeSlack } ?? false
         let isAsked = topic.asked.contains(sequence)
         if isOver || isAsked { topic.leaving.insert(sequence) }
-        return isTooMuch || isOver || isAsked || topic.takenAlong.contains(sequence)
-            ? nil : "unrequested removal of message \(sequence)"
+        if isTooMuch || isAsked || topic.takenAlong.contains(sequence) { return nil }
+        topic.expired.append(sequence)
+        return isOver ? nil : "unrequested removal of message \(sequence)"
     }
 
     /// Whether no subject has more messages than it may have, but for those from `floor` on.
@@ -129,14 +131,6 @@ extension Ledger {
         return topic.bySubject.values.allSatisfy { sequences in
             let live = sequences.filter { $0 >= topic.first }
             return UInt64(live.count) <= limit || live.allSatisfy { $0 >= floor ?? .max }
-        }
-    }
-
-    /// Whether all messages are gone whose end was before a log time, but for those from `floor` on.
-    func hasNothingDue(before time: UInt64, _ name: String, floor: UInt64?) -> Bool {
-        guard let topic = topics[name] else { return true }
-        return topic.live.allSatisfy { sequence, message in
-            sequence >= floor ?? .max || message.end ?? .max >= time
         }
     }
 

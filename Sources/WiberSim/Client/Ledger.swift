@@ -33,15 +33,10 @@ final class Ledger {
         var takenAlong: Set<UInt64> = []
         /// What goes with the chunk that is being counted, and with nobody's publish.
         var leaving: Set<UInt64> = []
+        /// The messages that the chunk being counted removes only because of their time to live.
+        var expired: [UInt64] = []
         /// The latest in order of what each connection has sent and is committed.
         var orders: [String: Int] = [:]
-
-        /// The time of a message, unless its text was stored again since.
-        func time(of sequence: UInt64) -> UInt64? {
-            texts[sequence].flatMap { sequences[MessageText($0)] }.flatMap {
-                $0.sequence == sequence ? $0.time : nil
-            }
-        }
     }
 
     private(set) var topics: [String: Topic] = [:]

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberTopic
 
 /// A message that a client wants stored, and what became of it.
@@ -30,6 +31,15 @@ final class Publish {
     /// On what it depends, and what it takes along; for clients that speak NATS.
     var conditions = PublishConditions()
 
+    /// When its client made it, in nanoseconds of true time.
+    var createdAt: UInt64 = 0
+    /// The producer's time, in nanoseconds since 1970.
+    var eventTime: UInt64?
+    /// The values of `Wiber-After` and `Wiber-Lamport`; for clients that speak NATS.
+    var after: LogicalTime?
+    /// The highest clocks of the messages that its node had seen; `nil` until it is sent.
+    var past: LogicalTime?
+
     init(topic: String, text: String, id: String?, subject: String? = nil) {
         self.topic = topic
         self.subject = subject
@@ -42,6 +52,7 @@ final class Publish {
     var isRepeatable: Bool { id != nil || topic == "same" }
 
     var line: String {
+        if let eventTime { return "PUBAT \(topic) \(eventTime) \(text)\r\n" }
         guard let id else { return "PUB \(subject ?? topic) \(text)\r\n" }
         return "PUBID \(topic) \(id) \(text)\r\n"
     }

@@ -20,13 +20,24 @@ extension SimClient {
         guard !random.chance(perMille: 50) else { return disconnect(world) }
         var text = ""
         for _ in 0..<random.draw(1...world.settings.workload.burst) {
-            let publish = newPublish("keys", world)
-            publish.conditions = conditions(of: publish, world)
-            world.ledger.sent(publish, on: connection)
+            let publish = newNATSPublish(world)
+            noteSent(publish, world)
             text += publish.operation(answeredTo: "\(inbox).\(answeredFromFirst + pending.count)")
             add(.publish(publish), world)
         }
         send(text, world)
+    }
+
+    private func newNATSPublish(_ world: World) -> Publish {
+        guard world.settings.scenario == .clocks else {
+            let publish = newPublish("keys", world)
+            publish.conditions = conditions(of: publish, world)
+            return publish
+        }
+        let topic = random.pick(["keys", OrderedSubscription.topic]) ?? "keys"
+        let publish = newPublish(isPausing(topic, world) ? "keys" : topic, world)
+        publish.after = causalHeaders(world)
+        return publish
     }
 
     /// Mostly what is so as far as anybody knows; at times what was so before.
@@ -98,6 +109,7 @@ extension SimClient {
                 "reply",
                 "\(name) got the unexpected reply \(text)"
             )
+            if publish.after != nil { checkClocks(in: words, of: publish, sequence ?? 0, world) }
             return .stored(sequence ?? 0, isDuplicate: words.contains("duplicate"))
         }
         if text.contains("may or may not be stored") { return .unknown }
@@ -117,6 +129,21 @@ extension SimClient {
         }
         return .refused
     }
+
+    /// Checks the logical clocks in an acknowledgement.
+    private func checkClocks(
+        in words: [Substring],
+        of publish: Publish,
+        _ sequence: UInt64,
+        _ world: World
+    ) {
+        func field(_ name: Substring) -> UInt64 {
+            words.drop { $0 != name }.dropFirst().first.flatMap { UInt64($0) } ?? 0
+        }
+        let stamp = LogicalTime(hlc: Timestamp(field("hlc")), lamport: field("lamport"))
+        let problem = world.checker.causality.told(stamp, for: sequence, of: publish.topic)
+        world.checker.require(problem == nil, "causal order", problem ?? "")
+    }
 }
 
 extension Publish {
@@ -132,6 +159,10 @@ extension Publish {
         if let rollup = conditions.rollup {
             headers += "Nats-Rollup: \(rollup == .all ? "all" : "sub")\r\n"
         }
+        if let after {
+            headers += "Wiber-After: \(after.hlc.rawValue)\r\nWiber-Lamport: \(after.lamport)\r\n"
+        }
+        if let eventTime { headers += "Wiber-Event-Time: \(eventTime)\r\n" }
         let target = "\(subject ?? topic) \(inbox)"
         guard !headers.isEmpty else { return "PUB \(target) \(bytes.count)\r\n\(text)\r\n" }
         headers = "NATS/1.0\r\n\(headers)\r\n"

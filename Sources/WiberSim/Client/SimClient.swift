@@ -47,6 +47,8 @@ final class SimClient {
     var answeredFromFirst = 0
     /// In NATS: the publish that the next lines answer, by its number on the connection.
     var answering: Int?
+    /// The subscription of a client that only reads in event-time order.
+    var ordered: OrderedSubscription?
     private var rest: [UInt8] = []
     private var published = 0
     /// The last sequence that each topic gave on this connection.
@@ -117,10 +119,11 @@ final class SimClient {
 
     private func publishSome(_ world: World) {
         let topic = random.pick(world.settings.topics) ?? "news"
+        guard !isPausing(topic, world) else { return }
         var lines = ""
         for _ in 0..<random.draw(1...world.settings.workload.burst) {
             let publish = newPublish(topic, world)
-            world.ledger.sent(publish, on: connection)
+            noteSent(publish, world)
             add(.publish(publish), world)
             lines += publish.line
         }
@@ -136,13 +139,15 @@ final class SimClient {
         let text = "\(name)-\(published)" + Substring(Self.dots.utf8.prefix(padding))
         let hasID = topic == "ids" || topic == "short" && random.chance(perMille: 300)
         let id = hasID ? "\(name)/\(published)" : nil
-        guard topic == "keys" else { return Publish(topic: topic, text: text, id: id) }
-        let subject = "keys.\(random.draw(0...Settings.subjects - 1))"
-        return Publish(topic: topic, text: text, id: id, subject: subject)
+        let subject = topic == "keys" ? "keys.\(random.draw(0...Settings.subjects - 1))" : nil
+        let publish = Publish(topic: topic, text: text, id: id, subject: subject)
+        publish.createdAt = world.now
+        publish.eventTime = eventTime(for: topic, world)
+        return publish
     }
 
     func publish(_ publish: Publish, _ world: World) {
-        world.ledger.sent(publish, on: connection)
+        noteSent(publish, world)
         ask(publish.line, .publish(publish), world)
     }
 
@@ -210,6 +215,7 @@ final class SimClient {
     private func heard(_ line: ArraySlice<UInt8>, _ world: World) {
         if line.starts(with: "INFO ".utf8) { return }
         if speaksNATS { return heardInNATS(line, world) }
+        if ordered != nil { return heardInOrder(line, world) }
         if line.starts(with: "MSG ".utf8) { return message(line, world) }
         guard let request = nextRequest(line, world) else { return }
         switch request {
@@ -270,6 +276,9 @@ final class SimClient {
         case .stored(let sequence, let isDuplicate):
             problem = world.ledger.stored(publish, at: sequence, isDuplicate: isDuplicate)
             stored.insert(publish.topic)
+            if let server = server(world), publish.sentAt == 0 {
+                world.checker.causality.acknowledged(sequence, of: publish.topic, by: server)
+            }
             if !isDuplicate, publish.sentAt == 0 {  // One that ends begins anew.
                 let last = lastStored[publish.topic] ?? 0
                 if sequence <= last {

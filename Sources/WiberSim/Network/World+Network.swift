@@ -136,9 +136,13 @@ extension World {
         if random.chance(perMille: settings.network.spikes) {
             delay += random.draw(settings.network.spike)
         }
+        if link.isLane, let from = link.ends[side].node {
+            delay += settings.network.outboundDelays[from] ?? 0
+        }
         let arrival = max(link.arrivals[side], now + delay)
         link.arrivals[side] = arrival
         link.underway[side].append(item)
+        guide?.sent(item, on: link, from: side, arriving: arrival)
         at(arrival) { world in world.arrive(link, from: side) }
     }
 

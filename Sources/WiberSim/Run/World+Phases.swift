@@ -1,6 +1,8 @@
 import WiberBase
 import WiberNode
 import WiberRaft
+import WiberTime
+import WiberWire
 
 /// The parts of a run: faults, a quorum that must work, and all nodes, which must agree.
 extension World {
@@ -10,9 +12,14 @@ extension World {
         watchLeaders()
         for number in 0..<settings.workload.clients {
             let client = SimClient(name: "c\(number + 1)", seed: random.next())
-            client.speaksNATS = settings.scenario == .operations && number % 2 == 1
+            client.speaksNATS = settings.scenario.hasNATS && number % 2 == 1
             clients.append(client)
             after(random.draw(0...500_000_000)) { world in client.live(world) }
+        }
+        for number in 0..<(settings.hasEventTimes ? 2 : 0) {
+            let client = SimClient(name: "o\(number + 1)", seed: random.next())
+            clients.append(client)
+            client.readInOrder(self)
         }
     }
 
@@ -84,12 +91,18 @@ extension World {
             }.keys
         )
         let epochs = core.map { machines[$0].epoch }
-        _ = run(within: Simulation.calm) { false }
+        // A node whose clock is an outlier hands its leaderships over.
+        var outliers: Set<Int> = []
+        _ = run(within: Simulation.calm) {
+            outliers.formUnion(core.filter { machines[$0].core?.timeStatus.own.state == .outlier })
+            return false
+        }
         // One may still stop in the orderly way that it was asked to before.
         let isCalm = core.map { machines[$0].epoch } == epochs
         let after = isCalm ? leaders(among: core) : before
         for (group, (place, term)) in before.sorted(by: { $0.key < $1.key })
-        where !moving.contains(group) && !checker.ended.contains(group) {
+        where !moving.contains(group) && !checker.ended.contains(group) && !outliers.contains(place)
+        {
             let isKept = after[group].map { $0 == (place, term) } ?? false
             checker.require(
                 isKept,
@@ -218,6 +231,7 @@ extension World {
         checker.require(isServed, "convergence", unsettled)
         guard checker.violation == nil else { return }
         checkLogs()
+        checkOrderedSubscribers()
     }
 
     private var unsettled: String {

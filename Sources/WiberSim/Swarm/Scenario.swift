@@ -38,6 +38,9 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// People back topics up and restore them, nodes may hold only so much for a while, and clients of NATS
     /// publish on conditions and in place of what was there.
     case operations
+    /// A minority of the clocks is wrong and steps, while processes die and networks fail. Clients
+    /// use event times, times to live and causal headers.
+    case clocks
 
     /// Kinds of fault, as often as they are listed; `nil`: a seed draws them.
     var kinds: [Fault.Kind]? {
@@ -105,6 +108,11 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .pause, .powerCut, .crashAtEffect, .transfer, .reset, .stall, .fullDisk, .rot,
                 .lostFile,
             ]
+        case .clocks:
+            [
+                .clockJump, .clockJump, .clockJump, .kill, .kill, .powerCut, .powerCutAll, .pause,
+                .isolate, .oneWay, .split, .partial, .stall, .reset, .transfer, .transfer,
+            ]
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -118,7 +126,10 @@ package enum Scenario: String, CaseIterable, Sendable {
     var hasMoves: Bool { self == .moves || self == .repairs }
 
     /// Whether there is a topic with many subjects.
-    var hasKeys: Bool { self == .removals || self == .operations }
+    var hasKeys: Bool { self == .removals || self == .operations || self == .clocks }
+
+    /// Whether every second client speaks NATS.
+    var hasNATS: Bool { self == .operations || self == .clocks }
 
     /// Whether data is damaged while topics change their nodes.
     var damagesWhatMoves: Bool { self == .repairs || self == .turnover }
@@ -128,7 +139,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         switch self {
         case .swarm: nil
         case .power, .damage, .restarts, .visits: 500_000_000
-        case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations: 700_000_000
+        case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
+            700_000_000
         case .leaders, .wipes, .absences: 1_000_000_000
         }
     }
@@ -149,7 +161,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage: 500_000_000
         case .restarts: 100_000_000
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
-            .operations:
+            .operations, .clocks:
             2_000_000_000
         case .visits: 4_000_000_000
         case .absences: 8_000_000_000
@@ -161,10 +173,14 @@ package enum Scenario: String, CaseIterable, Sendable {
         switch self {
         case .swarm, .power, .damage, .wipes, .visits: break
         case .leaders:
-            for place in settings.clock.wallAhead.indices {
-                settings.clock.wallAhead[place] = Int64(random.draw(0...10_000_000_000))
+            for place in settings.clock.offsets.indices {
+                settings.clock.offsets[place] = Int64(random.draw(0...10_000_000_000))
             }
             settings.workload.pause = 10_000_000...200_000_000
+        case .clocks:
+            settings.clock.drawMinorityWrong(&random)
+            settings.keysLife = random.pick([1_000_000_000, 3_000_000_000, 8_000_000_000])
+            settings.workload.burst = min(settings.workload.burst, 4)
         case .restarts:
             settings.disk.job = 2_000_000...20_000_000
             settings.workload.pause = 5_000_000...100_000_000

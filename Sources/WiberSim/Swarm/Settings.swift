@@ -1,12 +1,15 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberTime
 
 /// What a seed decides before anything happens: the cluster, its world, its clients.
 struct Settings {
     struct Network {
         /// From one end to the other, in nanoseconds.
         var delay: ClosedRange<UInt64> = 20_000...1_000_000
+        /// The extra delay from each machine to the others, which makes delays asymmetric.
+        var outboundDelays: [Int: UInt64] = [:]
         /// How many items in a thousand take longer, and how much longer.
         var spikes: UInt64 = 0
         var spike: ClosedRange<UInt64> = 5_000_000...200_000_000
@@ -23,13 +26,6 @@ struct Settings {
     struct Storage {
         /// How long a job of the disk takes, in nanoseconds.
         var job: ClosedRange<UInt64> = 100_000...3_000_000
-    }
-
-    struct Clocks {
-        /// Parts a million by which each machine's monotonic clock is fast.
-        var drifts: [Int64]
-        /// Nanoseconds by which each machine's wall clock is ahead.
-        var wallAhead: [Int64]
     }
 
     struct Workload {
@@ -53,7 +49,7 @@ struct Settings {
     var scenario = Scenario.swarm
     var network = Network()
     var disk = Storage()
-    var clock: Clocks
+    var clock: ClockPlan
     var workload = Workload()
     var log = Settings.smallLog
     var limits = NodeLimits()
@@ -86,6 +82,8 @@ struct Settings {
     var mayDrain = true
     /// Whether nodes have tags, and topics ask for them.
     var hasTags = false
+    /// Whether clients publish with event times and subscribe in event-time order.
+    var hasEventTimes = false
 
     /// What `short` keeps: messages, bytes, nanoseconds.
     static let shortMessages: UInt64 = 50
@@ -95,10 +93,7 @@ struct Settings {
     init(seed: UInt64, nodes: Int) {
         self.seed = seed
         self.nodes = nodes
-        clock = Clocks(
-            drifts: Array(repeating: 0, count: nodes),
-            wallAhead: Array(repeating: 0, count: nodes)
-        )
+        clock = ClockPlan(nodes: nodes)
     }
 
     /// Draws everything from a seed: what is on, and how strong.
@@ -106,26 +101,14 @@ struct Settings {
         var random = RandomSource(seed: seed)
         let kind = random.draw(0...19)
         let isAlone = kind == 0 && scenario == .swarm
-        let isLarge = kind < (scenario.hasMoves ? 12 : 4)
+        let isLarge = kind < (scenario.hasMoves ? 12 : scenario == .clocks ? 8 : 4)
         self.init(seed: seed, nodes: isAlone ? 1 : isLarge ? 5 : 3)
         self.scenario = scenario
         drawNetwork(&random)
         let slowest =
             random.pick([300_000, 1_000_000, 3_000_000, 20_000_000] as [UInt64]) ?? 1_000_000
         disk.job = slowest / 10...slowest
-        if random.chance(perMille: 400) {
-            let bound: Int64 = random.chance(perMille: 200) ? 20_000 : 300
-            for place in 0..<nodes {
-                clock.drifts[place] = Int64(random.draw(0...UInt64(2 * bound))) - bound
-            }
-        }
-        if random.chance(perMille: 400) {
-            let bound =
-                random.pick([50_000_000, 5_000_000_000, 3_600_000_000_000] as [UInt64]) ?? 0
-            for place in 0..<nodes {
-                clock.wallAhead[place] = Int64(random.draw(0...2 * bound)) - Int64(bound)
-            }
-        }
+        clock.drawAny(&random)
         drawWorkload(&random)
         if random.chance(perMille: 500) { log.segmentSize = 4 << 10 }
         shortWindow = random.pick([1_000_000_000, 3_000_000_000, 20_000_000_000]) ?? shortWindow
@@ -133,6 +116,11 @@ struct Settings {
         scenario.adjust(&self, &random)
         limits.catchUpBytes = random.chance(perMille: 700) ? 1 : 64 << 10
         limits.catchUpStepBytes = limits.catchUpBytes > 1 ? 8 << 10 : 1 << 20
+        if scenario == .clocks || random.chance(perMille: 300) {
+            let most = min(3 * network.delay.upperBound, 10_000_000)
+            for place in 0..<nodes { network.outboundDelays[place] = random.draw(0...most) }
+        }
+        hasEventTimes = scenario == .clocks || random.chance(perMille: 300)
         // Drawn from the seed alone, so that everything else is as it was before there was compression.
         compresses = seed.isMultiple(of: 2)
         archives = seed % 3 == 1
@@ -218,6 +206,7 @@ struct Settings {
         configuration.onlyJoins = machine.place >= nodes && sparesOnlyJoin
         configuration.tags = tags(of: machine)
         configuration.levels = machine.levels
+        configuration.clock.driftMax = clock.driftMax
         configuration.hasArchive = archives
         configuration.diskQuota = machine.diskQuota
         return configuration

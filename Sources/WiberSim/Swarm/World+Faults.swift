@@ -49,10 +49,7 @@ extension World {
         case .stall: stallSome(place, fault, &random)
         case .slowDisk, .hungDisk, .failedSync, .fullDisk, .unreadable:
             trouble(fault, machines[place], &random)
-        case .clockJump:
-            let bound =
-                random.pick([20_000_000, 2_000_000_000, 3_600_000_000_000] as [UInt64]) ?? 0
-            machines[place].clock.wallAhead += Int64(random.draw(0...2 * bound)) - Int64(bound)
+        case .clockJump: stepClock(fault, place, &random)
         case .cutAtInstall:
             for machine in machines {
                 machine.cutAfterInstall = (random.draw(0...30_000_000), fault.length)

@@ -1,29 +1,59 @@
 import WiberBase
 import WiberNode
 
-/// What one machine takes for the time: its monotonic clock may run fast or slow, its wall clock
-/// may be wrong by any amount and jump.
+/// A machine's two clocks.
+///
+/// The monotonic clock may run fast or slow. The system clock runs at the same rate, may be wrong
+/// by any amount, and may step.
 struct MachineClock {
     /// True time zero, in nanoseconds since 1970: 2026-01-01.
     static let epoch: UInt64 = 1_767_225_600_000_000_000
+    /// The error that every node claims for its system clock, in nanoseconds.
+    static let claimedError: UInt64 = 10_000_000
 
-    /// How much faster than true time the monotonic clock runs, in parts a million.
-    var drift: Int64 = 0
-    /// How far the wall clock is ahead, in nanoseconds.
-    var wallAhead: Int64 = 0
+    /// How much faster than true time both clocks run, in parts per million.
+    private let drift: Int64
+    /// The monotonic clock at true time zero, in nanoseconds.
+    private let uptime: UInt64
+    /// How far the system clock is set ahead, in nanoseconds.
+    ///
+    /// Drift adds to this.
+    private(set) var offset: Int64
+    /// The earlier offsets, each with the true time at which a step ended it.
+    private var earlier: [(offset: Int64, until: UInt64)] = []
+
+    init(drift: Int64 = 0, offset: Int64 = 0, uptime: UInt64 = 0) {
+        self.drift = drift
+        self.offset = offset
+        self.uptime = uptime
+    }
 
     /// What the machine's clocks say at a true time.
     func time(at now: UInt64) -> ShardTime {
-        let wall = Int64(bitPattern: Self.epoch &+ now) &+ wallAhead
-        return ShardTime(
+        ShardTime(
             now: Instant(nanoseconds: monotonic(at: now)),
-            wall: Timestamp(UInt64(max(0, wall)))
+            wall: Timestamp(UInt64(Int64(Self.epoch + now) + error(at: now)))
         )
     }
 
-    func monotonic(at now: UInt64) -> UInt64 {
-        let ahead = Int64(now / 1_000_000) * drift
-        return UInt64(max(0, Int64(now) + ahead))
+    /// Sets the system clock.
+    mutating func step(to offset: Int64, at now: UInt64) {
+        earlier.append((self.offset, now))
+        self.offset = offset
+    }
+
+    /// The system clock minus true time, in nanoseconds.
+    func error(at now: UInt64) -> Int64 { offset + gain(at: now) }
+
+    /// The errors that the system clock would have now with each offset that it had since `start`.
+    func errors(at now: UInt64, since start: UInt64 = 0) -> [Int64] {
+        earlier.filter { $0.until >= start }.map { $0.offset + gain(at: now) } + [error(at: now)]
+    }
+
+    /// Whether the system clock has always been within its claimed error.
+    func wasAlwaysRight(at now: UInt64) -> Bool {
+        let limit = Self.claimedError - min(Self.claimedError, gain(at: now).magnitude)
+        return offset.magnitude < limit && earlier.allSatisfy { $0.offset.magnitude < limit }
     }
 
     /// The first true time at which the monotonic clock has reached `moment`, or shortly after.
@@ -35,4 +65,8 @@ struct MachineClock {
         let scaled = span * 1_000_000 / UInt64(1_000_000 + drift)
         return now + scaled + 1_000
     }
+
+    private func monotonic(at now: UInt64) -> UInt64 { uptime + UInt64(Int64(now) + gain(at: now)) }
+
+    private func gain(at now: UInt64) -> Int64 { Int64(now) * drift / 1_000_000 }
 }

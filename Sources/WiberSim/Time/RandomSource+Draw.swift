@@ -11,6 +11,9 @@ extension RandomSource {
         return span == .max ? next() : range.lowerBound + next() % (span + 1)
     }
 
+    /// A number from `-bound` to `bound`.
+    mutating func draw(within bound: UInt64) -> Int64 { Int64(draw(0...2 * bound)) - Int64(bound) }
+
     /// A place in a collection of `count` elements, which is not empty.
     mutating func place(_ count: Int) -> Int { Int(next() % UInt64(max(1, count))) }
 

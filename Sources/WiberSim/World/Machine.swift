@@ -30,6 +30,8 @@ final class Machine {
     var isGone = false
     let disk: SimDisk
     var clock = MachineClock()
+    /// The last true time at which its process had no cluster time confirmed by a majority.
+    var unconfirmedAt: UInt64 = 0
     var core: ShardCore?
     /// Grows with each start and end of the process.
     var epoch = 0

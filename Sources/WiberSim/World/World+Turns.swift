@@ -36,6 +36,7 @@ extension World {
         }
         machine.core?.endTurn(at: time(place), effects: &effects)
         checker.look(at: place, self)  // Before the effects: some may never happen.
+        guide?.turnEnded(place, effects)
         for effect in effects {
             guard machine.core != nil else { return }
             if let left = machine.effectsUntilCrash {

@@ -39,6 +39,8 @@ package final class World {
     var restoresUnderWay = 0
     /// The memory of a turn's effects, for the next one.
     var usedEffects: [ShardEffect] = []
+    /// Watches the run for an interactive guide, and never changes it.
+    weak var guide: GuideRun?
     private var agenda = Agenda<Action>()
 
     init(_ settings: Settings, trace: TraceRecorder = TraceRecorder()) {
@@ -52,10 +54,8 @@ package final class World {
         blocks = Array(repeating: 0, count: count * count)
         for place in 0..<count {
             let machine = Machine(place: place, seed: random.next())
-            if place < settings.nodes {
-                machine.clock.drift = settings.clock.drifts[place]
-                machine.clock.wallAhead = settings.clock.wallAhead[place]
-            } else {
+            machine.clock = settings.clock.clock(of: place)
+            if place >= settings.nodes {
                 machine.isUnborn = true
                 machine.id = .zero
             }
@@ -92,6 +92,16 @@ package final class World {
             runNext()
         }
         return false
+    }
+
+    /// Runs the next action that is due by `end`, even after a violation; `false` if there is none.
+    func step(until end: UInt64) -> Bool {
+        guard let next = agenda.nextTime, next <= end else {
+            now = max(now, end)
+            return false
+        }
+        runNext()
+        return true
     }
 
     private func runNext() {

@@ -1,0 +1,67 @@
+import WiberBase
+import WiberNode
+
+/// Checks that a message has higher logical clocks than those that happened before it
+/// (docs/invariants.md, "Causal order").
+///
+/// Message A happened before B if B's publisher names A's clocks in its headers, or if it sends B
+/// to a process that has applied or acknowledged A. The topics and their leaders may differ.
+struct CausalityChecker {
+    /// The clocks of the committed messages, by topic and sequence.
+    private var stamps: [String: [UInt64: LogicalTime]] = [:]
+    /// The highest clocks of the messages that each machine's process has seen.
+    private var seen: [Int: (epoch: Int, stamp: LogicalTime)] = [:]
+    /// The clocks in the last acknowledgement that had some.
+    ///
+    /// Clients tell each other about them.
+    private(set) var lastAcknowledged = LogicalTime.zero
+
+    /// The highest clocks of the messages that a machine's process has seen.
+    func past(of machine: Machine) -> LogicalTime {
+        seen[machine.place].flatMap { $0.epoch == machine.epoch ? $0.stamp : nil } ?? .zero
+    }
+
+    mutating func applied(_ chunk: Chunk, on machine: Machine) {
+        guard chunk.header.kind == .messages,
+            let stamp = chunk.logicalTime(of: chunk.header.nextSequence.previous)
+        else { return }
+        saw(stamp, on: machine)
+    }
+
+    mutating func acknowledged(_ sequence: UInt64, of topic: String, by machine: Machine) {
+        if let stamp = stamps[topic]?[sequence] { saw(stamp, on: machine) }
+    }
+
+    /// Takes the clocks in an acknowledgement, and returns what is wrong with them.
+    mutating func told(_ stamp: LogicalTime, for sequence: UInt64, of topic: String) -> String? {
+        lastAcknowledged = stamp
+        let stored = stamps[topic]?[sequence] ?? .zero
+        guard stamp.hlc < stored.hlc || stamp.lamport < stored.lamport else { return nil }
+        return "message \(sequence) of \(topic) has \(stored), but was acknowledged with \(stamp)"
+    }
+
+    /// Takes a committed message, and returns what is wrong with its clocks.
+    ///
+    /// Nodes ignore each other's hybrid clocks when those are far ahead of cluster time, so these
+    /// are compared only if `isTimeSteady`.
+    mutating func committed(_ message: Message, _ publish: Publish, isTimeSteady: Bool) -> String? {
+        let stamp = LogicalTime(hlc: message.time, lamport: message.lamport)
+        let sequence = message.sequence.rawValue
+        stamps[publish.topic, default: [:]][sequence] = stamp
+        var past = publish.past ?? .zero
+        if !isTimeSteady { past.hlc = .zero }
+        past.merge(publish.after ?? .zero)
+        // A topic that was deleted as idle begins anew.
+        if sequence > 1 { past.merge(stamps[publish.topic]?[sequence - 1] ?? .zero) }
+        guard stamp.hlc <= past.hlc || stamp.lamport <= past.lamport else { return nil }
+        return "message \(sequence) of \(publish.topic) has \(stamp), but happened after \(past)"
+    }
+
+    private mutating func saw(_ stamp: LogicalTime, on machine: Machine) {
+        var past = past(of: machine)
+        // A node that does not know cluster time yet cannot tell which values are plausible.
+        let hlc = machine.core?.isClockConfirmed == true ? stamp.hlc : .zero
+        past.merge(LogicalTime(hlc: hlc, lamport: stamp.lamport))
+        seen[machine.place] = (machine.epoch, past)
+    }
+}

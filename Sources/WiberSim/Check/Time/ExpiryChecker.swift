@@ -1,0 +1,53 @@
+import WiberBase
+
+/// Checks that messages expire neither early nor never (docs/invariants.md, "Log time").
+struct ExpiryChecker {
+    private struct Stored {
+        var timestamp: UInt64
+        /// Its `max_age` or time to live, in nanoseconds.
+        var life: UInt64
+        /// The true times between which it got its timestamp.
+        var createdAt: UInt64
+        var committedAt: UInt64
+    }
+
+    /// How long a message may outlive its limit while all is well, in nanoseconds.
+    private static let patience: UInt64 = 3_000_000_000
+
+    /// The messages that have a limit, by topic and sequence.
+    private var messages: [String: [UInt64: Stored]] = [:]
+
+    mutating func committed(_ message: Message, _ publish: Publish, at now: UInt64) {
+        guard let life = publish.topic == "short" ? Settings.shortAge : message.body.timeToLive
+        else { return }
+        messages[publish.topic, default: [:]][message.sequence.rawValue] = Stored(
+            timestamp: message.time.rawValue,
+            life: life,
+            createdAt: publish.createdAt,
+            committedAt: now
+        )
+    }
+
+    /// Checks a message that was deleted only because of its age.
+    ///
+    /// A majority of the clocks must have passed its end. If the majority is wrong, it is enough
+    /// that its life has really elapsed.
+    func checkExpired(_ sequence: UInt64, of topic: String, _ world: World) {
+        guard let message = messages[topic]?[sequence] else { return }
+        let elapsed = world.now - message.createdAt
+        let drift = elapsed / 1_000_000 * world.settings.clock.driftMax
+        let end = message.timestamp + message.life
+        world.checker.require(
+            end < world.majorityTimeMax || !world.isMajorityRight && elapsed + drift > message.life,
+            "early expiry",
+            "message \(sequence) of \(topic) expired after at most \(elapsed / 1_000_000) ms. Its"
+                + " end is \(end), and the majority's time is at most \(world.majorityTimeMax)"
+        )
+    }
+
+    /// Whether a message should have expired by now, whatever the clocks show.
+    func isOverdue(_ sequence: UInt64, of topic: String, at now: UInt64) -> Bool {
+        guard let message = messages[topic]?[sequence] else { return false }
+        return now - message.committedAt > message.life + Self.patience
+    }
+}

@@ -1,0 +1,45 @@
+/// Something that happened in a guide's run, in words for the reader.
+struct GuideEvent {
+    /// What happened.
+    ///
+    /// Each kind has a rule that explains it.
+    enum Kind: String, CaseIterable {
+        case began, crashed, powerCut, restarted, gaveUp, cut, healed, skewed, corrupted
+        case preVote, preVoteGranted, voteGranted, voteRefused, candidate, elected, followed
+        case steppedDown, lostMajority, transferred
+        case published, forwarded, appended, termEntry, replicated, synced, committed, learned
+        case acknowledged, duplicate, refused, unknown, mismatch, truncated, expired, snapshot
+        case recovered, damageFound, repairSent, repaired
+        case measured, stamped, outlier, clockRecovered
+        case timeEntry, held, released, late
+    }
+
+    var kind: Kind
+    /// The node that it happened on, by its place in the ring.
+    var place: Int?
+    /// One sentence without a full stop.
+    var text: String
+    /// The other node that is involved.
+    var peer: Int?
+    var term: UInt64 = 0
+    /// The payloads of the messages that are involved.
+    var labels: [String] = []
+    /// The sequence that the client was told.
+    var sequence: UInt64 = 0
+    /// The event-time window of the subscriber that it happened to, in milliseconds.
+    var window: UInt64?
+    /// Nanoseconds since the start of the timeline.
+    ///
+    /// No two events have the same time.
+    var time: Int64 = 0
+    /// What the story says at this event.
+    var caption: (heading: String, text: String)?
+
+    init(_ kind: Kind, on place: Int?, _ text: String) {
+        self.kind = kind
+        self.place = place
+        self.text = text
+    }
+
+    var node: String { place.map(GuideNode.name) ?? "the cluster" }
+}

@@ -1,0 +1,104 @@
+import WiberBase
+
+/// How the clocks of the first nodes begin.
+///
+/// Nodes that join later have exact clocks.
+struct ClockPlan {
+    private static let day: UInt64 = 86_400_000_000_000
+
+    /// Parts per million by which each machine's clocks are fast.
+    var drifts: [Int64]
+    /// Nanoseconds by which each machine's system clock is ahead.
+    var offsets: [Int64]
+    /// Each machine's monotonic clock at true time zero, in nanoseconds.
+    private var uptimes: [UInt64]
+    /// The only machines whose clocks may step; `nil` if all may.
+    private(set) var liars: [Int]?
+
+    init(nodes: Int) {
+        drifts = Array(repeating: 0, count: nodes)
+        offsets = drifts
+        uptimes = Array(repeating: 0, count: nodes)
+    }
+
+    /// The bound that the nodes are configured with, in parts per million.
+    ///
+    /// It has a margin, because a node with a slow clock also measures the drift's duration short.
+    var driftMax: UInt64 { max(500, (drifts.map(\.magnitude).max() ?? 0) * 21 / 20) }
+
+    func clock(of place: Int) -> MachineClock {
+        guard place < drifts.count else { return MachineClock() }
+        return MachineClock(drift: drifts[place], offset: offsets[place], uptime: uptimes[place])
+    }
+
+    /// Draws clocks of which any number may be wrong.
+    mutating func drawAny(_ random: inout RandomSource) {
+        if random.chance(perMille: 400) {
+            let bound: UInt64 = random.chance(perMille: 200) ? 20_000 : 300
+            drifts = drifts.map { _ in random.draw(within: bound) }
+        }
+        if random.chance(perMille: 400) {
+            let bound =
+                random.pick([50_000_000, 5_000_000_000, 3_600_000_000_000] as [UInt64]) ?? 0
+            offsets = offsets.map { _ in random.draw(within: bound) }
+        }
+    }
+
+    /// Draws clocks of which a majority stays within its claimed error.
+    mutating func drawMinorityWrong(_ random: inout RandomSource) {
+        let liars = Array(drifts.indices.shuffled(using: &random).prefix((drifts.count - 1) / 2))
+        for place in drifts.indices {
+            let isLiar = liars.contains(place)
+            drifts[place] = random.draw(within: isLiar ? 450 : 50)
+            offsets[place] = isLiar ? Self.lie(&random) : random.draw(within: 3_000_000)
+            uptimes[place] = random.draw(0...100 * Self.day)
+        }
+        self.liars = liars
+    }
+
+    /// Draws an offset for a lying clock, which is sometimes right.
+    static func lie(_ random: inout RandomSource) -> Int64 {
+        let sizes = [0, 0, 300_000_000, 3_000_000_000, 20_000_000_000, 60 * day, 365 * day]
+        let size = Int64(random.pick(sizes) ?? 0)
+        return random.chance(perMille: 500) ? size : -size
+    }
+}
+
+extension World {
+    /// Steps a machine's system clock, or a liar's if only those may be wrong.
+    func stepClock(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+        if let liar = settings.clock.liars.flatMap({ random.pick($0) }) {
+            machines[liar].clock.step(to: ClockPlan.lie(&random), at: now)
+            if random.chance(perMille: 150) { restartAll(beginningWith: liar, fault) }
+            return
+        }
+        let bound = random.pick([20_000_000, 2_000_000_000, 3_600_000_000_000] as [UInt64]) ?? 0
+        let offset = machines[place].clock.offset + random.draw(within: bound)
+        machines[place].clock.step(to: offset, at: now)
+    }
+
+    /// Restarts the cluster so that one node runs alone for a while, with only its own clock.
+    private func restartAll(beginningWith first: Int, _ fault: Fault) {
+        for place in machines.indices {
+            var outage = fault
+            outage.length = place == first ? 10_000_000 : 1_000_000_000 + fault.length / 2
+            endProcess(place, outage) { $0.kill(place) }
+        }
+    }
+
+    /// Whether a majority of the voters' clocks has always been within its claimed error.
+    var isMajorityRight: Bool {
+        machines.count { !$0.clock.wasAlwaysRight(at: now) } <= wrongClocksMax
+    }
+
+    /// The latest time that a majority of the clocks may have shown, in nanoseconds since 1970.
+    ///
+    /// A backward step does not lower it.
+    var majorityTimeMax: UInt64 {
+        let errors = machines.map { $0.clock.errors(at: now).max() ?? 0 }.sorted(by: >)
+        return UInt64(Int64(MachineClock.epoch + now) + errors[wrongClocksMax])
+    }
+
+    /// While nodes join and leave, a single machine can be half of the voters.
+    private var wrongClocksMax: Int { settings.spares > 0 ? 0 : (settings.nodes - 1) / 2 }
+}

@@ -1,0 +1,65 @@
+import { refreshAll } from "./poll";
+import { Topic } from "./types";
+
+const readTimeoutMs = 12_000;
+const changeTimeoutMs = 60_000;
+
+/** A failed request. `status` is 0 if the server did not answer. */
+export class ApiError extends Error {
+  constructor(message: string, readonly status: number) {
+    super(message);
+  }
+}
+
+export type Query = Record<string, string | number | undefined>;
+
+/** Builds an API address, such as `api/topics/orders?limit=5`. Empty parameters are left out. */
+export function endpoint(segments: (string | number)[], query: Query = {}): string {
+  const parameters = Object.entries(query)
+    .filter(([, value]) => value !== undefined && value !== "")
+    .map(([key, value]) => `${key}=${encodeURIComponent(String(value))}`);
+  return ["api", ...segments].map(encodeURIComponent).join("/") + (parameters.length ? "?" + parameters.join("&") : "");
+}
+
+async function send<T>(method: string, url: string, body?: object, signal?: AbortSignal) {
+  const controller = new AbortController();
+  const abort = () => controller.abort();
+  const timer = setTimeout(abort, method === "GET" ? readTimeoutMs : changeTimeoutMs);
+  signal?.addEventListener("abort", abort);
+  const headers = { "X-Wiber-Console": "1", ...(body && { "Content-Type": "application/json" }) };
+  try {
+    const response = await fetch(url, { method, headers, body: JSON.stringify(body), signal: controller.signal });
+    if (response.ok) return { document: (await response.json()) as T, headers: response.headers };
+    const failure = await response.json().catch(() => null);
+    throw new ApiError(failure?.error ?? `The server answered with status ${response.status}.`, response.status);
+  } catch (error) {
+    if (error instanceof ApiError) throw error;
+    const advice = method === "GET" ? "" : " The change may still take effect. Check before you retry.";
+    throw new ApiError("The server did not answer." + advice, 0);
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", abort);
+  }
+}
+
+export async function get<T>(url: string, signal?: AbortSignal): Promise<T> {
+  return (await send<T>("GET", url, undefined, signal)).document;
+}
+
+export async function getTopics(query: Query, signal: AbortSignal) {
+  const { document, headers } = await send<Topic[]>("GET", endpoint(["topics"], query), undefined, signal);
+  return { topics: document, total: Number(headers.get("X-Total-Count") ?? document.length) };
+}
+
+/** Sends a change, then reloads the page's data. A failed change also reloads, because it may have taken effect. */
+export async function change<T>(method: "POST" | "PATCH" | "DELETE", url: string, body: object = {}): Promise<T> {
+  try {
+    return (await send<T>(method, url, method === "DELETE" ? undefined : body)).document;
+  } finally {
+    refreshAll();
+  }
+}
+
+export function hasStatus(error: Error | undefined, status: number): boolean {
+  return error instanceof ApiError && error.status === status;
+}

@@ -1,0 +1,161 @@
+// The documents of the HTTP API, as far as the console reads them. See docs/reference/http-api.md.
+
+export interface ConsoleInfo {
+  version: string;
+  mode: "node" | "launcher" | "guides";
+  read_only: boolean;
+}
+
+export type ClockState = "ok" | "warn" | "outlier" | "unsynchronized";
+
+export interface ClusterNode {
+  id: string;
+  host: string;
+  port: number;
+  state: "alive" | "suspect" | "dead";
+  drained: boolean;
+  leaving: boolean;
+  tags: string[];
+  replicas: number;
+  leaders: number;
+  rtt_ms?: number | null;
+  clock: ClockState;
+  clock_offset_ms: number | null;
+}
+
+export interface Cluster {
+  cluster: string;
+  node: string;
+  meta_leader: string | null;
+  nodes: ClusterNode[];
+}
+
+export interface NodeProcess {
+  node: string;
+  state: "running" | "paused" | "stopped";
+  pid?: number | null;
+}
+
+export interface Histogram {
+  /** The upper bounds of the buckets, in seconds. */
+  bounds: number[];
+  /** The count of each bucket, not cumulative. The last bucket has no upper bound. */
+  counts: number[];
+}
+
+export type LatencyKind = "publish" | "commit" | "fsync";
+
+export interface Stats {
+  node: string;
+  uptime_seconds: number;
+  published_messages: number;
+  delivered_messages: number;
+  received_bytes: number;
+  sent_bytes: number;
+  connections: number;
+  topics: number;
+  messages: number;
+  bytes: number;
+  under_replicated_topics: number;
+  leaderless_topics: number;
+  lag_entries: Record<string, number | undefined>;
+  latency: Record<LatencyKind, Histogram>;
+}
+
+export interface Replica {
+  node: string;
+  role: "leader" | "follower" | "learner" | "unknown";
+  match_index: number | null;
+  current: boolean;
+}
+
+export interface Topic {
+  name: string;
+  description: string;
+  subjects: string[];
+  leader: string | null;
+  replicas: Replica[];
+  term: number;
+  commit_index: number | null;
+  first_sequence: number;
+  last_sequence: number;
+  last_time: string | null;
+  messages: number;
+  bytes: number;
+  publish_rate: number;
+  retention: Record<"max_age_ms" | "max_bytes" | "max_messages" | "max_per_subject", number | null>;
+  quota?: Record<"bytes" | "messages", number | null>;
+  dedup: { by: string; window_ms: number };
+  default_ttl_ms?: number;
+  delete_after_idle_ms?: number;
+  keep_from?: number;
+  placement?: { tags?: string[]; spread?: string | null };
+  compression: string;
+  archive: boolean;
+  rollup: boolean;
+  message_ttl: boolean;
+  moving_to?: string[];
+}
+
+export interface Message {
+  sequence: number;
+  time: string;
+  subject: string;
+  lamport?: number;
+  event_time?: string;
+  id?: string;
+  headers?: Record<string, string[]>;
+  headers_base64?: string;
+  data?: string;
+  data_base64?: string;
+}
+
+export interface History {
+  messages: Message[];
+  scanned_from: number;
+  scanned_to: number;
+}
+
+export interface Connection {
+  cid: number;
+  type: string;
+  ip: string;
+  port: number;
+  name?: string;
+  lang?: string;
+  version?: string;
+  uptime: string;
+  pending_bytes: number;
+  in_msgs: number;
+  out_msgs: number;
+  subscriptions: number;
+  slow?: boolean;
+  reason?: string;
+}
+
+export interface PeerClock {
+  node: string;
+  offset_ms: number | null;
+  bound_ms: number | null;
+  rtt_ms: number | null;
+  cluster_offset_ms: number | null;
+  state: ClockState;
+}
+
+export interface ClusterTime {
+  node: string;
+  estimate: string;
+  earliest: string;
+  latest: string;
+  quality: "synchronized" | "disputed" | "holdover" | "unsynchronized";
+  spread_ms: number | null;
+  state: ClockState;
+  cluster_offset_ms: number | null;
+  error_ms: number;
+  error_source: string;
+  policy: string;
+  hlc: string;
+  lamport: string;
+  peers: PeerClock[];
+  topics_ahead: { topic: string; ahead_ms: number }[];
+}

@@ -1,0 +1,35 @@
+import { Topic } from "../api/types";
+import { formatCount } from "../components/format";
+import { Column } from "../components/Layout";
+import { Empty } from "../components/Status";
+import { href } from "../shell/route";
+import { useSession } from "../shell/session";
+import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "../topics/TopicTable";
+import { TransferButton } from "../topics/TransferButton";
+
+const columns: Column<Topic>[] = [
+  nameColumn,
+  leaderColumn,
+  replicasColumn,
+  { title: "Term", isNumeric: true, isSecondary: true, cell: (topic) => formatCount(topic.term) },
+  { title: "Commit index", isNumeric: true, isSecondary: true, cell: (topic) => formatCount(topic.commit_index) },
+];
+
+const transferColumn: Column<Topic> = {
+  title: "Actions",
+  isNumeric: true,
+  isUntitled: true,
+  cell: (topic) => <TransferButton topic={topic} label="Transfer" />,
+};
+
+/** The leader of each topic, with a button to move the leadership. */
+export function Leadership() {
+  const { canChange } = useSession();
+  return (
+    <TopicTable title="Leadership" limit={5} columns={canChange ? [...columns, transferColumn] : columns}>
+      <Empty title="No topics yet">
+        <span>Each topic elects its own leader. Create one under <a href={href("topics")}>Topics</a>.</span>
+      </Empty>
+    </TopicTable>
+  );
+}

@@ -1,0 +1,75 @@
+import { FormEvent, ReactNode, useEffect, useId, useRef, useState } from "react";
+import { Notice } from "./Status";
+import { showToast } from "./Toasts";
+
+interface Props {
+  title: string;
+  submitLabel: string;
+  isDestructive?: boolean;
+  canSubmit?: boolean;
+  /** Returns the confirmation to show. If it throws, the dialog shows the error and stays open. */
+  onSubmit: () => Promise<string>;
+  onClose: () => void;
+  children: ReactNode;
+}
+
+/** A modal form. It is open for as long as it is rendered. */
+export function FormDialog(props: Props) {
+  const { title, submitLabel, isDestructive, canSubmit = true, onSubmit, onClose, children } = props;
+  const dialog = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<string>();
+  useEffect(() => dialog.current?.showModal(), []);
+
+  async function submit(event: FormEvent) {
+    event.preventDefault();
+    if (isBusy) return;
+    setBusy(true);
+    setError(undefined);
+    try {
+      showToast(await onSubmit());
+      dialog.current?.close();
+    } catch (failure) {
+      const { message } = failure as Error;
+      if (dialog.current) setError(message);
+      else showToast(message, "bad");
+      setBusy(false);
+    }
+  }
+
+  const submitClass = isDestructive ? "button primary danger" : "button primary";
+  return (
+    <dialog ref={dialog} className="form-dialog" aria-labelledby={titleId} onClose={onClose}>
+      <form onSubmit={submit}>
+        <h2 id={titleId}>{title}</h2>
+        <div className="form-body">{children}</div>
+        {error && <Notice tone="bad">{error}</Notice>}
+        <div className="actions">
+          <button type="button" className="button" onClick={() => dialog.current?.close()}>Cancel</button>
+          <button className={submitClass} disabled={!canSubmit} aria-busy={isBusy}>
+            {isBusy && <span className="spinner" />}{submitLabel}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+interface ButtonProps {
+  label: string;
+  className?: string;
+  disabled?: boolean;
+  children: (close: () => void) => ReactNode;
+}
+
+/** A button that opens a dialog. */
+export function DialogButton({ label, className = "", disabled, children }: ButtonProps) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <button className={`button ${className}`} disabled={disabled} onClick={() => setOpen(true)}>{label}</button>
+      {isOpen && children(() => setOpen(false))}
+    </>
+  );
+}

@@ -1,0 +1,80 @@
+import { useState } from "react";
+import { change, endpoint } from "../api/client";
+import { Topic } from "../api/types";
+import { DialogButton, FormDialog } from "../components/FormDialog";
+import { Field, Select, TextInput } from "../components/Inputs";
+
+const emptyDraft = { subject: "", payload: "", encoding: "text", id: "", eventTime: "", headers: "" };
+type Draft = typeof emptyDraft;
+
+/** Opens the publish form. The draft outlives the dialog, so that a similar message is quick to send. */
+export function PublishButton({ topic }: { topic: Topic }) {
+  const [draft, setDraft] = useState({ ...emptyDraft, subject: exampleSubject(topic) });
+  const bind = (key: keyof Draft) => ({
+    value: draft[key],
+    onChange: (value: string) => setDraft({ ...draft, [key]: value }),
+  });
+  const textArea = (key: keyof Draft, rows: number) => (
+    <textarea
+      className="input mono" rows={rows} spellCheck={false} value={draft[key]}
+      onChange={(event) => bind(key).onChange(event.target.value)}
+    />
+  );
+
+  async function publish() {
+    const url = endpoint(["topics", topic.name, "messages"]);
+    const reply = await change<{ sequence: number; duplicate: boolean }>("POST", url, requestBody(draft));
+    if (reply.duplicate) return `Not stored again: this is a duplicate of message ${reply.sequence}.`;
+    return `Published message ${reply.sequence}.`;
+  }
+
+  return (
+    <DialogButton label="Publish message" className="primary">
+      {(close) => (
+        <FormDialog title={`Publish to ${topic.name}`} submitLabel="Publish" onSubmit={publish} onClose={close}>
+          <Field label="Payload" isWide>{textArea("payload", 6)}</Field>
+          <Field label="Subject" hint={topic.subjects.length ? `Must match: ${topic.subjects.join(", ")}` : undefined}>
+            <TextInput placeholder={topic.name} {...bind("subject")} />
+          </Field>
+          <Field label="Payload encoding">
+            <Select choices={[["text", "Text"], ["base64", "Base64"]]} {...bind("encoding")} />
+          </Field>
+          <Field label="Message ID" hint="Optional. Used to detect duplicates."><TextInput {...bind("id")} /></Field>
+          <Field label="Event time" hint="Optional. Such as 2026-01-31T12:00:00Z.">
+            <TextInput {...bind("eventTime")} />
+          </Field>
+          <Field label="Headers" hint="Optional. One “Name: value” on each line." isWide>
+            {textArea("headers", 2)}
+          </Field>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+}
+
+/** A subject that the topic captures. */
+function exampleSubject({ name, subjects }: Topic): string {
+  const literal = subjects.find((subject) => !subject.split(".").some(isWildcard));
+  return literal ?? subjects[0]?.split(".").map((token) => (isWildcard(token) ? "test" : token)).join(".") ?? name;
+}
+
+function isWildcard(token: string): boolean {
+  return token === "*" || token === ">";
+}
+
+function requestBody({ subject, payload, encoding, id, eventTime, headers }: Draft): object {
+  const values = new Map<string, string[]>();
+  const add = (name: string, value: string) => values.set(name, [...values.get(name) ?? [], value.trim()]);
+  for (const line of headers.split("\n").filter((line) => line.trim())) {
+    const colon = line.indexOf(":");
+    if (colon < 1) throw new Error(`Invalid header “${line}”: use the form “Name: value”.`);
+    add(line.slice(0, colon).trim(), line.slice(colon + 1));
+  }
+  if (id.trim()) add("Nats-Msg-Id", id);
+  if (eventTime.trim()) add("Wiber-Event-Time", eventTime);
+  return {
+    subject: subject.trim() || undefined,
+    headers: values.size ? Object.fromEntries(values) : undefined,
+    ...(encoding === "base64" ? { data_base64: payload.replace(/\s/g, "") } : { data: payload }),
+  };
+}

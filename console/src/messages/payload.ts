@@ -1,0 +1,98 @@
+import { Message } from "../api/types";
+
+/** The console keeps this much of a payload or of a message's headers. That bounds the memory of a list. */
+export const shownBytesMax = 64 * 1024;
+export const hexBytesMax = 4096;
+const headersMax = 200;
+const previewLength = 200;
+const indentMax = 16;
+
+/** A message, cut down to the part that the console displays. */
+export interface ShownMessage extends Pick<Message, "sequence" | "time" | "subject" | "lamport" | "event_time" | "id"> {
+  headers: [name: string, value: string][];
+  /** The first `shownBytesMax` bytes of the payload. */
+  bytes: Uint8Array;
+  size: number;
+  isBinary: boolean;
+  preview: string;
+}
+
+export function prepare({ data, data_base64, headers, headers_base64, ...fields }: Message): ShownMessage {
+  const isBinary = data_base64 !== undefined;
+  const payload = data_base64 === undefined ? new TextEncoder().encode(data ?? "") : decodeBase64(data_base64);
+  const bytes = payload.slice(0, shownBytesMax);
+  const preview = isBinary
+    ? hexPairs(bytes.subarray(0, 32))
+    : toText(bytes.subarray(0, previewLength)).replace(/\s+/g, " ");
+  const pairs = headers_base64 === undefined
+    ? Object.entries(headers ?? {}).flatMap(([name, values]) => values.map((value): [string, string] => [name, value]))
+    : parseHeaderBlock(toText(decodeBase64(headers_base64).subarray(0, shownBytesMax)));
+  return { ...fields, headers: limitHeaders(pairs), bytes, size: payload.length, isBinary, preview };
+}
+
+function parseHeaderBlock(block: string): [string, string][] {
+  return block.split(/\r?\n/).filter((line) => line.includes(":")).map((line) => {
+    const colon = line.indexOf(":");
+    return [line.slice(0, colon), line.slice(colon + 1).trim()];
+  });
+}
+
+function limitHeaders(pairs: [string, string][]): [string, string][] {
+  let length = 0;
+  const kept = pairs.slice(0, headersMax).filter(([name, value]) => {
+    length += name.length + value.length;
+    return length <= shownBytesMax;
+  });
+  return kept.length < pairs.length ? [...kept, ["…", `${pairs.length - kept.length} more not shown`]] : kept;
+}
+
+function decodeBase64(text: string): Uint8Array {
+  const binary = atob(text);
+  const bytes = new Uint8Array(binary.length);
+  for (let index = 0; index < bytes.length; index++) bytes[index] = binary.charCodeAt(index);
+  return bytes;
+}
+
+/** Decodes UTF-8. Control characters become visible symbols, and direction overrides cannot reorder the text. */
+export function toText(bytes: Uint8Array): string {
+  return new TextDecoder().decode(bytes)
+    .replace(/[\x00-\x08\x0b\x0c\x0e-\x1f]/g, (control) => String.fromCharCode(0x2400 + control.charCodeAt(0)))
+    .replace(/[\u202a-\u202e\u2066-\u2069]/g, (mark) => `\\u${mark.charCodeAt(0).toString(16)}`);
+}
+
+/**
+ * Indents a JSON text, or returns nothing if the text is not JSON.
+ *
+ * It copies the tokens, because `JSON.stringify(JSON.parse(text))` would round large numbers and reorder keys.
+ */
+export function indentJson(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  let depth = 0;
+  const newline = () => "\n" + "  ".repeat(Math.min(depth, indentMax));
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
+    if (token === "{" || token === "[") depth += 1;
+    if (token === "}" || token === "]") depth -= 1;
+    if (token === "{" || token === "[" || token === ",") return token + newline();
+    if (token === "}" || token === "]") return newline() + token;
+    return token === ":" ? ": " : token.trim();
+  });
+}
+
+function hexPairs(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+}
+
+/** Formats the first `hexBytesMax` bytes in rows of offset, hexadecimal and ASCII. */
+export function hexDump(bytes: Uint8Array): string {
+  const rows = [];
+  for (let offset = 0; offset < Math.min(bytes.length, hexBytesMax); offset += 16) {
+    const row = bytes.subarray(offset, offset + 16);
+    const ascii = Array.from(row, (byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : ".")).join("");
+    rows.push(`${offset.toString(16).padStart(4, "0")}  ${hexPairs(row).padEnd(47)}  ${ascii}`);
+  }
+  return rows.join("\n");
+}

@@ -1,0 +1,104 @@
+import { Component, ReactNode } from "react";
+import { endpoint, get } from "../api/client";
+import { usePoll } from "../api/poll";
+import { ConsoleInfo } from "../api/types";
+import { ClusterPage } from "../cluster/ClusterPage";
+import { Badge, Empty, Loaded } from "../components/Status";
+import { Toasts } from "../components/Toasts";
+import { ConnectionsPage } from "../connections/ConnectionsPage";
+import { Guides } from "../guides";
+import { describeHealth } from "../overview/health";
+import { OverviewPage } from "../overview/OverviewPage";
+import { TimePage } from "../time/TimePage";
+import { TopicPage } from "../topics/TopicPage";
+import { TopicsPage } from "../topics/TopicsPage";
+import { Frame } from "./Frame";
+import { href, useRoute } from "./route";
+import { SessionContext, useSessionPolling } from "./session";
+
+const guides = { id: "guides", title: "Guides" };
+const overview = { id: "overview", title: "Overview" };
+const sections = [
+  overview,
+  { id: "cluster", title: "Cluster" },
+  { id: "topics", title: "Topics" },
+  { id: "connections", title: "Connections" },
+  { id: "time", title: "Time" },
+  guides,
+];
+
+export function App() {
+  const route = useRoute();
+  // `wiber guide --export` defines `wiberStories`. Such a page has no server to ask.
+  const isExport = "wiberStories" in window;
+  const info = usePoll(isExport ? null : "console", (signal) => get<ConsoleInfo>(endpoint(["console"]), signal), {});
+
+  if (isExport || info.data?.mode === "guides") {
+    const path = route[0] === guides.id ? route : [guides.id];
+    return (
+      <Frame sections={[guides]} path={path}>
+        <ErrorBoundary path={path}><Page path={path} /></ErrorBoundary>
+      </Frame>
+    );
+  }
+  if (info.data) return <Console info={info.data} path={route.length ? route : [overview.id]} />;
+  return <Frame sections={[overview]} path={[]}><Loaded polled={info} noun="the console">{() => null}</Loaded></Frame>;
+}
+
+function Console({ info, path }: { info: ConsoleInfo; path: string[] }) {
+  const session = useSessionPolling(info, path[0] === overview.id ? 1000 : 2000);
+  const health = describeHealth(session);
+  const status = (
+    <>
+      <span className="topbar-context" title={`Wiber ${info.version}`}>{session.cluster.data?.cluster}</span>
+      {info.read_only && <Badge tone="neutral" label="Read-only" />}
+      {health && <a href={href(overview.id)} title={health.sentence}><Badge {...health} /></a>}
+    </>
+  );
+  return (
+    <SessionContext.Provider value={session}>
+      <Frame sections={sections} path={path} status={status}>
+        <ErrorBoundary path={path}><Page path={path} /></ErrorBoundary>
+      </Frame>
+      <Toasts />
+    </SessionContext.Provider>
+  );
+}
+
+function Page({ path: [section, ...rest] }: { path: string[] }) {
+  switch (section) {
+    case "overview":
+      return <OverviewPage />;
+    case "cluster":
+      return <ClusterPage />;
+    case "topics":
+      return rest.length ? <TopicPage key={rest[0]} name={rest[0]} tab={rest[1]} /> : <TopicsPage />;
+    case "connections":
+      return <ConnectionsPage />;
+    case "time":
+      return <TimePage />;
+    case "guides":
+      return <Guides path={rest} />;
+    default:
+      return <Empty title="This page does not exist"><a href={href(overview.id)}>Go to the overview</a></Empty>;
+  }
+}
+
+/** Keeps the navigation usable if a page throws. Going to another address clears the error. */
+class ErrorBoundary extends Component<{ path: string[]; children: ReactNode }, { error?: Error }> {
+  state: { error?: Error } = {};
+
+  static getDerivedStateFromError(error: Error) {
+    return { error };
+  }
+
+  componentDidUpdate(previous: { path: string[] }) {
+    if (this.state.error && previous.path.join("/") !== this.props.path.join("/")) this.setState({ error: undefined });
+  }
+
+  render() {
+    const { error } = this.state;
+    if (!error) return this.props.children;
+    return <Empty title="Cannot show this page">Reload the page. If that does not help, report: {error.message}</Empty>;
+  }
+}

@@ -1,0 +1,60 @@
+import { createContext, useContext } from "react";
+import { endpoint, get } from "../api/client";
+import { Polled, usePoll } from "../api/poll";
+import { Cluster, ClusterNode, ConsoleInfo, NodeProcess, Stats } from "../api/types";
+import { Traffic, useTraffic } from "../overview/traffic";
+
+/** One node, as the cluster and the launcher see it. */
+export interface NodeView {
+  id: string;
+  /** Absent while no node answers. */
+  member?: ClusterNode;
+  /** Present only under `wiber cluster up`. */
+  process?: NodeProcess;
+  /** Whether a request to the node is likely to get an answer. */
+  isUp: boolean;
+}
+
+/** The data that all pages share. It is polled once for the whole console. */
+export interface Session {
+  info: ConsoleInfo;
+  canChange: boolean;
+  cluster: Polled<Cluster>;
+  nodes: NodeView[];
+  traffic: Traffic;
+  /** The cluster-wide figures, as the answering node sees them. */
+  stats?: Stats;
+}
+
+export const SessionContext = createContext<Session | null>(null);
+
+export function useSession(): Session {
+  const session = useContext(SessionContext);
+  if (!session) throw new Error("useSession needs a SessionContext provider.");
+  return session;
+}
+
+export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): Session {
+  const cluster = usePoll("cluster", (signal) => get<Cluster>(endpoint(["cluster"]), signal), { intervalMs: 1000 });
+  const processes = usePoll(
+    info.mode === "launcher" ? "processes" : null,
+    (signal) => get<NodeProcess[]>(endpoint(["processes"]), signal),
+    { intervalMs: 1000 },
+  );
+  const nodes = mergeNodes(cluster, processes.error ? [] : processes.data ?? []);
+  const traffic = useTraffic(nodes.filter((node) => node.isUp).map((node) => node.id), statsIntervalMs);
+  const latest = cluster.data && !cluster.error ? traffic.latest.get(cluster.data.node) : undefined;
+  // A node that starts without a majority does not know its topics yet, and would report zeros.
+  const stats = latest?.topics === 0 && !cluster.data?.meta_leader ? undefined : latest;
+  return { info, canChange: !info.read_only, cluster, nodes, traffic, stats };
+}
+
+function mergeNodes(cluster: Polled<Cluster>, processes: NodeProcess[]): NodeView[] {
+  const members = cluster.data?.nodes ?? [];
+  const ids = new Set([...processes.map((process) => process.node), ...members.map((member) => member.id)]);
+  return [...ids].map((id) => {
+    const member = cluster.error ? undefined : members.find((candidate) => candidate.id === id);
+    const process = processes.find((candidate) => candidate.node === id);
+    return { id, member, process, isUp: member?.state === "alive" && (process?.state ?? "running") === "running" };
+  });
+}

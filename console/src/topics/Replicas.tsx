@@ -1,0 +1,56 @@
+import { Replica, Topic } from "../api/types";
+import { capitalize, formatCount, joinWithAnd, missing } from "../components/format";
+import { Column, Facts, Panel, Table } from "../components/Layout";
+import { Badge, Condition, Notice } from "../components/Status";
+import { NodeView, useSession } from "../shell/session";
+import { TransferButton } from "./TransferButton";
+
+export function replicaCondition(replica: Replica, topic: Topic, nodes: NodeView[]): Condition {
+  if (nodes.some(({ id, isUp }) => id === replica.node && !isUp)) return { tone: "bad", label: "Down" };
+  // Only a leader knows the progress of the replicas.
+  if (!topic.leader || replica.match_index === null) return { tone: "neutral", label: "Unknown" };
+  return replica.current ? { tone: "ok", label: "In sync" } : { tone: "warn", label: "Behind" };
+}
+
+export function Replicas({ topic }: { topic: Topic }) {
+  const { nodes, canChange } = useSession();
+  const commit = topic.commit_index;
+  const inSync = topic.replicas.filter((replica) => replicaCondition(replica, topic, nodes).tone === "ok");
+  const columns: Column<Replica>[] = [
+    { title: "Node", cell: ({ node }) => <span className="strong">{node}</span> },
+    { title: "Role", cell: ({ role }) => capitalize(role) },
+    { title: "State", cell: (replica) => <Badge {...replicaCondition(replica, topic, nodes)} /> },
+    {
+      title: "Progress",
+      isSecondary: true,
+      cell: ({ node, match_index }) => (
+        <progress className="replica-progress" aria-label={node} max={commit || 1} value={match_index ?? 0} />
+      ),
+    },
+    { title: "Match index", isNumeric: true, isSecondary: true, cell: (replica) => formatCount(replica.match_index) },
+    {
+      title: "Lag",
+      isNumeric: true,
+      cell: ({ match_index }) =>
+        match_index === null || commit === null ? missing : formatCount(Math.max(0, commit - match_index)),
+    },
+  ];
+
+  return (
+    <Panel title="Replicas" actions={canChange && <TransferButton topic={topic} label="Transfer leadership" />}>
+      {topic.moving_to && <Notice tone="accent">The topic is moving to {joinWithAnd(topic.moving_to)}.</Notice>}
+      <div className="flush-section">
+        <Facts layout="grid" facts={[
+          ["Term", formatCount(topic.term)],
+          ["Commit index", formatCount(commit)],
+          ["In sync", `${inSync.length} of ${topic.replicas.length}`],
+        ]} />
+      </div>
+      <Table columns={columns} rows={topic.replicas} rowKey={(replica) => replica.node} />
+      <div className="flush-footer">
+        The match index is the last log entry that a replica is known to have.
+        An entry is committed once a majority has it.
+      </div>
+    </Panel>
+  );
+}

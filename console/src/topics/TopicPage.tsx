@@ -1,0 +1,66 @@
+import { endpoint, get, hasStatus } from "../api/client";
+import { usePoll } from "../api/poll";
+import { Topic } from "../api/types";
+import { formatBytes, formatCount, formatRate, missing } from "../components/format";
+import { Facts, PageHeader } from "../components/Layout";
+import { Badge, Empty, Loaded } from "../components/Status";
+import { MessageBrowser } from "../messages/MessageBrowser";
+import { PublishButton } from "../messages/PublishButton";
+import { Tail } from "../messages/Tail";
+import { href } from "../shell/route";
+import { useSession } from "../shell/session";
+import { Replicas } from "./Replicas";
+import { TopicSettings } from "./TopicSettings";
+
+const tabs = [
+  { id: "messages", title: "Messages", View: MessageBrowser },
+  { id: "tail", title: "Live tail", View: Tail },
+  { id: "replicas", title: "Replicas", View: Replicas },
+  { id: "settings", title: "Settings", View: TopicSettings },
+];
+
+export function TopicPage({ name, tab }: { name: string; tab?: string }) {
+  const { canChange } = useSession();
+  const current = tabs.find(({ id }) => id === tab) ?? tabs[0];
+  const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
+  if (hasStatus(polled.error, 404)) {
+    return <Empty title={`The topic ${name} does not exist`}><a href={href("topics")}>Show all topics</a></Empty>;
+  }
+
+  const title = <><a className="crumb" href={href("topics")}>Topics</a> <span className="crumb">/</span> {name}</>;
+  return (
+    <div className="page">
+      <PageHeader title={title} description={polled.data?.description}>
+        {canChange && polled.data && <PublishButton topic={polled.data} />}
+      </PageHeader>
+      <Loaded polled={polled} noun="the topic">
+        {(topic) => (
+          <div className="page">
+            <Figures topic={topic} />
+            <nav className="nav-tabs underlined" aria-label="Topic">
+              {tabs.map(({ id, title }) => (
+                <a key={id} href={href("topics", name, id)} aria-current={id === current.id ? "page" : undefined}>
+                  {title}
+                </a>
+              ))}
+            </nav>
+            <current.View topic={topic} />
+          </div>
+        )}
+      </Loaded>
+    </div>
+  );
+}
+
+function Figures({ topic }: { topic: Topic }) {
+  return (
+    <Facts layout="figures" facts={[
+      ["Messages", formatCount(topic.messages)],
+      ["Size", formatBytes(topic.bytes)],
+      ["First sequence", topic.messages ? formatCount(topic.first_sequence) : missing],
+      ["Last sequence", topic.last_sequence ? formatCount(topic.last_sequence) : missing],
+      ["Publish rate", formatRate(topic.publish_rate)],
+      ["Leader", topic.leader ?? <Badge tone="bad" label="No leader" />],
+    ]} />
+  );
+}

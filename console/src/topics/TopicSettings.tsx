@@ -1,0 +1,114 @@
+import { ReactNode, useState } from "react";
+import { change, endpoint } from "../api/client";
+import { Topic } from "../api/types";
+import { plural } from "../components/format";
+import { DialogButton, FormDialog } from "../components/FormDialog";
+import { Field, TextInput } from "../components/Inputs";
+import { Fact, Facts, Panel } from "../components/Layout";
+import { navigate } from "../shell/route";
+import { useSession } from "../shell/session";
+import { Setting, settings } from "./settings";
+import { TopicDialog } from "./TopicDialog";
+
+export function TopicSettings({ topic }: { topic: Topic }) {
+  const { canChange } = useSession();
+  const facts = (group: Setting["group"]) =>
+    settings.filter((setting) => setting.group === group).map((setting) => describe(setting, topic));
+  const placement = [...topic.placement?.tags ?? [], topic.placement?.spread && `spread by ${topic.placement.spread}`];
+  const general = facts("General");
+  if (topic.placement) general.push(["Placement", placement.filter(Boolean).join(", ")]);
+  const edit = canChange && (
+    <DialogButton label="Edit settings" className="small">
+      {(close) => <TopicDialog topic={topic} onClose={close} />}
+    </DialogButton>
+  );
+
+  return (
+    <>
+      <Panel title="Settings" actions={edit}>
+        <div className="flush-section settings-columns">
+          <div>
+            <h3>General</h3><Facts layout="rows" facts={general} />
+            <h3>Retention</h3><Facts layout="rows" facts={facts("Retention")} />
+          </div>
+          <div><h3>Advanced</h3><Facts layout="rows" facts={facts("Advanced")} /></div>
+        </div>
+      </Panel>
+      {canChange && (
+        <Panel title="Delete data">
+          <div className="flush-section action-row">
+            <div><h3>Purge messages</h3><small>Delete all messages, or those of some subjects.</small></div>
+            <DialogButton label="Purge" className="small danger">
+              {(close) => <PurgeDialog topic={topic} onClose={close} />}
+            </DialogButton>
+          </div>
+          <div className="flush-section action-row">
+            <div><h3>Delete the topic</h3><small>Delete the topic and its messages from all nodes.</small></div>
+            <DialogButton label="Delete" className="small danger">
+              {(close) => <DeleteDialog topic={topic} onClose={close} />}
+            </DialogButton>
+          </div>
+        </Panel>
+      )}
+    </>
+  );
+}
+
+function describe({ label, read, choices, placeholder }: Setting, topic: Topic): Fact {
+  const text = read(topic);
+  const shown = choices?.find(([value]) => value === text)?.[1] ?? text;
+  return [label, shown || <span className="muted">{placeholder}</span>];
+}
+
+interface DialogProps {
+  topic: Topic;
+  onClose: () => void;
+}
+
+function PurgeDialog({ topic: { name }, onClose }: DialogProps) {
+  const [subject, setSubject] = useState("");
+  async function purge() {
+    await change("POST", endpoint(["topics", name, "purge"]), subject ? { subject } : {});
+    return `Purged ${name}.`;
+  }
+  return (
+    <ConfirmDialog verb="Purge" name={name} onSubmit={purge} onClose={onClose}>
+      <p className="wide">This deletes {subject ? "the matching" : "all"} messages of the topic. You cannot undo it.</p>
+      <Field label="Only this subject" hint="The wildcards * and > are allowed." isWide>
+        <TextInput placeholder="All subjects" value={subject} onChange={(text) => setSubject(text.trim())} />
+      </Field>
+    </ConfirmDialog>
+  );
+}
+
+function DeleteDialog({ topic: { name, messages }, onClose }: DialogProps) {
+  async function remove() {
+    await change("DELETE", endpoint(["topics", name]));
+    navigate("topics");
+    return `Deleted the topic ${name}.`;
+  }
+  return (
+    <ConfirmDialog verb="Delete" name={name} onSubmit={remove} onClose={onClose}>
+      <p className="wide">This deletes the topic and its {plural(messages, "message")}. You cannot undo it.</p>
+    </ConfirmDialog>
+  );
+}
+
+interface ConfirmProps {
+  verb: string;
+  name: string;
+  onSubmit: () => Promise<string>;
+  onClose: () => void;
+  children: ReactNode;
+}
+
+/** A destructive action that the user confirms by typing the topic's name. */
+function ConfirmDialog({ verb, name, children, ...handlers }: ConfirmProps) {
+  const [typed, setTyped] = useState("");
+  return (
+    <FormDialog title={`${verb} ${name}?`} submitLabel={verb} isDestructive canSubmit={typed === name} {...handlers}>
+      {children}
+      <Field label={`Type “${name}” to confirm`} isWide><TextInput value={typed} onChange={setTyped} /></Field>
+    </FormDialog>
+  );
+}

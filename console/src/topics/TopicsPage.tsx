@@ -1,0 +1,44 @@
+import { Topic } from "../api/types";
+import { formatBytes, formatCount, formatRate, missing } from "../components/format";
+import { DialogButton } from "../components/FormDialog";
+import { Column, PageHeader } from "../components/Layout";
+import { Empty } from "../components/Status";
+import { useSession } from "../shell/session";
+import { TopicDialog } from "./TopicDialog";
+import { leaderColumn, nameColumn, replicasColumn, TopicTable } from "./TopicTable";
+
+const columns: Column<Topic>[] = [
+  nameColumn,
+  {
+    title: "Subjects",
+    isSecondary: true,
+    cell: (topic) => <span className="clipped mono muted">{topic.subjects.join(", ") || missing}</span>,
+  },
+  leaderColumn,
+  replicasColumn,
+  { title: "Messages", isNumeric: true, cell: (topic) => formatCount(topic.messages) },
+  { title: "Size", isNumeric: true, isSecondary: true, cell: (topic) => formatBytes(topic.bytes) },
+  { title: "Publish rate", isNumeric: true, isSecondary: true, cell: (topic) => formatRate(topic.publish_rate) },
+];
+
+export function TopicsPage() {
+  const { canChange } = useSession();
+  return (
+    <div className="page">
+      <PageHeader title="Topics" description="A topic stores messages in order, with a replica on several nodes.">
+        {canChange && (
+          <DialogButton label="Create topic" className="primary">
+            {(close) => <TopicDialog onClose={close} />}
+          </DialogButton>
+        )}
+      </PageHeader>
+      <TopicTable title="All topics" columns={columns} limit={25}>
+        <Empty title="No topics yet">
+          <span>
+            {canChange ? "Choose Create topic, or run" : "To create one, run"} <code>wiber topic create orders</code>.
+          </span>
+        </Empty>
+      </TopicTable>
+    </div>
+  );
+}

@@ -50,6 +50,7 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
+        .package(url: "https://github.com/apple/swift-http-types", from: "1.5.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
         .package(
@@ -107,12 +108,25 @@ let package = Package(
             ],
             swiftSettings: settings
         ),
+        .target(name: "CConsole", cSettings: [.unsafeFlags(["-std=c23", "-Wall", "-Werror"])]),
+        .target(
+            name: "WiberConsole",
+            dependencies: [
+                "CConsole", "CWiber", "WiberBase", "WiberSim", "WiberWire",
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "NIOCore", package: "swift-nio"),
+            ],
+            swiftSettings: settings
+        ),
         .target(
             name: "WiberServer",
             dependencies: [
-                "CWiber", "WiberBase", "WiberBackup", "WiberLog", "WiberNIO", "WiberNode",
+                "CWiber", "WiberBase", "WiberBackup", "WiberConsole", "WiberLog", "WiberNIO",
+                "WiberNode",
                 "WiberSim", "WiberSubject", "WiberTime", "WiberWire",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
@@ -128,7 +142,7 @@ let package = Package(
             name: "wiber",
             dependencies: [
                 "CWiber", "WiberBackup", "WiberBase", "WiberLog", "WiberNIO", "WiberServer",
-                "WiberSim", "WiberTime",
+                "WiberConsole", "WiberSim", "WiberTime",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: settings
@@ -182,7 +196,8 @@ let package = Package(
         tests(
             "WiberServerTests",
             [
-                "WiberBackup", "WiberBase", "WiberNIO", "WiberNode", "WiberServer", "WiberTime",
+                "WiberBackup", "WiberBase", "WiberConsole", "WiberNIO", "WiberNode", "WiberServer",
+                "WiberTime",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
             ]

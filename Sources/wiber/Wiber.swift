@@ -39,8 +39,8 @@ struct Wiber: AsyncParsableCommand {
             CommandGroup(
                 name: "Other",
                 subcommands: [
-                    DemoCommand.self, BenchCommand.self, SimCommand.self, CompletionCommand.self,
-                    VersionCommand.self,
+                    GuideCommand.self, DemoCommand.self, BenchCommand.self, SimCommand.self,
+                    CompletionCommand.self, VersionCommand.self,
                 ]
             ),
         ]

@@ -31,6 +31,9 @@ void wiber_keep_buffers(int bytes);
 /// Asks the kernel to send `signal` to this process when its parent dies; 0, or -1 with errno.
 int wiber_signal_on_parent_death(int signal);
 
+/// Adds to a `posix_spawn_file_actions_t` that the child closes every descriptor from `first` on.
+int wiber_spawn_close_from(void *actions, int first);
+
 /// Compresses `count` bytes into a zstd frame of at most `room` bytes; its length, or 0 if it does not
 /// fit there or cannot be made.
 size_t wiber_zstd_compress(void *frame, size_t room, const void *bytes, size_t count);

@@ -16,6 +16,8 @@ public enum ClientError: Error, CustomStringConvertible {
     case timeout(address: String, seconds: Int)
     /// A request was refused: the whole `ERR` line, or an explanation.
     case refused(String)
+    /// A topic cannot take a message now. The text says whether it may have been stored.
+    case unavailable(String)
     /// The server's reply violates the protocol.
     case unexpected(String)
     /// A file cannot be used.
@@ -56,6 +58,7 @@ public enum ClientError: Error, CustomStringConvertible {
             "No reply from \(address) within \(seconds) s. Check the nodes with "
                 + "`wiber cluster status`."
         case .refused(let line): errorLine.map { "\($0.text) (\($0.code))" } ?? line
+        case .unavailable(let text): text
         case .unexpected(let line): "Unexpected reply from the server: '\(line.prefix(200))'."
         case .file(let path, let reason): "\(path): \(reason)"
         case .backup(let path, let error): "\(path): \(error)"

@@ -12,7 +12,7 @@ public enum HTTPGet {
     ) throws -> (status: Int, body: [UInt8]) {
         let body = Array(json.utf8)
         let head = head(method, path, host, body, type: "application/json")
-        return try exchange(head + body, host: host, port: port, timeout: timeout)
+        return try ask(head + body, host: host, port: port, timeout: timeout)
     }
 
     /// What the server says to bytes that are posted to `path`; as ``get(_:host:port:timeout:)``.
@@ -24,10 +24,10 @@ public enum HTTPGet {
         timeout: Int = 10
     ) throws -> (status: Int, body: [UInt8]) {
         let head = head("POST", path, host, bytes, type: "application/octet-stream")
-        return try exchange(head + bytes, host: host, port: port, timeout: timeout)
+        return try ask(head + bytes, host: host, port: port, timeout: timeout)
     }
 
-    private static func head(
+    static func head(
         _ method: String,
         _ path: String,
         _ host: String,
@@ -50,16 +50,30 @@ public enum HTTPGet {
         timeout: Int = 2
     ) throws -> (status: Int, body: [UInt8]) {
         let request = "GET \(path) HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n\r\n"
-        return try exchange(Array(request.utf8), host: host, port: port, timeout: timeout)
+        return try ask(Array(request.utf8), host: host, port: port, timeout: timeout)
     }
 
-    private static func exchange(
+    private static func ask(
         _ request: [UInt8],
         host: String,
         port: Int,
         timeout: Int
     ) throws -> (status: Int, body: [UInt8]) {
-        let connection = try Connection(ServerAddress(host: host, port: port))
+        let answer = try exchange(request, host: host, port: port, timeout: timeout)
+        return (answer.status, answer.body)
+    }
+
+    /// Sends a whole request, and returns the response with its status line and headers.
+    static func exchange(
+        _ request: [UInt8],
+        host: String,
+        port: Int,
+        timeout: Int
+    ) throws -> (status: Int, head: String, body: [UInt8]) {
+        let connection = try Connection(
+            ServerAddress(host: host, port: port),
+            timeout: min(5, timeout)
+        )
         connection.timeout = timeout
         try connection.send(request)
         let all = try connection.rest()
@@ -68,7 +82,7 @@ public enum HTTPGet {
         let status = head.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
         let body = Array(all[(end + 4)...])
         let isChunked = head.lowercased().contains("transfer-encoding: chunked")
-        return (status, isChunked ? unchunked(body) : body)
+        return (status, head, isChunked ? unchunked(body) : body)
     }
 
     private static func headerEnd(_ bytes: [UInt8]) -> Int? {

@@ -30,6 +30,8 @@ public struct ClusterConfiguration: Sendable {
     public var lameDuck = LameDuckConfiguration()
     /// How a node treats its clock.
     public var clock = ClockSettings()
+    /// Who may use the HTTP port, and what the console may do.
+    public var http = HTTPSettings()
     /// The topics to create.
     public var topics: [TopicConfiguration] = []
     /// What is odd, as `file:line:column: …`.

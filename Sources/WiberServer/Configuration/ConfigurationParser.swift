@@ -1,4 +1,5 @@
 import WiberBase
+import WiberConsole
 import WiberNode
 import WiberTime
 import Yams
@@ -14,7 +15,7 @@ struct ConfigurationParser {
         let known = [
             "cluster", "nodes", "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
-            "dedup_memory", "subject_memory", "ttl_memory", "topics",
+            "dedup_memory", "subject_memory", "ttl_memory", "http", "topics",
         ]
         guard let fields = reader.fields(root, "the configuration", known: known) else {
             return configuration
@@ -35,6 +36,7 @@ struct ConfigurationParser {
         configuration.archiveDirectory = parseArchive(fields["archive"])
         parseDurability(fields)
         configuration.clock = parseClock(fields["clock"])
+        configuration.http = parseHTTP(fields["http"])
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
         configuration.nodes = parseNodes(fields["nodes"], root)
         configuration.tags = tags
@@ -110,6 +112,22 @@ struct ConfigurationParser {
             }
         }
         return clock
+    }
+
+    private mutating func parseHTTP(_ node: Node?) -> HTTPSettings {
+        var http = HTTPSettings()
+        guard let node,
+            let fields = reader.fields(node, "http", known: ["allowed_hosts", "console"])
+        else { return http }
+        for entry in reader.list(fields["allowed_hosts"], "http.allowed_hosts") ?? [] {
+            if let name = reader.host(entry, "http.allowed_hosts") {
+                http.allowedHosts.append(name)
+            }
+        }
+        let names = ConsoleAccess.allCases.map(\.rawValue)
+        let name = reader.choice(fields["console"], "http.console", among: names)
+        http.console = name.flatMap { ConsoleAccess(rawValue: $0) } ?? http.console
+        return http
     }
 
     private mutating func parseLameDuck(_ node: Node?) -> LameDuckConfiguration {

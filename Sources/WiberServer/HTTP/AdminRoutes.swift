@@ -37,7 +37,10 @@ struct AdminRoutes: Sendable {
     }
 
     /// The body is not what the path asks for: an example of what is.
-    private struct BadBody: Error { let text: String }
+    struct BadBody: Error, CustomStringConvertible {
+        let text: String
+        var description: String { text }
+    }
 
     /// A node as a configuration file has it, with the same ports by default.
     private struct Node: RequestBody {
@@ -205,7 +208,7 @@ struct AdminRoutes: Sendable {
     private static let purgeExample =
         #"{"before":1000}, {"keep":10}, {"subject":"orders.eu.*"}, or {} for all messages"#
 
-    private static func decode<Body: RequestBody>(
+    static func decode<Body: RequestBody>(
         _ type: Body.Type,
         _ body: Data,
         _ example: String

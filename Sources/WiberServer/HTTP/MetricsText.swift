@@ -18,7 +18,7 @@ enum MetricsText {
                     text += "# HELP \(name) \(escaped(metric.help))\n"
                     text += "# TYPE \(name) \(metric.kind.rawValue)\n"
                 }
-                text += name + labels(metric.labels) + " " + number(metric.value) + "\n"
+                text += "\(name)\(metric.suffix)\(labels(metric.labels)) \(number(metric.value))\n"
             }
         }
         return text

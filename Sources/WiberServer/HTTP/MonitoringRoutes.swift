@@ -43,9 +43,7 @@ struct MonitoringRoutes: Sendable {
             requests.count(path)
             let query: MonitoringQuery
             do {
-                query = try MonitoringQuery(
-                    request.uri.queryParameters.map { (name: "\($0.key)", value: "\($0.value)") }
-                )
+                query = try MonitoringQuery(request.parameters)
             } catch {
                 return Response.error(.badRequest, "\(error)")
             }

@@ -1,13 +1,19 @@
 import Foundation
+import Hummingbird
 import Synchronization
 import UnixSignals
 import WiberBase
+import WiberConsole
+import WiberNIO
 import WiberNode
 
 /// Runs every node of a cluster as a child process, and says what happens to them.
 public final class ClusterLauncher: Sendable {
     /// How long an orderly stop may take before the nodes are killed.
     static let patience = Duration.seconds(20)
+
+    /// The console's port, unless another is given or this one is in use.
+    public static let consolePort = 13_100
 
     private struct Child {
         var process: Process
@@ -18,6 +24,7 @@ public final class ClusterLauncher: Sendable {
         case signal
         case ended(node: String, status: Int32, wasSignal: Bool)
         case startAgain(node: String)
+        case startAsked(node: String)
         case news([String])
         case tooSlow
     }
@@ -28,6 +35,9 @@ public final class ClusterLauncher: Sendable {
     private let restarts: Bool
     private let program: String
     private let children = Mutex<[String: Child]>([:])
+    /// Nodes that were stopped from the console, which `restarts` leaves alone.
+    private let stoppedOnPurpose = Mutex<Set<String>>([])
+    private let logs: [String: RecentLines]
     private let spawner = SpawnThread()
     private let events = AsyncStream<Event>.makeStream()
     private let say: @Sendable (String) -> Void
@@ -50,14 +60,23 @@ public final class ClusterLauncher: Sendable {
         self.restarts = restarts
         self.program = program
         self.say = say
+        logs = Dictionary(configuration.nodes.map { ($0.name, RecentLines()) }) { first, _ in first
+        }
     }
 
-    /// Starts all nodes, and returns when Ctrl-C has stopped them or none is left.
+    /// Starts all nodes, and returns when Ctrl-C has stopped them or all have failed.
+    ///
+    /// The console listens on `consoleHost` and `consolePort`; `nil` chooses a port.
     ///
     /// - Returns: the exit code for the whole.
     /// - Throws: if a port is in use or a node cannot be started.
-    public func run() async throws -> Int32 {
+    public func run(
+        consoleHost: String = "127.0.0.1",
+        consolePort: Int? = nil
+    ) async throws -> Int32 {
         try PortCheck.check(configuration.nodes)
+        let server = HTTPServer()
+        let console = try await serveConsole(on: server, consoleHost, consolePort)
         let record = LocalCluster(
             servers: configuration.nodes.map { ServerAddress(host: $0.host, port: $0.port) },
             environment: ProcessInfo.processInfo.environment
@@ -70,19 +89,46 @@ public final class ClusterLauncher: Sendable {
         ]
         defer { for task in tasks { task.cancel() } }
         for node in configuration.nodes { try await start(node.name) }
-        introduce()
-        let isStopping = await follow()
+        introduce(console: console)
+        let isStopping = await follow(hasConsole: console != nil)
+        await server.stop()
         say("All nodes have stopped.")
         return isStopping ? 0 : 1
     }
 
-    /// Handles events until no node is left.
+    /// Returns the console's address; `nil` if it is disabled.
+    private func serveConsole(
+        on server: HTTPServer,
+        _ host: String,
+        _ port: Int?
+    ) async throws -> ServerAddress? {
+        guard configuration.http.console != .disabled else { return nil }
+        let routes = LauncherRoutes(launcher: self, configuration: configuration)
+        func listen(_ port: Int) async throws -> ServerAddress {
+            let address = ListenAddress(host: host, port: port, purpose: .http)
+            guard let bound = try? await server.start(routes.router, at: address) else {
+                let text =
+                    "Cannot serve the console on \(address). Choose another --console-port or"
+                throw PortInUse(lines: [text + " --console-host."])
+            }
+            return ServerAddress(host: host, port: bound)
+        }
+        if let port { return try await listen(port) }
+        let isFree = !configuration.nodes.contains {
+            [$0.port, $0.rpcPort, $0.httpPort].contains(Self.consolePort)
+        }
+        if isFree, let address = try? await listen(Self.consolePort) { return address }
+        return try await listen(0)
+    }
+
+    /// Handles events until no node is left, and none can be started from the console.
     ///
     /// - Returns: whether somebody asked for the end.
-    private func follow() async -> Bool {
+    private func follow(hasConsole: Bool) async -> Bool {
         var policy = RestartPolicy()
         var starting: Set<String> = []
         var isStopping = false
+        var failed: Set<String> = []
         for await event in events.stream {
             switch event {
             case .signal:
@@ -93,15 +139,25 @@ public final class ClusterLauncher: Sendable {
             case .news(let lines): if !isStopping { for line in lines { say(line) } }
             case .startAgain(let node):
                 if starting.remove(node) != nil { await startAgain(node) }
+            case .startAsked(let node):
+                starting.remove(node)
+                if !isStopping, children.withLock({ $0[node] == nil }) { await startAgain(node) }
             case .ended(let node, let status, let wasSignal):
                 let life = remove(node)
                 guard !isStopping else { break }
                 report(node, status, wasSignal)
-                if restarts, schedule(node, policy.pause(for: node, after: life)) {
+                if wasSignal || status == 0 { failed.remove(node) } else { failed.insert(node) }
+                if restarts, !stoppedOnPurpose.withLock({ $0.contains(node) }),
+                    schedule(node, policy.pause(for: node, after: life))
+                {
                     starting.insert(node)
                 }
             }
-            if starting.isEmpty, children.withLock({ $0.isEmpty }) { break }
+            guard starting.isEmpty, children.withLock({ $0.isEmpty }) else { continue }
+            if isStopping || !hasConsole || failed.count == configuration.nodes.count { break }
+            if case .ended = event {
+                say("No node is running. Start them in the console, or press Ctrl-C.")
+            }
         }
         return isStopping
     }
@@ -131,6 +187,7 @@ public final class ClusterLauncher: Sendable {
             return Child(process: process, startedAt: .now)
         }
         children.withLock { $0[node] = child }
+        stoppedOnPurpose.withLock { _ = $0.remove(node) }
     }
 
     /// Forgets a child.
@@ -180,8 +237,60 @@ public final class ClusterLauncher: Sendable {
 
     private func signal(_ number: Int32) {
         for child in children.withLock({ Array($0.values) }) where child.process.isRunning {
-            Foundation.kill(child.process.processIdentifier, number)
+            RunningProcess(id: child.process.processIdentifier)?.send(number)
         }
+    }
+
+    // MARK: The console
+
+    /// A node's process, also if it was started by hand; `nil` if it is not running.
+    func process(of node: String) -> RunningProcess? {
+        guard let id = children.withLock({ $0[node]?.process.processIdentifier }) else {
+            return RunningProcess(nodeDirectory: "\(dataDirectory)/\(node)")
+        }
+        return RunningProcess(id: id)
+    }
+
+    /// The latest lines of a node's log; `nil` if the node was not started by this launcher.
+    func log(of node: String) -> RecentLines? {
+        let isChild = children.withLock { $0[node] != nil }
+        return isChild || process(of: node) == nil ? logs[node] : nil
+    }
+
+    /// Carries out an action, and returns why it is not possible, if so.
+    func perform(_ action: ProcessAction, on node: String) async -> String? {
+        let process = process(of: node)
+        if action == .start, process != nil { return "Node \(node) is already running." }
+        if process == nil, action != .start, action != .restart {
+            return "Node \(node) is not running."
+        }
+        switch action {
+        case .pause: process?.send(SIGSTOP)
+        case .resume: process?.send(SIGCONT)
+        case .kill:
+            process?.send(SIGKILL)
+            _ = await hasEnded(node, process)
+        case .stop, .start, .restart:
+            stoppedOnPurpose.withLock { _ = $0.insert(node) }
+            process?.send(SIGTERM)
+            guard await hasEnded(node, process) else {
+                return "Node \(node) did not stop in time. Kill it, then try again."
+            }
+            if action != .stop { events.continuation.yield(.startAsked(node: node)) }
+        }
+        return nil
+    }
+
+    /// Waits until a node's process is gone, and its end has been reported.
+    private func hasEnded(_ node: String, _ process: RunningProcess?) async -> Bool {
+        let deadline = ContinuousClock.now + Self.patience
+        while .now < deadline {
+            let child = children.withLock { $0[node]?.process.processIdentifier }
+            let isReported = child == nil || process != nil && child != process?.id
+            if isReported, process.flatMap({ RunningProcess(id: $0.id) }) == nil { return true }
+            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { break }
+        }
+        return false
     }
 
     // MARK: What is said
@@ -203,13 +312,14 @@ public final class ClusterLauncher: Sendable {
     /// Passes on what a node says on standard error that is no ordinary log line.
     private func forwardProblems(of node: String, _ pipe: Pipe) {
         let splitter = LineSplitter()
-        pipe.fileHandleForReading.readabilityHandler = { [say] handle in
+        pipe.fileHandleForReading.readabilityHandler = { [say, log = logs[node]] handle in
             let data = handle.availableData
             var lines = splitter.lines(in: data)
             if data.isEmpty {
                 handle.readabilityHandler = nil
                 lines += splitter.last().map { [$0] } ?? []
             }
+            for line in lines { log?.add(line) }
             for line in lines where !line.contains(" info ") && !line.contains(" warning ") {
                 say("\(node): \(line)")
             }
@@ -218,6 +328,7 @@ public final class ClusterLauncher: Sendable {
 
     private func report(_ node: String, _ status: Int32, _ wasSignal: Bool) {
         let how = wasSignal ? "was killed by signal \(status)" : "exited with status \(status)"
+        logs[node]?.add("\(node) \(how).")
         say("\(node) \(how). Log: \(dataDirectory)/\(node)/logs/console.log")
         guard !restarts else { return }
         say(
@@ -226,7 +337,7 @@ public final class ClusterLauncher: Sendable {
         )
     }
 
-    private func introduce() {
+    private func introduce(console: ServerAddress?) {
         let nodes = Plural.of(configuration.nodes.count, "node")
         say(
             "Starting cluster '\(configuration.cluster)' with \(nodes). Data directory:"
@@ -239,6 +350,7 @@ public final class ClusterLauncher: Sendable {
                 "  \(node.name): clients \(url), HTTP port \(node.httpPort)\(rpc)"
             )
         }
+        if let console { say("Console: http://\(console)") }
         guard let first = configuration.nodes.first else { return }
         let topic = configuration.topics.first?.name ?? "notifications"
         var examples: [(command: String, purpose: String)] = [

@@ -1,4 +1,5 @@
 import Foundation
+import Glibc
 import Synchronization
 import UnixSignals
 
@@ -13,6 +14,7 @@ public final class TemporaryCluster: Sendable {
         let port: Int
         let rpcPort: Int
         let httpPort: Int
+        let environment: [String: String]
     }
 
     /// Why a run ended early.
@@ -41,17 +43,19 @@ public final class TemporaryCluster: Sendable {
     public let nodes: [Node]
     /// The directory with the configuration and the data of all nodes.
     public let directory: String
-    private let processes = Mutex<[String: Process]>([:])
+    /// The nodes that should be running, by name; `nil` after the cluster is removed.
+    private let processes = Mutex<[String: Process]?>([:])
     private let spawner = SpawnThread()
 
-    private init(count: Int) throws {
-        let ports = try PortCheck.free(count * 3)
-        nodes = (0..<count).map { place in
+    private init(environments: [[String: String]]) throws {
+        let ports = try PortCheck.free(environments.count * 3)
+        nodes = environments.enumerated().map { place, environment in
             Node(
                 name: "n\(place + 1)",
                 port: ports[place * 3],
                 rpcPort: ports[place * 3 + 1],
-                httpPort: ports[place * 3 + 2]
+                httpPort: ports[place * 3 + 2],
+                environment: environment
             )
         }
         let name = "wiber-demo-\(UUID().uuidString.prefix(8))"
@@ -82,12 +86,12 @@ public final class TemporaryCluster: Sendable {
             for await _ in signals { ending.yield(.failure(Failure.interrupted)) }
         }
         defer { waiting.cancel() }
-        let cluster = try TemporaryCluster(count: environments.count)
+        let cluster = try TemporaryCluster(environments: environments)
         defer { cluster.remove() }
-        try await cluster.start(environments, settings)
+        try await cluster.start(settings)
         Thread.detachNewThread {
             let outcome = Result<Void, any Error> {
-                try cluster.waitUntilReady()
+                try cluster.waitUntilReady(cluster.nodes)
                 try body(cluster)
             }
             ending.yield(outcome)
@@ -114,42 +118,77 @@ public final class TemporaryCluster: Sendable {
         throw Failure.timeout(awaited: awaited, cause: cause)
     }
 
-    private func start(_ environments: [[String: String]], _ settings: String) async throws {
+    /// Kills nodes with `SIGKILL`, and waits until their processes have ended.
+    public func kill(_ victims: [Node]) {
+        let children = processes.withLock { running in
+            victims.compactMap { running?.removeValue(forKey: $0.name) }
+        }
+        Self.kill(children)
+    }
+
+    /// Starts killed nodes on their old data, and waits until they are ready.
+    ///
+    /// Call it from the body of ``run(environments:settings:_:)``. The nodes stop when the calling
+    /// thread ends.
+    public func restart(_ stopped: [Node]) throws {
+        for node in stopped { try launch(node) }
+        try waitUntilReady(stopped)
+    }
+
+    /// Runs a `wiber` command in ``directory``, with the running nodes as its default servers.
+    ///
+    /// - Returns: The exit status, and standard output together with standard error.
+    public func command(_ arguments: [String]) throws -> (status: Int32, output: String) {
+        let running = processes.withLock { $0 } ?? [:]
+        let servers = nodes.filter { running[$0.name] != nil }.map(\.server)
+        let (process, pipe) = (Process(), Pipe())
+        process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
+        process.arguments = arguments
+        process.currentDirectoryURL = URL(filePath: directory)
+        var environment = ProcessInfo.processInfo.environment
+        environment["WIBER_SERVER"] = servers.joined(separator: ",")
+        process.environment = environment
+        process.standardInput = FileHandle.nullDevice
+        process.standardOutput = pipe
+        process.standardError = pipe
+        try process.run()
+        let output = try pipe.fileHandleForReading.readToEnd() ?? Data()
+        process.waitUntilExit()
+        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
+    }
+
+    private var configurationPath: String { directory + "/cluster.yaml" }
+
+    private func start(_ settings: String) async throws {
         var yaml = "cluster: demo\nnodes:\n"
         for node in nodes {
             yaml += "  - { id: \(node.name), host: 127.0.0.1, port: \(node.port),"
             yaml += " rpc_port: \(node.rpcPort), http_port: \(node.httpPort) }\n"
         }
-        let path = directory + "/cluster.yaml"
-        try Data((yaml + settings + "\n").utf8).write(to: URL(filePath: path))
-        for (node, environment) in zip(nodes, environments) {
-            let process = try await spawner.run { [self] in
-                try launch(node.name, configurationPath: path, environment: environment)
-            }
-            processes.withLock { $0[node.name] = process }
-        }
+        try Data((yaml + settings + "\n").utf8).write(to: URL(filePath: configurationPath))
+        for node in nodes { try await spawner.run { [self] in try launch(node) } }
     }
 
-    private func launch(
-        _ node: String,
-        configurationPath: String,
-        environment: [String: String]
-    ) throws -> Process {
+    private func launch(_ node: Node) throws {
         let process = NodeProcess.make(
-            node,
+            node.name,
             configurationPath: configurationPath,
             dataDirectory: directory
         )
-        process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
-        try Data().write(to: errorFile(of: node))
-        process.standardError = try FileHandle(forWritingTo: errorFile(of: node))
-        try process.run()
-        return process
+        process.environment = ProcessInfo.processInfo.environment.merging(node.environment) { $1 }
+        // Under the lock, so that no node starts after a signal has removed the cluster.
+        try processes.withLock { running in
+            guard running != nil else { throw Failure.interrupted }
+            try Data().write(to: errorFile(of: node.name))
+            process.standardError = try FileHandle(forWritingTo: errorFile(of: node.name))
+            try process.run()
+            running?[node.name] = process
+        }
     }
 
     private func errorFile(of node: String) -> URL { URL(filePath: "\(directory)/\(node).stderr") }
 
-    private func waitUntilReady() throws {
+    private func waitUntilReady(_ nodes: [Node]) throws {
         for node in nodes {
             try wait(for: "\(node.name) to become ready") { () throws -> Int? in
                 let answer = try HTTPGet.get("/healthz", host: "127.0.0.1", port: node.httpPort)
@@ -159,8 +198,9 @@ public final class TemporaryCluster: Sendable {
     }
 
     private func checkProcesses() throws {
-        let running = processes.withLock { $0 }
-        guard let node = nodes.first(where: { running[$0.name]?.isRunning != true }) else { return }
+        guard let running = processes.withLock({ $0 }) else { throw Failure.interrupted }
+        let exited = nodes.first { running[$0.name]?.isRunning == false }
+        guard let node = exited else { return }
         let errors = (try? String(contentsOf: errorFile(of: node.name), encoding: .utf8)) ?? ""
         let reason = errors.split(separator: "\n").last.map { String($0) }
         throw Failure.exited(node: node.name, reason: reason ?? "It logged nothing.")
@@ -168,12 +208,19 @@ public final class TemporaryCluster: Sendable {
 
     /// Kills the nodes, because their data is about to be deleted anyway.
     private func remove() {
-        let children = processes.withLock { Array($0.values) }
-        for child in children where child.isRunning { kill(child.processIdentifier, SIGKILL) }
+        let children = processes.withLock { running in
+            defer { running = nil }
+            return running.map { Array($0.values) } ?? []
+        }
+        Self.kill(children)
+        try? FileManager.default.removeItem(atPath: directory)
+    }
+
+    private static func kill(_ children: [Process]) {
+        for child in children where child.isRunning { Glibc.kill(child.processIdentifier, SIGKILL) }
         let end = ContinuousClock.now + .seconds(5)
         while children.contains(where: { $0.isRunning }), ContinuousClock.now < end {
-            Thread.sleep(forTimeInterval: 0.01)
+            Thread.sleep(forTimeInterval: 0.002)
         }
-        try? FileManager.default.removeItem(atPath: directory)
     }
 }

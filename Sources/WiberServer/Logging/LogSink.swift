@@ -9,6 +9,8 @@ final class LogSink: Sendable {
         writeAll($0, to: STDERR_FILENO)
     }
     private let file: LogOutput
+    /// The latest lines, for the console.
+    let recent = RecentLines()
 
     /// Opens the file, with its directory, whose parent exists.
     ///
@@ -28,6 +30,7 @@ final class LogSink: Sendable {
     func write(_ line: String) {
         errors.add(line)
         file.add(line)
+        recent.add(line)
     }
 
     /// Writes a line to the file only: somebody else tells standard error.

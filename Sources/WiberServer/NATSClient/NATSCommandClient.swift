@@ -150,7 +150,10 @@ public final class NATSCommandClient {
         headers: [NATSHeaderField]
     ) throws -> (sequence: UInt64, isDuplicate: Bool) {
         struct Acknowledgement: Decodable {
-            struct Failure: Decodable { let description: String }
+            struct Failure: Decodable {
+                let description: String
+                let code: Int
+            }
             let stream: String
             let seq: UInt64?
             let duplicate: Bool?
@@ -165,7 +168,10 @@ public final class NATSCommandClient {
             found = try? JSONDecoder().decode(Acknowledgement.self, from: Data(answer.payload))
             return found == nil
         }
-        if let error = found?.error { throw ClientError.refused(error.description) }
+        if let error = found?.error {
+            throw error.code < 500
+                ? ClientError.refused(error.description) : .unavailable(error.description)
+        }
         guard let found, let sequence = found.seq else {
             throw ClientError.timeout(address: "\(session.connection.address)", seconds: 10)
         }

@@ -25,6 +25,8 @@ public struct NodeRunner: Sendable {
     public var warnings: [String]
     /// A deliberate error of the wall clock, for demos and tests.
     public var clockOffset: ClockOffset?
+    /// Who may use the HTTP port, and what the console may do.
+    public var http: HTTPSettings
 
     /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -38,7 +40,8 @@ public struct NodeRunner: Sendable {
         isVerbose: Bool = false,
         configurationPath: String? = nil,
         warnings: [String] = [],
-        clockOffset: ClockOffset? = nil
+        clockOffset: ClockOffset? = nil,
+        http: HTTPSettings = HTTPSettings()
     ) {
         self.configuration = configuration
         self.directory = directory
@@ -48,6 +51,7 @@ public struct NodeRunner: Sendable {
         self.configurationPath = configurationPath
         self.warnings = warnings
         self.clockOffset = clockOffset
+        self.http = http
     }
 
     /// Opens the data, listens, and serves until SIGTERM or SIGINT, or SIGUSR2 for lame duck mode.
@@ -98,7 +102,9 @@ public struct NodeRunner: Sendable {
                 address: own,
                 host: makeHost(core, sink, logger, data, events.continuation, clientsMax),
                 sink: sink,
-                logger: logger
+                logger: logger,
+                settings: http,
+                version: configuration.version
             )
             try await node.run(until: stops, events, ready)
         } catch {

@@ -1,3 +1,4 @@
+import Hummingbird
 import Logging
 import WiberNIO
 import WiberNode
@@ -38,6 +39,8 @@ struct RunningNode: Sendable {
     let host: ShardHost
     let sink: LogSink
     let logger: Logger
+    let settings: HTTPSettings
+    let version: String
 
     /// Listens and serves until `stops` has an element, then stops in order; in lame duck mode that
     /// takes as long as the configuration says.
@@ -50,13 +53,7 @@ struct RunningNode: Sendable {
         ),
         _ ready: @Sendable (NodePorts) -> Void
     ) async throws {
-        let http = HTTPServer(
-            host: host,
-            address: ListenAddress(host: address.listen, port: address.httpPort, purpose: .http),
-            extraMetrics: { [sink] in
-                ProcessMetrics.current + [Self.droppedLines(sink)]
-            }
-        )
+        let http = HTTPServer()
         do {
             ready(try await listen(http))
             try await serve(until: stops, events)
@@ -79,7 +76,21 @@ struct RunningNode: Sendable {
                 ListenAddress(host: address.listen, port: $0, purpose: .nodes)
             }
         )
-        let httpPort = try await http.start()
+        let wildcards = ["0.0.0.0": "127.0.0.1", "::": "::1"]
+        let routes = NodeRoutes(
+            host: host,
+            server: ServerAddress(
+                host: wildcards[address.listen] ?? address.listen,
+                port: ports.client
+            ),
+            settings: settings,
+            version: version,
+            log: sink.recent
+        ) { [sink] in ProcessMetrics.current + [Self.droppedLines(sink)] }
+        let httpPort = try await http.start(
+            routes.router,
+            at: ListenAddress(host: address.listen, port: address.httpPort, purpose: .http)
+        )
         logger.info("Listening for client connections on \(address.listen):\(ports.client)")
         logger.info(
             "Server is ready",

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Glibc
 import WiberServer
 
 /// The command `wiber demo`.
@@ -7,7 +8,7 @@ struct DemoCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "demo",
         abstract: "Watch a feature at work on a temporary cluster.",
-        subcommands: [TimeDemo.self]
+        subcommands: [FailoverDemo.self, StorageDemo.self, DedupDemo.self, TimeDemo.self]
     )
 
     /// Standard output is closed or full.
@@ -17,7 +18,7 @@ struct DemoCommand: AsyncParsableCommand {
 
     /// Runs a demo on a temporary cluster, and turns a failure into a message and an exit status.
     static func perform(
-        environments: [[String: String]],
+        environments: [[String: String]] = [[:], [:], [:]],
         settings: String,
         _ body: @escaping @Sendable (TemporaryCluster) throws -> Void
     ) async throws {
@@ -28,6 +29,18 @@ struct DemoCommand: AsyncParsableCommand {
             if case TemporaryCluster.Failure.interrupted = error { throw ExitCode(130) }
             throw ExitCode(1)
         }
+        Terminal.say("The nodes are stopped, and their data is removed.")
+    }
+
+    /// Prints the paragraph that begins a step, after the reader has had time for the last step.
+    static func step(_ text: String) throws {
+        pause(seconds: 2)
+        try say(text)
+    }
+
+    /// Waits only if a person is watching, that is, if standard output is a terminal.
+    static func pause(seconds: Double) {
+        if isatty(STDOUT_FILENO) == 1 { Thread.sleep(forTimeInterval: seconds) }
     }
 
     /// Prints a paragraph.

@@ -54,7 +54,6 @@ struct TimeDemo: AsyncParsableCommand {
             try Self.publish(cluster, lines)
             try Self.showOrders(cluster)
         }
-        Terminal.say("The nodes are stopped, and their data is removed.")
     }
 
     private static func showClocks(_ cluster: TemporaryCluster, _ line: LineClient) throws {
@@ -81,7 +80,7 @@ struct TimeDemo: AsyncParsableCommand {
     }
 
     private static func publish(_ cluster: TemporaryCluster, _ lines: [LineClient]) throws {
-        try DemoCommand.say(
+        try DemoCommand.step(
             """
             2. Three producers report the steps of one order, each through a different node.
             Every message says when its event happened, but the messages arrive out of order.
@@ -109,7 +108,7 @@ struct TimeDemo: AsyncParsableCommand {
         }
         let half: [Table.Column] = [.number, .number, .label, .label]
         let table = Table(columns: half + half, rows: rows)
-        try DemoCommand.say(
+        try DemoCommand.step(
             """
             Left, arrival order:      $ wiber sub orders --all
             Right, event-time order:  $ wiber sub orders --all --order event-time --window \(window)

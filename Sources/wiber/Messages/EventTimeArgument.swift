@@ -19,6 +19,7 @@ enum EventTimeArgument {
         } else {
             throw ValidationError(
                 "Use an RFC 3339 time such as 2026-11-23T08:00:00Z, nanoseconds since 1970, or now."
+                    + " The year must be from 1970 to 2553."
             )
         }
     }

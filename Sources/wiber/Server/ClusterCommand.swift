@@ -22,6 +22,8 @@ struct ClusterCommand: AsyncParsableCommand {
                 are n1, n2, n3 and so on, on 127.0.0.1 with client ports from 9101. If the data \
                 directory already contains such a cluster, that cluster is started again.
 
+                The command also serves the web console, with buttons to stop and start each node.
+
                 Examples:
                   wiber cluster up
                   wiber cluster up --nodes 5
@@ -33,6 +35,17 @@ struct ClusterCommand: AsyncParsableCommand {
             String?
         @Option(help: "Number of nodes, if there is no --config. (default: 3)") var nodes: Int?
         @Flag(help: "Restart a node when it exits.") var restart = false
+        @Option(help: "The console's port. (default: 13100, or a free port if that is in use)")
+        var consolePort: Int?
+        @Option(
+            help: "The address on which the console listens. Anyone who reaches it can stop nodes."
+        ) var consoleHost = "127.0.0.1"
+
+        func validate() throws {
+            guard (0...65_535).contains(consolePort ?? 0) else {
+                throw ValidationError("--console-port must be from 0 to 65535.")
+            }
+        }
 
         func run() async throws {
             let cluster: ClusterConfiguration
@@ -64,7 +77,10 @@ struct ClusterCommand: AsyncParsableCommand {
                 say: { Terminal.say($0) }
             )
             do {
-                let code = try await launcher.run()
+                let code = try await launcher.run(
+                    consoleHost: consoleHost,
+                    consolePort: consolePort
+                )
                 if code != 0 { throw ExitCode(code) }
             } catch let code as ExitCode {
                 throw code

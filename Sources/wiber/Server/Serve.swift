@@ -53,7 +53,8 @@ struct Serve: AsyncParsableCommand {
                 logFormat: logFormat == .json ? .json : .text,
                 configurationPath: config,
                 warnings: cluster.warnings,
-                clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment)
+                clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment),
+                http: cluster.http
             ).run()
         } catch {
             Terminal.complain("wiber: \(error)")

@@ -27,6 +27,24 @@ enum HTTP {
         return try ask(head + json, path, port, .loopback, within: .seconds(10))
     }
 
+    /// Sends a request with exactly these headers, and with a JSON body if there is one.
+    static func send(
+        _ request: String,
+        headers: [String],
+        json: String = "",
+        port: Int
+    ) throws -> Response {
+        let lines = ["\(request) HTTP/1.1", "Connection: close", "Content-Type: application/json"]
+        let head = (lines + headers + ["Content-Length: \(json.utf8.count)", "", ""])
+        return try ask(
+            head.joined(separator: "\r\n") + json,
+            request,
+            port,
+            .loopback,
+            within: .seconds(10)
+        )
+    }
+
     private static func ask(
         _ request: String,
         _ path: String,

@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 import WiberBase
+import WiberConsole
 import WiberNode
 import WiberTime
 
@@ -37,7 +38,6 @@ struct ConfigurationTests {
             disk_quota: 100GiB
             durability: fsync
             auto_create_topics: false
-            clock: { policy: strict, assumed_error: 25ms }
             lame_duck: { duration: 1m, grace: 5s }
             topics:
               - name: notifications
@@ -63,8 +63,6 @@ struct ConfigurationTests {
         #expect(try cluster.node("n1").tags == [])
         #expect(!cluster.autoCreateTopics)
         #expect(cluster.lameDuck.duration == .seconds(60) && cluster.lameDuck.grace == .seconds(5))
-        let clock = try cluster.node("n2").clock
-        #expect(clock.policy == .strict && clock.assumedError == .milliseconds(25))
         #expect(cluster.warnings.isEmpty)
         #expect(cluster.nodes.map(\.name) == ["n1", "n2", "n3"], "sorted by id")
         #expect(
@@ -95,6 +93,20 @@ struct ConfigurationTests {
         topic.placement = .init(tags: ["ssd"], spread: "zone")
         topic.quota = .init(bytes: 10 << 30, messages: 1_000_000)
         #expect(cluster.topics == [topic])
+    }
+
+    @Test func `the sections clock and http are read`() throws {
+        let cluster = try parse(
+            """
+            nodes: [{ id: n1, host: 127.0.0.1, port: 9101 }]
+            clock: { policy: strict, assumed_error: 25ms }
+            http: { console: read_only, allowed_hosts: [wiber.example] }
+            """
+        )
+        let clock = try cluster.node("n1").clock
+        #expect(clock.policy == .strict && clock.assumedError == .milliseconds(25))
+        #expect(cluster.http.console == .readOnly && cluster.http.allowedHosts == ["wiber.example"])
+        #expect(cluster.warnings.isEmpty)
     }
 
     @Test func `the reserve of disk space can be turned off`() throws {

@@ -36,6 +36,31 @@ struct MetricsTextTests {
         #expect(text.contains("b NaN\n") && text.contains("c +Inf\n") && text.contains("d 1e+18\n"))
     }
 
+    @Test func `the series of a histogram share one head`() {
+        let series = [("_bucket", [("le", "+Inf")]), ("_sum", []), ("_count", [])]
+        let metrics = series.map { suffix, labels in
+            var metric = Metric(
+                name: "a",
+                help: "Help.",
+                kind: .histogram,
+                labels: labels,
+                value: 2
+            )
+            metric.suffix = suffix
+            return metric
+        }
+        #expect(
+            MetricsText.render(metrics) == """
+                # HELP a Help.
+                # TYPE a histogram
+                a_bucket{le="+Inf"} 2
+                a_sum 2
+                a_count 2
+
+                """
+        )
+    }
+
     @Test func `the process tells of itself`() {
         let metrics = ProcessMetrics.current
         let values = Dictionary(uniqueKeysWithValues: metrics.map { ($0.name, $0.value) })

@@ -1,0 +1,60 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("wiber demo")
+    struct DemoTests {
+        /// Runs a demo to its end, checks that it succeeds and cleans up, and returns its output.
+        private func output(of name: String) throws -> String {
+            let scratch = try Cluster(nodes: 1)
+            let demo = try Command.run(
+                [try Settings.binary(), "demo", name],
+                environment: ["TMPDIR": scratch.folder.path],
+                within: .seconds(90)
+            )
+            #expect(demo.isSuccess && demo.errors.isEmpty, "\(demo)")
+            #expect(demo.output.hasSuffix("The nodes are stopped, and their data is removed.\n"))
+            // Commands and their output are indented, and are as long as they are.
+            let narration = demo.output.split(separator: "\n").filter { !$0.hasPrefix("  ") }
+            #expect(narration.allSatisfy { $0.count <= 100 }, "\(demo.output)")
+            let files = try FileManager.default.contentsOfDirectory(atPath: scratch.folder.path)
+            #expect(!files.contains { $0.hasPrefix("wiber-demo-") })
+            return demo.output
+        }
+
+        @Test func `failover elects another leader and loses nothing`() throws {
+            let text = try output(of: "failover")
+            let old = try #require(text.firstMatch(of: /Kill the leader, (n\d)/)?.1)
+            let new = try #require(text.firstMatch(of: /elected (n\d)/)?.1)
+            #expect(old != new)
+            #expect(text.contains(/acknowledged [\d,]+ ms after the kill/), "\(text)")
+            let read = text.matches(of: /orders +order (\d) paid/).map { String($0.1) }
+            #expect(read == ["1", "2", "3", "4"])
+            #expect(text.contains("UNDER-REPLICATED"), "\(text)")
+            #expect(text.contains("\(old) has caught up"), "\(text)")
+        }
+
+        @Test func `storage survives a crash of all nodes and repairs a corrupt byte`() throws {
+            let text = try output(of: "storage")
+            #expect(text.contains("n3/wal/00000001.wal"), "\(text)")
+            #expect(text.contains("checksum mismatch"), "\(text)")
+            #expect(text.contains("group repaired"), "\(text)")
+            let read = text.matches(of: /orders +order \d: (\d+) EUR/).map { String($0.1) }
+            #expect(read == ["10", "20", "10", "20", "30", "40"])
+        }
+
+        @Test func `dedup stores retries once, by ID and by content`() throws {
+            let text = try output(of: "dedup")
+            let replies = text.matches(of: /(Stored|Duplicate).* topic (\w+) with sequence (\d)/)
+                .map { "\($0.1) \($0.2) \($0.3)" }
+            #expect(
+                replies == [
+                    "Stored payments 1", "Duplicate payments 1", "Duplicate payments 1",
+                    "Stored payments 2", "Stored readings 1", "Duplicate readings 1",
+                    "Stored readings 2",
+                ]
+            )
+            #expect(text.contains("$ kill -9"), "\(text)")
+        }
+    }
+}

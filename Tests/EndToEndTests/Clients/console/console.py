@@ -1,0 +1,298 @@
+"""Drives the console in Chromium against a real three-node cluster. Exits with 0 on success.
+
+The steps share one cluster and build on each other, so they run in the order of this file.
+"""
+
+import base64
+import re
+import socket
+import time
+
+from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until
+from playwright.sync_api import expect
+
+HOSTILE = "<img/src=x/onerror=alert(1)><script>alert(2)</script>"
+PAGES = {
+    "overview": "Fsync latency",
+    "cluster": "Commit index",
+    "topics": "Publish rate",
+    "topics/orders/messages": "Sequences",
+    "topics/orders/tail": "Waiting for messages",
+    "topics/orders/replicas": "Match index",
+    "topics/orders/settings": "Maximum age",
+    "connections": "Pending",
+    "time": "Hybrid logical clock",
+}
+
+
+def button(scope, name):
+    return scope.get_by_role("button", name=name, exact=True)
+
+
+def figure(scope, label):
+    return scope.locator(f"dt:text-is('{label}') + dd").first
+
+
+def message_rows(page):
+    return page.get_by_role("list", name="Messages").locator("li > button")
+
+
+def expect_sequences(page, sequences):
+    expect(message_rows(page).locator("span:first-child")).to_have_text([str(n) for n in sequences])
+
+
+def fill_dialog(page, opener, fields):
+    button(page, opener).click()
+    dialog = page.get_by_role("dialog")
+    for label, value in fields.items():
+        dialog.get_by_label(label, exact=True).fill(value)
+    return dialog
+
+
+def submit(dialog, label):
+    button(dialog, label).click()
+    expect(dialog).to_be_hidden()
+
+
+class Steps:
+    def __init__(self, cluster, browser):
+        self.cluster, self.browser = cluster, browser
+        self.page = browser.open(cluster.console)
+
+    def visit(self, path, page=None):
+        (page or self.page).goto(f"{self.cluster.console}/#/{path}")
+
+    def publish(self, **message):
+        return self.cluster.api("POST", "/api/topics/orders/messages", message)["sequence"]
+
+    def leader(self):
+        return until(lambda: self.cluster.api("GET", "/api/topics/orders")["leader"], "a leader")
+
+    def node(self, name):
+        return self.page.get_by_role("region", name=f"Node {name}")
+
+    def connect(self, node, commands):
+        client = socket.socket()
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        client.connect(("127.0.0.1", self.cluster.ports[node]))
+        client.sendall(commands.encode() + b"PING\r\n")
+        with client.makefile("rb") as lines:
+            assert b"PONG\r\n" in lines
+        return client
+
+    def test_a_new_cluster_is_healthy_and_empty(self):
+        expect(self.page.get_by_text("All 3 nodes are up")).to_be_visible()
+        self.page.get_by_role("navigation", name="Main").get_by_text("Topics").click()
+        expect(self.page.get_by_text("No topics yet")).to_be_visible()
+
+    def test_the_form_shows_the_servers_error_and_then_creates_a_topic(self):
+        dialog = fill_dialog(self.page, "Create topic", {"Name": "orders", "Maximum age": "soon"})
+        button(dialog, "Create").click()
+        expect(dialog.get_by_role("alert")).to_contain_text("max_age")
+        dialog.get_by_label("Maximum age").fill("7d")
+        self.page.keyboard.press("Enter")
+        expect(self.page.get_by_role("heading", level=1)).to_contain_text("orders")
+        expect(self.page.get_by_text("No messages", exact=True)).to_be_visible()
+
+    def test_a_published_message_appears_in_the_tail_of_another_node(self):
+        other = self.browser.open(self.cluster.http["n2"] + "/#/topics/orders/tail")
+        expect(other.get_by_text("Waiting for messages")).to_be_visible()
+        fields = {"Subject": "orders.eu", "Payload": '{"id":9007199254740993}'}
+        fields |= {"Message ID": "order-1", "Headers": "Region: eu"}
+        submit(fill_dialog(self.page, "Publish message", fields), "Publish")
+        expect(self.page.get_by_text("Published message 1.")).to_be_visible()
+        message_rows(other).click()
+        expect(other.locator("pre")).to_have_text('{\n  "id": 9007199254740993\n}')
+        expect(figure(other, "Region")).to_have_text("eu")
+        button(other, "Hex").click()
+        expect(other.locator("pre")).to_contain_text("7b 22 69 64")
+        submit(fill_dialog(self.page, "Publish message", {}), "Publish")
+        expect(self.page.get_by_text("duplicate of message 1")).to_be_visible()
+
+        # Opening the message paused the tail, which now falls more than 200 messages behind.
+        subjects = ["orders.eu" if n % 100 == 1 else "orders.us" for n in range(2, 251)]
+        self.connect("n1", "".join(f"PUB {subject} hello\r\n" for subject in subjects)).close()
+        expect(figure(other, "Last sequence")).to_have_text("250")
+        button(other, "Resume").click()
+        expect(other.get_by_text("skipped 49 messages")).to_be_visible()
+        expect(message_rows(other)).to_have_count(200)
+
+        other.goto(self.cluster.http["n2"] + "/#/cluster")
+        expect(other.get_by_role("region", name="Node n3")).to_contain_text("Alive")
+        expect(button(other, "Kill")).to_have_count(0)
+        other.context.close()
+
+    def test_the_browser_pages_and_searches_by_sequence_time_and_subject(self):
+        page = self.page
+        button(page, "Search").click()
+        expect_sequences(page, range(250, 225, -1))
+        button(page, "Older").click()
+        expect_sequences(page, range(225, 200, -1))
+        page.get_by_label("Start at").select_option("sequence")
+        page.get_by_label("From sequence").fill("248")
+        button(page, "Search").click()
+        expect_sequences(page, [248, 249, 250])
+        page.get_by_label("Start at").select_option("time")
+        page.get_by_label("From local time").fill("2020-01-01T00:00")
+        page.get_by_label("Subject filter").fill("*.eu")
+        button(page, "Search").click()
+        expect_sequences(page, [1, 101, 201])
+
+    def test_hostile_and_large_messages_are_shown_as_text(self):
+        page = self.page
+        headers = {"__proto__": [HOSTILE], "Nats-Msg-Id": [HOSTILE]}
+        self.publish(subject="orders.<b>x</b>", data=HOSTILE, headers=headers)
+        self.publish(data_base64=base64.b64encode(b"\xff" * 200_000).decode())
+        page.reload()
+        message_rows(page).nth(1).click()
+        expect(page.locator("pre")).to_have_text(HOSTILE)
+        expect(figure(page, "Subject")).to_have_text("orders.<b>x</b>")
+        expect(figure(page, "__proto__")).to_have_text(HOSTILE)
+        message_rows(page).first.click()
+        expect(page.get_by_text("Showing the first 4 KiB of 195 KiB")).to_be_visible()
+        expect(page.locator("main :is(img, script, b)")).to_have_count(0)
+
+    def test_a_client_that_does_not_read_is_marked_as_slow(self):
+        hello = 'CONNECT {"verbose":false,"name":"%s"}\r\n'
+        with self.connect("n1", hello % HOSTILE + "SUB flood 1\r\n"):
+            flood = f"PUB flood 500000\r\n{'x' * 500_000}\r\n" * 16
+            self.connect("n1", hello % "flooder" + flood).close()
+            self.visit("connections")
+            self.page.get_by_role("button", name=re.compile("^n1")).click()
+            expect(self.page.get_by_role("row").filter(has_text=HOSTILE)).to_contain_text("Slow")
+        button(self.page, "Closed").click()
+        expect(self.page.get_by_role("row").filter(has_text=HOSTILE)).to_be_visible()
+
+    def test_settings_are_changed_and_removed(self):
+        self.visit("topics/orders/settings")
+        expect(figure(self.page, "Maximum age")).to_have_text("7d")
+        fields = {"Description": HOSTILE * 5, "Maximum age": "", "Maximum size": "1GiB"}
+        submit(fill_dialog(self.page, "Edit settings", fields), "Save")
+        expect(figure(self.page, "Description")).to_have_text(HOSTILE * 5)
+        expect(figure(self.page, "Maximum age")).to_have_text("No limit")
+        expect(figure(self.page, "Maximum size")).to_have_text("1GiB")
+
+    def test_topics_are_paged_and_searched(self):
+        for number in range(5):
+            self.cluster.api("POST", "/api/topics", {"name": f"audit-{number}-" + "x" * 200})
+        self.visit("cluster")
+        expect(self.page.get_by_text("1–5 of 6")).to_be_visible()
+        button(self.page, "Next").click()
+        expect(self.page.locator("tbody a")).to_have_text(["orders"])
+        self.page.get_by_label("Search topics").fill("dit-3")
+        expect(self.page.locator("tbody a")).to_have_text([re.compile("audit-3")])
+
+    def test_every_page_fits_a_phone(self):
+        phone = self.browser.open(self.cluster.console, viewport=PHONE, color_scheme="dark")
+        expect(phone.locator("html")).to_have_attribute("data-theme", "dark")
+        with self.connect("n1", ""), self.connect("n2", ""), self.connect("n3", ""):
+            for path, text in PAGES.items():
+                self.visit(path, phone)
+                expect(phone.locator("main")).to_contain_text(text)
+                assert_no_horizontal_overflow(phone)
+        button(phone, "Use the light theme").click()
+        phone.reload()
+        expect(phone.locator("html")).to_have_attribute("data-theme", "light")
+        phone.context.close()
+
+    def test_the_charts_show_publishes(self):
+        self.visit("overview")
+        p99 = figure(self.page.get_by_role("region", name="Publish latency"), "p99")
+        until(lambda: self.publish(data="x") and p99.inner_text().endswith("s"), "a latency")
+
+    def test_leadership_is_transferred(self):
+        self.visit("topics/orders/replicas")
+        expect(figure(self.page, "In sync")).to_have_text("3 of 3")
+        dialog = fill_dialog(self.page, "Transfer leadership", {})
+        target = dialog.get_by_label("New leader").input_value()
+        submit(dialog, "Transfer")
+        expect(figure(self.page, "Leader")).to_have_text(target)
+
+    def test_a_killed_leader_is_replaced_and_comes_back(self):
+        self.visit("cluster")
+        self.page.get_by_label("Search topics").fill("orders")
+        old = self.leader()
+        others = re.compile("^(%s)$" % "|".join(set(self.cluster.nodes) - {old}))
+        button(self.node(old), "Kill").click()
+        expect(self.node(old)).to_contain_text("Stopped")
+        row = self.page.get_by_role("row").filter(has_text="orders")
+        expect(row.get_by_role("cell").nth(1)).to_have_text(others)
+        expect(self.page.get_by_text(f"Node {old} is down")).to_be_visible()
+        button(self.node(old), "Start").click()
+        expect(self.page.get_by_role("link", name="Healthy")).to_be_visible()
+
+    def test_a_node_is_paused_resumed_and_restarted(self):
+        node = self.node("n3")
+        button(node, "Pause").click()
+        expect(node).to_contain_text("Paused")
+        button(node, "Resume").click()
+        expect(node).to_contain_text("Alive")
+        process = re.search(r"PID \d+", node.inner_text())[0]
+        button(node, "Restart").click()
+        expect(node).not_to_contain_text(process)
+        expect(node).to_contain_text("Alive")
+
+    def test_the_page_works_while_all_nodes_are_down(self):
+        for name, action in zip(self.cluster.nodes, ["Stop", "Kill", "Kill"]):
+            button(self.node(name), action).click()
+            expect(self.node(name)).to_contain_text("Stopped")
+        self.page.reload()
+        expect(self.page.get_by_text("All nodes are down.")).to_be_visible()
+        button(self.page.get_by_role("region", name="Logs"), "n1").click()
+        expect(self.page.get_by_role("log")).to_contain_text("shutting down")
+        for name in self.cluster.nodes:
+            button(self.node(name), "Start").click()
+        expect(self.page.get_by_role("link", name="Healthy")).to_be_visible()
+
+    def test_purge_and_delete_need_the_topics_name(self):
+        self.visit("topics/orders/settings")
+        confirmation = "Type “orders” to confirm"
+        dialog = fill_dialog(self.page, "Purge", {confirmation: "order"})
+        expect(button(dialog, "Purge")).to_be_disabled()
+        self.page.keyboard.press("Escape")
+        expect(button(self.page, "Purge")).to_be_focused()
+        submit(fill_dialog(self.page, "Purge", {confirmation: "orders"}), "Purge")
+        expect(figure(self.page, "Messages")).to_have_text("0")
+        submit(fill_dialog(self.page, "Delete", {confirmation: "orders"}), "Delete")
+        expect(self.page.locator("tbody a")).to_have_count(5)
+        self.visit("topics/orders")
+        expect(self.page.get_by_text("The topic orders does not exist")).to_be_visible()
+        self.page.context.close()
+
+    def test_the_tail_follows_a_topic_that_is_created_again(self):
+        self.cluster.api("POST", "/api/topics", {"name": "again"})
+        for _ in range(3):
+            self.cluster.api("POST", "/api/topics/again/messages", {"data": "old"})
+        self.visit("topics/again/tail")
+        expect(figure(self.page, "Last sequence")).to_have_text("3")
+        self.cluster.api("DELETE", "/api/topics/again")
+        self.cluster.api("POST", "/api/topics", {"name": "again"})
+        expect(figure(self.page, "Last sequence")).not_to_have_text("3")
+        self.cluster.api("POST", "/api/topics/again/messages", {"data": "reborn"})
+        expect(message_rows(self.page)).to_contain_text("reborn")
+
+    def test_a_read_only_console_offers_no_changes(self):
+        config = "http: { console: read_only }\ntopics: [{ name: orders }]\n"
+        with Cluster(nodes=1, config=config) as cluster:
+            page = self.browser.open(cluster.console)
+            expect(page.get_by_text("Read-only")).to_be_visible()
+            changes = re.compile("Create|Publish|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
+            for path in ["cluster", "topics", "topics/orders/replicas", "topics/orders/settings"]:
+                page.goto(f"{cluster.console}/#/{path}")
+                expect(page.locator("main")).to_contain_text(PAGES[path])
+                expect(page.get_by_role("button", name=changes)).to_have_count(0)
+            page.context.close()
+
+
+def main():
+    with Cluster() as cluster, Browser() as browser:
+        steps = Steps(cluster, browser)
+        for name in [name for name in vars(Steps) if name.startswith("test_")]:
+            start = time.monotonic()
+            print(name.removeprefix("test_").replace("_", " "), end=": ", flush=True)
+            getattr(steps, name)()
+            print(f"ok ({time.monotonic() - start:.1f} s)")
+
+
+if __name__ == "__main__":
+    main()

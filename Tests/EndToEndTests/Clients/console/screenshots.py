@@ -1,0 +1,102 @@
+"""Takes the README's pictures. Usage: screenshots.py DIRECTORY
+
+console.png shows the overview of a cluster with traffic, and guide.png the replication guide.
+"""
+
+import contextlib
+import itertools
+import json
+import math
+import pathlib
+import random
+import socket
+import sys
+import threading
+import time
+
+from harness import Browser, Cluster
+from playwright.sync_api import expect
+
+TOPICS = """topics:
+  - { name: orders, description: Customer orders, retention: { max_age: 30d } }
+  - { name: payments, description: Card payments }
+  - { name: notifications, description: User notifications, retention: { max_age: 24h } }
+  - { name: sensors, description: Warehouse sensors, retention: { max_bytes: 1GiB } }
+"""
+MESSAGES_PER_SECOND = {"orders": 420, "payments": 260, "notifications": 150, "sensors": 900}
+SUBSCRIPTIONS = {"billing": "orders.>", "shipping": "orders.>", "dashboard": ">"}
+TICK_SECONDS = 0.02
+CHART_SECONDS = 66  # The charts are a minute wide at first.
+GUIDE_STEP = 4  # The first message is committed.
+
+
+class Traffic:
+    """Publishes at a varying rate through all nodes, and subscribes, until the block ends."""
+
+    def __init__(self, cluster):
+        self._ports = itertools.cycle(cluster.ports.values())
+        self._stopped = threading.Event()
+
+    def __enter__(self):
+        for name, subject in SUBSCRIPTIONS.items():
+            self._connect(name).sendall(f"SUB {subject} 1\r\n".encode())
+        clients = {topic: self._connect(f"{topic}-service") for topic in MESSAGES_PER_SECOND}
+        self._publisher = threading.Thread(target=self._publish, args=[clients])
+        self._publisher.start()
+        return self
+
+    def __exit__(self, *_):
+        self._stopped.set()
+        self._publisher.join()
+
+    def _connect(self, name):
+        client = socket.create_connection(("127.0.0.1", next(self._ports)))
+        hello = json.dumps({"name": name, "lang": "python3", "verbose": False})
+        client.sendall(f"CONNECT {hello}\r\nSUB _INBOX.{name} 0\r\n".encode())
+        threading.Thread(target=self._discard, args=[client], daemon=True).start()
+        return client
+
+    @staticmethod
+    def _discard(client):
+        with contextlib.suppress(OSError):
+            while client.recv(1 << 16):
+                pass
+
+    def _publish(self, clients):
+        start = previous = time.monotonic()
+        while not self._stopped.wait(TICK_SECONDS):
+            now = time.monotonic()
+            load = 1 + 0.25 * math.sin((now - start) / 7) + 0.1 * math.sin((now - start) / 2.3)
+            for topic, client in clients.items():
+                count = int(MESSAGES_PER_SECOND[topic] * load * (now - previous) + random.random())
+                client.sendall("".join(self._message(topic) for _ in range(count)).encode())
+            previous = now
+
+    @staticmethod
+    def _message(topic):
+        region = random.choice(["eu", "us", "apac"])
+        payload = json.dumps({"id": random.randrange(10**6), "region": region, "status": "new"})
+        return f"PUB {topic}.{region} _INBOX.{topic}-service {len(payload)}\r\n{payload}\r\n"
+
+
+def main(directory):
+    directory.mkdir(parents=True, exist_ok=True)
+    with Cluster(config=TOPICS) as cluster, Browser() as browser:
+        with Traffic(cluster):
+            page = browser.open(cluster.console)
+            page.wait_for_timeout(CHART_SECONDS * 1000)
+            expect(page.get_by_text("All 3 nodes are up")).to_be_visible()
+            page.screenshot(path=directory / "console.png")
+        page.goto(cluster.console + "/#/guides/replication")
+        expect(page.get_by_text("Step 1 of")).to_be_visible()
+        for step in range(2, GUIDE_STEP + 1):
+            page.keyboard.press("ArrowRight")
+            expect(page.get_by_text(f"Step {step} of")).to_be_visible()
+        page.wait_for_timeout(1000)  # Lets the transitions finish.
+        page.screenshot(path=directory / "guide.png")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    main(pathlib.Path(sys.argv[1]))

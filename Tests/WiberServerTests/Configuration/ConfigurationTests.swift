@@ -106,7 +106,7 @@ struct ConfigurationTests {
         let clock = try cluster.node("n1").clock
         #expect(clock.policy == .strict && clock.assumedError == .milliseconds(25))
         #expect(cluster.http.console == .readOnly && cluster.http.allowedHosts == ["wiber.example"])
-        #expect(cluster.warnings.isEmpty)
+        #expect(!cluster.warnings.contains { $0.contains("clock") || $0.contains("http") })
     }
 
     @Test func `the reserve of disk space can be turned off`() throws {

@@ -263,13 +263,15 @@ class Steps:
         self.cluster.api("POST", "/api/topics", {"name": "again"})
         for _ in range(3):
             self.cluster.api("POST", "/api/topics/again/messages", {"data": "old"})
-        self.visit("topics/again/tail")
-        expect(figure(self.page, "Last sequence")).to_have_text("3")
+        page = self.browser.open(self.cluster.console + "/#/topics/again/tail")
+        expect(figure(page, "Last sequence")).to_have_text("3")
         self.cluster.api("DELETE", "/api/topics/again")
         self.cluster.api("POST", "/api/topics", {"name": "again"})
-        expect(figure(self.page, "Last sequence")).not_to_have_text("3")
+        expect(figure(page, "Last sequence")).not_to_have_text("3")
+        expect(page.get_by_text("Waiting for messages")).to_be_visible()
         self.cluster.api("POST", "/api/topics/again/messages", {"data": "reborn"})
-        expect(message_rows(self.page)).to_contain_text("reborn")
+        expect(message_rows(page)).to_contain_text("reborn")
+        page.close()
 
     def test_a_read_only_console_offers_no_changes(self):
         config = "http: { console: read_only }\ntopics: [{ name: orders }]\n"

@@ -40,7 +40,7 @@ struct NodeRunnerTests {
         #expect(log.prefix { $0 != "\n" }.contains("info starting wiber config=none data_dir=/"))
     }
 
-    @Test(arguments: ["/", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00%ff"])
+    @Test(arguments: ["/x", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00%ff"])
     func `what is not there is a 404 in JSON that says what is`(path: String) async throws {
         let node = try await RunningTest(in: try TestFolder())
         let answer = try node.get(path)

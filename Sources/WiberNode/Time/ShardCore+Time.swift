@@ -127,11 +127,14 @@ extension ShardCore {
 
     /// Whether this node leaves an election to the others because its clock is an outlier.
     ///
-    /// It campaigns after all if no leader emerges, because consensus must not depend on clocks.
+    /// Consensus must not depend on clocks. The node therefore waits only if a voter with a good
+    /// clock is up, and only before its first attempt.
     func abstains(_ slot: Int) -> Bool {
-        guard clock.shuns(selfID), groups[slot].hasOtherVoters else { return false }
+        guard clock.shuns(selfID), !groups[slot].isCampaigning else { return false }
         if let leader = groups[slot].leader, isUp(leader) { return false }
-        return time.now < raftDeadlines[slot] + Self.outlierPatience
+        let voters = groups[slot].raft?.configuration.voters ?? []
+        let hasBetter = voters.contains { isUp($0) && !clock.shuns($0.node) }
+        return hasBetter && time.now < raftDeadlines[slot] + Self.outlierPatience
     }
 
     /// Hands this node's leaderships to nodes with good clocks, if its own is an outlier.

@@ -51,6 +51,17 @@ struct ClockTests {
         #expect(stamp.rawValue < lab.time(behind).wall.rawValue + Self.second)
     }
 
+    @Test func `outliers elect a leader without delay if no other voter is up`() throws {
+        let lab = NodeLab.news()
+        let good = try #require(lab.leader("news"))
+        lab.machines[good].clockAhead = Self.year
+        lab.machines[(good + 1) % 3].clockAhead = 2 * Self.year
+        lab.run(for: .seconds(3))
+        #expect(lab.leader("news") == good)
+        lab.kill(good)
+        #expect(lab.run(within: .milliseconds(1_900)) { lab.leader("news") != nil })
+    }
+
     @Test func `limits age by elapsed time after a single node stamped the future`() {
         let lab = single { topic in
             topic.retention.maxAge = 20 * Self.second

@@ -121,8 +121,11 @@ extension Ledger {
         let isAsked = topic.asked.contains(sequence)
         if isOver || isAsked { topic.leaving.insert(sequence) }
         if isTooMuch || isAsked || topic.takenAlong.contains(sequence) { return nil }
+        guard message.end != nil else { return "unrequested removal of message \(sequence)" }
+        // An entry's own time lags after a restart, so `ExpiryChecker` judges by the majority's.
+        topic.leaving.insert(sequence)
         topic.expired.append(sequence)
-        return isOver ? nil : "unrequested removal of message \(sequence)"
+        return nil
     }
 
     /// Whether no subject has more messages than it may have, but for those from `floor` on.

@@ -3,7 +3,7 @@ public import Hummingbird
 import NIOCore
 import WiberWire
 
-/// What the console may do: the setting `http.console`.
+/// The console's access level, from the setting `http.console`.
 public enum ConsoleAccess: String, CaseIterable, Sendable {
     /// It can read and change everything.
     case enabled

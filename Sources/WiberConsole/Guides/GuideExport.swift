@@ -5,7 +5,7 @@ import WiberSim
 public enum GuideExport {
     /// Why the pages were not written.
     public struct Failure: Error, CustomStringConvertible {
-        /// What failed, and what to do next.
+        /// An error message with the cause and the remedy.
         public let description: String
     }
 

@@ -2,7 +2,7 @@ import WiberBase
 import WiberTime
 import WiberWire
 
-/// What all event-time subscriptions of a node hold together.
+/// Memory use and late-message count, summed over a node's event-time subscriptions.
 final class ReorderMemory {
     fileprivate(set) var byteCount = 0
     fileprivate(set) var lateCount: UInt64 = 0

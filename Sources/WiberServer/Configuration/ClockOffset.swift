@@ -4,7 +4,7 @@ public struct ClockOffset: Equatable, Sendable {
     public struct Invalid: Error, CustomStringConvertible {
         let text: String
 
-        /// What is wrong, and what to do.
+        /// An error message with the cause and the remedy.
         public var description: String {
             "Invalid \(ClockOffset.variable) '\(ConfigurationReader.shown(text))': use a signed"
                 + " duration of at most 3650d, such as +2s or -300ms, or unset the variable."

@@ -30,7 +30,7 @@ public struct ClusterConfiguration: Sendable {
     public var lameDuck = LameDuckConfiguration()
     /// How a node treats its clock.
     public var clock = ClockSettings()
-    /// Who may use the HTTP port, and what the console may do.
+    /// The allowed host names and the console's access level.
     public var http = HTTPSettings()
     /// The topics to create.
     public var topics: [TopicConfiguration] = []

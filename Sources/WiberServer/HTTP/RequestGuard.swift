@@ -8,7 +8,7 @@ public import WiberConsole
 public struct HTTPSettings: Equatable, Sendable {
     /// Names under which the HTTP port may be reached, besides those that are always known.
     public var allowedHosts: [String] = []
-    /// What the console may do.
+    /// The console's access level.
     public var console = ConsoleAccess.enabled
 
     /// Creates the default settings.

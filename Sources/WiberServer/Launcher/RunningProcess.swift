@@ -1,6 +1,6 @@
 import Foundation
 
-/// What the console can do to a node's process.
+/// An action that the console can apply to a node's process.
 enum ProcessAction: String, CaseIterable, Sendable {
     case start, stop, kill, pause, resume, restart
 }

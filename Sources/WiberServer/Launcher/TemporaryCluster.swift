@@ -26,7 +26,7 @@ public final class TemporaryCluster: Sendable {
         /// An awaited condition did not become true.
         case timeout(awaited: String, cause: String?)
 
-        /// What failed.
+        /// An error message with the cause.
         public var description: String {
             switch self {
             case .interrupted: "Interrupted. The nodes were stopped and their data was removed."

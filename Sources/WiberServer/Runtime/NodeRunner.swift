@@ -25,7 +25,7 @@ public struct NodeRunner: Sendable {
     public var warnings: [String]
     /// A deliberate error of the wall clock, for demos and tests.
     public var clockOffset: ClockOffset?
-    /// Who may use the HTTP port, and what the console may do.
+    /// The allowed host names and the console's access level.
     public var http: HTTPSettings
 
     /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.

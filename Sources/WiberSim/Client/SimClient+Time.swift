@@ -1,6 +1,6 @@
 import WiberBase
 
-/// What clients do with event times and logical clocks.
+/// The simulated clients' use of event times and logical clocks.
 extension SimClient {
     // MARK: Publishing
 

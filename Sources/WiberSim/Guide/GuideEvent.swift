@@ -1,6 +1,6 @@
 /// Something that happened in a guide's run, in words for the reader.
 struct GuideEvent {
-    /// What happened.
+    /// The type of the event.
     ///
     /// Each kind has a rule that explains it.
     enum Kind: String, CaseIterable {
@@ -32,7 +32,7 @@ struct GuideEvent {
     ///
     /// No two events have the same time.
     var time: Int64 = 0
-    /// What the story says at this event.
+    /// The story's caption for this event.
     var caption: (heading: String, text: String)?
 
     init(_ kind: Kind, on place: Int?, _ text: String) {

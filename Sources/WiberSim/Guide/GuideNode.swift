@@ -1,9 +1,9 @@
 import WiberBase
 import WiberWire
 
-/// What the viewer shows of one node at one moment.
+/// A snapshot of one node, for the viewer.
 struct GuideNode: Equatable {
-    /// What the node is in the topic's Raft group, or why it takes no part.
+    /// The node's role in the topic's Raft group, or the reason that it has none.
     enum Role: String {
         case follower, candidate, leader, down, starting, repairing
         case preCandidate = "pre-candidate"

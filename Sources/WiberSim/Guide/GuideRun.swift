@@ -6,7 +6,7 @@ import WiberWire
 
 /// Why a story or a sandbox command failed, in words for the reader.
 package struct GuideError: Error, CustomStringConvertible {
-    /// What failed, and what to do next.
+    /// An error message with the cause and the remedy.
     package let description: String
 
     init(_ description: String) { self.description = description }

@@ -2,7 +2,7 @@ public import WiberBase
 
 /// The `clock` section of the configuration.
 public struct ClockSettings: Equatable, Sendable {
-    /// What a node does about a wrong clock.
+    /// A node's response to a wrong clock.
     ///
     /// Cluster time is used under every policy.
     public enum Policy: String, CaseIterable, Sendable {
@@ -14,7 +14,7 @@ public struct ClockSettings: Equatable, Sendable {
         case strict
     }
 
-    /// What a node does about a wrong clock.
+    /// A node's response to a wrong clock.
     public var policy = Policy.protect
     /// The system clock's maximum error, used when the kernel reports none.
     public var assumedError = Instant.Span.milliseconds(10)

@@ -14,7 +14,7 @@ public import WiberBase
 /// ``advance(to:unread:)`` and then ``add(_:at:eventTime:size:tag:)``. After each of the two, call
 /// ``release()`` until it returns `nil`.
 public struct ReorderBuffer: Sendable {
-    /// What to do with a message.
+    /// The buffer's decision about a message.
     public enum Placement: Equatable, Sendable {
         /// The buffer holds it. ``ReorderBuffer/release()`` returns it later.
         case held

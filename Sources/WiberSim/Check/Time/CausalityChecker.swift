@@ -51,7 +51,7 @@ struct CausalityChecker {
         var past = publish.past ?? .zero
         if !isTimeSteady { past.hlc = .zero }
         past.merge(publish.after ?? .zero)
-        // A topic that was deleted as idle begins anew.
+        // A topic that was deleted as idle restarts at sequence 1.
         if sequence > 1 { past.merge(stamps[publish.topic]?[sequence - 1] ?? .zero) }
         guard stamp.hlc <= past.hlc || stamp.lamport <= past.lamport else { return nil }
         return "message \(sequence) of \(publish.topic) has \(stamp), but happened after \(past)"

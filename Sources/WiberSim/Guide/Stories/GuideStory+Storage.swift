@@ -1,4 +1,4 @@
-/// What survives a power cut, and how a corrupt entry is repaired.
+/// The storage story: a power cut, then the repair of a corrupt entry.
 extension GuideStory {
     func tellStorage() throws(GuideError) {
         let (began, leader, _) = try opening()

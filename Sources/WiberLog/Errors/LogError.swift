@@ -48,6 +48,8 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
     /// What is wrong, and what to do.
     public var description: String {
         switch self {
+        case .disk(let error) where error.isNoSpace:
+            "\(error). Free disk space or inodes on this file system, or raise its quota."
         case .disk(let error):
             error.code != 5 || SegmentName(path: error.path) == nil  // EIO
                 ? "\(error)"

@@ -8,7 +8,7 @@ struct LogOpening {
     var recovery = Recovery()
     private var groups: [GroupLog] = []
     private var unneeded: [String] = []
-    private var cuts: [RecoveredSegments.Cut] = []
+    private var cuts: [(place: Int, cuts: [RecoveredSegments.Cut])] = []
     /// What each group's log holds after its segments, and what is written of it again.
     private var tails: [WALReplay.Tail] = []
     private var committed: [LogIndex] = []
@@ -46,9 +46,9 @@ struct LogOpening {
             // (docs/invariants.md, "Page cache").
             if tails.contains(where: \.isSuspect) { try disk.syncAll() }
         }
-        var wal = try rewrite(&superblock, log)
+        var wal = try makeDurable(&superblock, log)
         try attempt { () throws(DiskError) in
-            try RecoveredSegments.run(cuts, on: disk)
+            for (place, list) in cuts { try cut(place, list) }
             for number in log.badFiles {
                 let file = WALFile(number: number, size: options.walFileSize)
                 for step in file.creationSteps(salt: superblock.salt) { try step.run(on: disk) }
@@ -206,8 +206,81 @@ struct LogOpening {
         }
         committed.append(needed)
         unneeded += segments.unneeded
-        cuts += segments.cuts
+        cuts.append((groups.count, segments.cuts))
         groups.append(group)
+    }
+
+    /// Starts a fresh file, or continues in the existing files if there is no space for one.
+    private mutating func makeDurable(
+        _ superblock: inout Superblock,
+        _ log: FoundLog
+    ) throws(LogError) -> WriteAheadLog {
+        superblock.incarnation += 1
+        superblock.bootID = identity.bootID
+        superblock.software = identity.software
+        // In a cluster it has the number that the cluster gave it, whatever a configuration says.
+        if superblock.clusterID == .zero { superblock.nodeID = identity.nodeID }
+        superblock.generation += 1
+        let block = superblock
+        let newFile = WALFile.path(of: block.walFileCount + 1)
+        do throws(LogError) {
+            return try rewrite(&superblock, log)
+        } catch .disk(let error) where error.isNoSpace && error.path == newFile {
+            superblock = block
+            try attempt { () throws(DiskError) in
+                // The first flush can use a part that is large enough.
+                guard try disk.size(newFile) ?? 0 < options.walFileSize else {
+                    return try disk.truncate(newFile, to: options.walFileSize)
+                }
+                try disk.removeIfThere(newFile)
+            }
+            guard groups.allSatisfy({ $0.wound == nil }), log.quarantine.isEmpty,
+                let continuation = WALContinuation(files: log.files, chain: log.chain)
+            else { throw .disk(error) }
+            return try resume(continuation, block)
+        }
+    }
+
+    private mutating func resume(
+        _ continuation: WALContinuation,
+        _ superblock: Superblock
+    ) throws(LogError) -> WriteAheadLog {
+        try attempt { () throws(DiskError) in
+            try continuation.syncLastBatch(on: disk)
+            for step in Superblock.steps([(0, superblock)], path: Superblock.path) {
+                try step.run(on: disk)
+            }
+        }
+        recovery.isContinuedInPlace = true
+        recovery.rewrittenBytes = 0
+        append(continuation.generation)
+        let slots = groups.indices.filter { !tails[$0].rows.isEmpty }
+        let voided = groups.map(\.hard.voided).max() ?? 0
+        return continuation.log(superblock, slots: slots, voided: voided)
+    }
+
+    /// Cuts a group's segments.
+    ///
+    /// If that needs space, the group waits for it as an impaired one.
+    private mutating func cut(_ place: Int, _ cuts: [RecoveredSegments.Cut]) throws(DiskError) {
+        do throws(DiskError) {
+            try RecoveredSegments.run(cuts, on: disk)
+        } catch {
+            let old = groups[place]
+            guard error.isNoSpace, old.wound == nil else { throw error }
+            let plan = GroupRecovery(
+                slot: old.slot,
+                hard: old.hard,
+                limit: tails[place].limit(old.hard),
+                sparseInterval: options.sparseInterval
+            )
+            groups[place] = .impaired(place, plan)
+            groups[place].notedGeneration = old.notedGeneration
+            for chunk in tails[place].chunks {
+                groups[place].append(chunk, generation: old.notedGeneration)
+            }
+            recovery.impaired.append(old.id)
+        }
     }
 
     /// Makes every entry that is not in a segment durable in a fresh file.
@@ -236,12 +309,6 @@ struct LogOpening {
         let batch = Batch(header, rows.flatMap { $0 }, salt: superblock.salt)
         let (file, steps) = fresh(batch, log.files, chain, superblock)
         superblock.walFileCount = max(superblock.walFileCount, file.number)
-        superblock.incarnation += 1
-        superblock.bootID = identity.bootID
-        superblock.software = identity.software
-        // In a cluster it has the number that the cluster gave it, whatever a configuration says.
-        if superblock.clusterID == .zero { superblock.nodeID = identity.nodeID }
-        superblock.generation += 1
         let block = superblock
         try attempt { () throws(DiskError) in
             for step in steps { try step.run(on: disk) }
@@ -310,6 +377,7 @@ struct LogOpening {
             recovery.groups.append(Self.describe(group, tails[place].chunks))
         }
         store.groups = groups
+        store.hasMetFullDisk = recovery.isContinuedInPlace && wal.free.isEmpty
         store.removedCount = recovery.removed.count
         for slot in groups.indices {
             store.noteFlushable(slot)

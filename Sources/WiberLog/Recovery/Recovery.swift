@@ -60,6 +60,8 @@ public struct Recovery: Sendable {
     public var impairedBy: [Damage] = []
     /// Whether the directory was empty.
     public var isNew = false
+    /// Whether the disk had no space for a fresh file, so that the log continues in its old ones.
+    public var isContinuedInPlace = false
     /// The incomplete last batch that was cut, in words; nothing acknowledged was in it.
     public var tornTail: String?
     /// What was written again because one of two copies was bad or older.

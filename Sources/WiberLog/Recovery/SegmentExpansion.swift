@@ -21,13 +21,19 @@ struct SegmentExpansion: Sendable {
         let unfinished = path + SegmentName.unfinished
         var file = SegmentFile(disk, source, size: try disk.size(source) ?? 0)
         if try disk.size(unfinished) != nil { try disk.remove(unfinished) }
-        try disk.create(unfinished)
-        try disk.write(unfinished, at: 0, header.encode())
-        var offset = header.length
-        while offset < size {
-            let bytes = try piece(&file, offset)
-            try disk.write(unfinished, at: offset, bytes)
-            offset += bytes.count
+        do throws(DiskError) {
+            try disk.create(unfinished)
+            try disk.write(unfinished, at: 0, header.encode())
+            var offset = header.length
+            while offset < size {
+                let bytes = try piece(&file, offset)
+                try disk.write(unfinished, at: offset, bytes)
+                offset += bytes.count
+            }
+        } catch {
+            // The incomplete copy must not keep the last free space.
+            if error.isNoSpace { try disk.removeIfThere(unfinished) }
+            throw error
         }
         try disk.sync(unfinished)
         try disk.rename(unfinished, to: path)

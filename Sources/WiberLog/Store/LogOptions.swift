@@ -26,6 +26,10 @@ public struct LogOptions: Sendable {
     /// directory with damage there is refused.
     public var hasReplicas = false
 
+    /// The end of each write-ahead log file that is kept for entries without messages, so that a
+    /// node with a full disk can still hold elections, purge and delete.
+    var walHeadroom: Int { walFileSize / 16 / WALFile.blockSize * WALFile.blockSize }
+
     /// The defaults.
     public init() {}
 }

@@ -30,9 +30,10 @@ extension LogStore {
         takeReappends(&parts)
         let reappended = parts.rows.count
         let taken = countToTake(parts.payload)
-        let hasRoom = makeRoom(
-            records: reappended + taken.count,
-            payload: parts.payload + taken.bytes,
+        let records = reappended + taken.count
+        var hasRoom = makeRoom(
+            records: records,
+            payload: parts.payload + taken.bytes + (records > 0 ? options.walHeadroom : 0),
             &parts
         )
         if hasRoom {
@@ -44,6 +45,7 @@ extension LogStore {
             parts = Parts()
             parts.installed = changed.installed
             parts.completions = changed.completions
+            hasRoom = takeControlEntries(&parts)
         }
         // A feature level is durable ahead of all that needs it.
         takeSuperblock(&parts)
@@ -224,6 +226,20 @@ extension LogStore {
         takenTotal += UInt64(count)
     }
 
+    /// Uses the headroom of the file on a full disk, and returns whether it took any entries.
+    private mutating func takeControlEntries(_ parts: inout Parts) -> Bool {
+        // Marks go ahead of the entries of their groups.
+        guard hasMetFullDisk, marks.isEmpty, healing.isEmpty else { return false }
+        let (count, bytes) = QueueOrder.advanceControlEntries(
+            in: &queue,
+            hardStates: &changedHard,
+            taken: takenTotal
+        )
+        guard count > 0, makeRoom(records: count, payload: bytes, &parts) else { return false }
+        takeQueue(count, &parts)
+        return true
+    }
+
     private func add(_ row: BatchRow, _ slot: Int, _ parts: inout Parts) {
         parts.rows.append(row)
         guard let chunk = row.chunk else { return }
@@ -242,7 +258,8 @@ extension LogStore {
         guard !hasRoom || wal.mustRoll(for: length) else { return true }
         var file = wal.takeFree(for: length)
         if file == nil {
-            guard !isPreparing, !isOutOfRoom else { return false }
+            let isFlushWaiting = hasMetFullDisk && flushInFlight != nil
+            guard !isPreparing, !isOutOfRoom, !isFlushWaiting else { return false }
             let needed = WALFile.firstOffset + WALFile.padded(length)
             let made = wal.newFile(size: max(options.walFileSize, needed))
             parts.steps += made.creationSteps(salt: wal.salt)

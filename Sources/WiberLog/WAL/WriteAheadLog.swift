@@ -59,6 +59,17 @@ struct WriteAheadLog: Sendable {
         generation = header.generation
     }
 
+    /// Takes over the older files of a log that continues in place.
+    ///
+    /// Later batches and files get higher numbers than any on the disk, including torn ones.
+    mutating func resume(full: [Used], sequenceMax: UInt64, generationMax: UInt64) {
+        self.full = full
+        sequence = sequenceMax
+        generation = generationMax
+        // Only a seal may take the last block of a file.
+        isSealed = !hasRoom(for: BatchHeader.size)
+    }
+
     var fileCount: Int { 1 + full.count + releasing.count + free.count + overwriting.count }
     /// The size of the full files together, in bytes.
     var fullBytes: Int { full.reduce(0) { $0 + $1.file.size } }

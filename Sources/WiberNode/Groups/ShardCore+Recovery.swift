@@ -10,7 +10,7 @@ extension ShardCore {
         let meta = TopicConfiguration(name: "meta", replicas: configuration.nodes.count)
         if !store.isRegistered(.meta) { store.register(.meta, name: "meta") }
         for group in recovery.groups { recoveredGroups[group.id] = group }
-        if !recovery.impaired.isEmpty, presentPeers.count == 1 {
+        if !recovery.impaired.isEmpty, !recovery.impairedBy.isEmpty, presentPeers.count == 1 {
             // Nobody else has it: the same words as for damage that has no cure.
             emit(.fatal("\(LogError.damaged(recovery.impairedBy))"))
         }

@@ -34,7 +34,8 @@ extension SafetyChecker {
         }
         // What cannot be read for a moment is had from others, too.
         require(
-            machine.isDamaged || machine.disk.unreadable != nil || recovery.impaired.isEmpty,
+            machine.isDamaged || machine.disk.unreadable != nil || recovery.impaired.isEmpty
+                || machine.disk.isFull && recovery.impairedBy.isEmpty,
             "undamaged disks recover intact",
             "\(machine.name) starts with damaged groups \(recovery.impaired), but no damage"
                 + " was injected: \(recovery.impairedBy)"

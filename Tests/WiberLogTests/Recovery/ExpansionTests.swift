@@ -53,6 +53,24 @@ struct ExpansionTests {
         }
     }
 
+    @Test func `without space for the plain file, only its group waits`() throws {
+        var count = 0
+        for seed in 1...12 as ClosedRange<UInt64> {
+            let driver = try compressed(seed: seed)
+            let disk = driver.disk.afterProcessCrash()
+            disk.setFull(true)
+            var next = try LogDriver(disk, seed: seed, options: driver.store.options)
+            guard let plan = next.store.recovery(of: Self.group) else { continue }
+            count += 1
+            #expect(next.recovery.impairedBy.isEmpty)
+            disk.setFull(false)
+            let healed = next.store.heal(Self.group, try plan.run(on: disk))
+            #expect(healed?.last.index == driver.models[Self.group]?.durable)
+            _ = try driver.reopen(disk.afterPowerCut(seed: seed), "seed \(seed)")
+        }
+        #expect(count > 0)
+    }
+
     @Test func `its front is written anew as a plain file, and nothing is lost`() throws {
         var count = 0
         for seed in 1...24 as ClosedRange<UInt64> {

@@ -12,8 +12,8 @@ struct FullDiskTests {
         var waiting: FlushJob?
 
         /// Several closed segments of a group, and more entries that are committed.
-        init() throws {
-            driver = try LogDriver(MemoryDisk(), seed: 41)
+        init(_ options: LogOptions = LogDriver.options) throws {
+            driver = try LogDriver(MemoryDisk(), seed: 41, options: options)
             try RecyclingTests.work(&driver, rounds: 60)
             driver.disk.setFull(true)
             for _ in 0..<40 where waiting == nil {
@@ -135,6 +135,48 @@ struct FullDiskTests {
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
 
+    @Test func `entries without messages overtake messages that wait for space`() throws {
+        var options = LogDriver.options
+        options.walFileSize = 256 << 10
+        var host = try Host(options)
+        for _ in 0..<400 where !host.driver.store.hasUnwritten {
+            let last = host.driver.store.lastHeader(GroupID(9))
+            let chunk = LogDriver.chunk(GroupID(9), after: last, term: Term(1), messages: 4)
+            host.driver.store.append(GroupID(9), [chunk], tag: Term(1))
+            try host.run()
+        }
+        host.driver.models[GroupID(9)] = nil
+        let noOp = LogDriver.chunk(.meta, after: nil, term: Term(1), messages: 0)
+        host.driver.store.persist(.meta, term: Term(1), votedFor: NodeID(2))
+        host.driver.store.append(.meta, [noOp], tag: Term(1))
+        try host.run()
+        #expect(host.driver.store.hasUnwritten)
+        #expect(host.driver.models[.meta]?.durable == LogIndex(1))
+        #expect(host.driver.models[.meta]?.hard.term == Term(1))
+    }
+
+    @Test(arguments: 1...12 as ClosedRange<UInt64>)
+    func `starts without space keep every promise, whatever ends the process`(seed: UInt64) throws {
+        var driver = try LogDriver(MemoryDisk(), seed: seed)
+        var inPlaceCount = 0
+        for round in 0..<8 as Range<UInt64> {
+            let fault: MemoryDisk.Fault = round % 2 == 0 ? .crash : .failedSync
+            let operation = driver.disk.operations + Int.random(in: 1...90, using: &driver.random)
+            driver.disk.fail(at: operation, fault, seed: seed)
+            driver.random = RandomSource(seed: seed * 100 + round)
+            #expect(throws: DiskError.self) { for _ in 0..<10_000 { try driver.step() } }
+            let disk =
+                round % 3 == 0
+                ? driver.disk.afterPowerCut(seed: seed) : driver.disk.afterProcessCrash()
+            disk.setFull(true)
+            driver = try driver.reopen(disk, "seed \(seed), round \(round)")
+            if driver.recovery.isContinuedInPlace { inPlaceCount += 1 }
+            _ = try driver.reopen(disk.afterPowerCut(seed: round), "power cut after round \(round)")
+            disk.setFull(false)
+        }
+        #expect(inPlaceCount > 0)
+    }
+
     @Test func `a start removes what nothing needs before it asks for room`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 42)
         try RecyclingTests.work(&driver, rounds: 60)
@@ -146,9 +188,8 @@ struct FullDiskTests {
         disk.setFull(true)
         var options = driver.store.options
         options.walFileSize *= 8  // No file that is there is large enough for the next start.
-        #expect(throws: LogError.self) {
-            try LogStore.open(disk, options: options, identity: LogDriver.identity)
-        }
+        let (_, recovery) = try LogStore.open(disk, options: options, identity: LogDriver.identity)
+        #expect(recovery.isContinuedInPlace)
         #expect(disk.paths.count < before.count)
         disk.setFull(false)
         _ = try driver.reopen(disk.afterPowerCut(seed: 2))

@@ -1,0 +1,47 @@
+import WiberBase
+
+/// Lets entries without messages overtake the messages that wait for disk space.
+///
+/// Elections, purges and the deletion of a topic need such entries, and only they can free space.
+enum QueueOrder {
+    /// The most entries that overtake in one batch.
+    private static let countMax = 1_024
+
+    /// Moves the entries that no message of their own group precedes to the front of the queue.
+    ///
+    /// - Parameters:
+    ///   - queue: The entries that wait for the log. Each group's entries keep their order.
+    ///   - hardStates: For each group with a changed hard state, the number of entries that had
+    ///     been queued before the change. The group's entries stay on their side of it.
+    ///   - taken: The number of entries that have ever left the queue.
+    /// - Returns: The number and size of the entries that were moved.
+    static func advanceControlEntries(
+        in queue: inout RingBuffer<LogStore.Pending>,
+        hardStates: inout [Int: UInt64],
+        taken: UInt64
+    ) -> (count: Int, bytes: Int) {
+        var blocked: Set<Int> = []
+        var front: [Int] = []
+        for place in 0..<queue.count where front.count < countMax {
+            let entry = queue[place]
+            if entry.chunk.header.count > 0 { blocked.insert(entry.slot) }
+            if !blocked.contains(entry.slot) { front.append(place) }
+        }
+        let bytes = front.reduce(0) { $0 + queue[$1].chunk.bytes.count }
+        guard let last = front.last, last >= front.count else { return (front.count, bytes) }
+        let moved = Set(front)
+        let order = front + (0..<queue.count).filter { !moved.contains($0) }
+        var reordered = RingBuffer<LogStore.Pending>()
+        var positions = hardStates.mapValues { min($0, taken) }
+        for place in order {
+            let entry = queue[place]
+            reordered.append(entry)
+            if let position = hardStates[entry.slot], taken + UInt64(place) < position {
+                positions[entry.slot] = taken + UInt64(reordered.count)
+            }
+        }
+        queue = reordered
+        hardStates = positions
+        return (front.count, bytes)
+    }
+}

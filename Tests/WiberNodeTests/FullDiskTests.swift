@@ -161,6 +161,34 @@ struct FullDiskTests {
         #expect(lab.publish(node: 0, "small", "yes") == 1)
     }
 
+    @Test func `a topic that is deleted on a full disk frees its space at once`() {
+        let lab = lab(nodes: 1)
+        for _ in 0..<20 { #expect(lab.publish(node: 0, "news", Self.text) != nil) }
+        let hasFiles = { lab.machines[0].disk.paths.contains { $0.contains("-news/") } }
+        #expect(lab.run(until: hasFiles))
+        fillUp(lab, [0])
+        #expect(lab.administer(at: 0, .deleteTopic(name: "news")) == .done)
+        #expect(lab.run(within: .seconds(10)) { !hasFiles() })
+    }
+
+    @Test func `a node whose disk hangs acknowledges nothing until it responds again`() {
+        let lab = lab(nodes: 1)
+        lab.handle(0, .diskFull(.hung, path: "topics/1-news/segment"))
+        let reply = lab.ask(node: 0, "PUB news no").first
+        #expect(reply?.hasPrefix("ERR DISK_FULL The disk of node n1 is not responding") == true)
+        #expect(lab.machines[0].core?.readiness()?.contains("not responding") == true)
+        lab.handle(0, .diskResponds)
+        #expect(lab.publish(node: 0, "news", "second") == 2)
+    }
+
+    @Test func `a leader whose disk hangs transfers its leadership`() throws {
+        let lab = lab(nodes: 3)
+        let hung = try #require(lab.leader("news"))
+        lab.handle(hung, .diskFull(.hung, path: "topics/1-news/segment"))
+        #expect(lab.run { lab.leader("news").map { $0 != hung } ?? false })
+        #expect(lab.publish(node: hung, "news", "second") == 2)
+    }
+
     @Test func `a node with a full disk stops when it is asked to`() {
         let lab = lab(nodes: 1)
         fillUp(lab, [0])

@@ -24,6 +24,8 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
 /// A node's directory: its lock for life, and the file with its process id
 /// (docs/invariants.md, "Replica identity").
 public final class DataDirectory: Sendable {
+    static let lockName = "lock"
+
     /// The directory.
     public let path: String
     /// Its files, for all who use them: a deleted file takes room as long as somebody keeps it open.
@@ -37,7 +39,7 @@ public final class DataDirectory: Sendable {
         self.path = path
         try Self.makeAll(path)
         disk = PosixDisk(root: path)
-        let descriptor = open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o644)
+        let descriptor = open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Self.failure("open", path + "/lock") }
         guard wiber_lock(descriptor) == 0 else {
             let code = errno
@@ -46,6 +48,7 @@ public final class DataDirectory: Sendable {
             throw .inUse(path: path, processID: Self.processID(in: path))
         }
         lock = descriptor
+        Self.restrictAccess(to: path)
         do throws(DiskError) {
             let text = Array("\(getpid())\n".utf8)
             try disk.create("wiber.pid.new")
@@ -72,12 +75,20 @@ public final class DataDirectory: Sendable {
         return Int(String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self))
     }
 
+    /// Closes a directory that already existed to other users, if this user owns it.
+    private static func restrictAccess(to path: String) {
+        var status = stat()
+        guard stat(path, &status) == 0, status.st_uid == geteuid(), status.st_mode & 0o077 != 0
+        else { return }
+        chmod(path, status.st_mode & 0o7700)
+    }
+
     private static func makeAll(_ path: String) throws(DataDirectoryError) {
         var end = path.startIndex
         while end < path.endIndex {
             end = path[path.index(after: end)...].firstIndex(of: "/") ?? path.endIndex
             let part = String(path[..<end])
-            if mkdir(part, 0o755) == 0 {
+            if mkdir(part, 0o700) == 0 {
                 try syncParent(of: part)
             } else if errno != EEXIST, errno != EISDIR {
                 throw failure("create", part)

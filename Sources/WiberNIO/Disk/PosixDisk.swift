@@ -3,13 +3,6 @@ import Glibc
 import Synchronization
 public import WiberLog
 
-/// An open file; closes with its last user.
-private final class OpenFile: Sendable {
-    let descriptor: Int32
-    init(_ descriptor: Int32) { self.descriptor = descriptor }
-    deinit { close(descriptor) }
-}
-
 /// A data directory of a real file system.
 ///
 /// Thread-safe: log, flush and read threads share one. Keeps at most ``openFilesMax`` files open.
@@ -17,18 +10,22 @@ public final class PosixDisk: Disk {
     /// The most files that stay open between calls.
     public static let openFilesMax = 128
 
-    private struct Cache {
-        var files: [String: (file: OpenFile, used: UInt64)] = [:]
-        var clock: UInt64 = 0
-        /// How often a name was forgotten: a file that was opened before may have lost its name.
-        var forgotten: UInt64 = 0
-    }
+    /// The pause between two attempts to get a file descriptor, in microseconds.
+    private static let descriptorRetry: UInt32 = 20_000
 
     /// The data directory.
     public let root: String
-    private let cache = Mutex(Cache())
+    let files = OpenFiles()
+    let calls = DiskCalls()
+    /// Whether a call waits for a free file descriptor instead of failing.
+    ///
+    /// A running node does.
+    let waitsForDescriptors = Atomic(false)
+    /// The earliest time of the next check in ``checkAfterSync(_:_:)``, in nanoseconds.
+    let nextLogCheck = Atomic<UInt64>(0)
+    private let threadsWithoutDescriptor = Atomic(0)
     /// Open for life: a new descriptor would not hear of a write that failed once another process has.
-    private let rootFile: OpenFile?
+    let rootFile: OpenFile?
 
     /// Opens files below `root`, which exists.
     public init(root: String) {
@@ -41,7 +38,7 @@ public final class PosixDisk: Disk {
     /// does not say.
     public func space() -> (free: UInt64, size: UInt64)? {
         var status = statvfs()
-        guard statvfs(root, &status) == 0 else { return nil }
+        guard calls.track("stat", "", { statvfs(root, &status) }) == 0 else { return nil }
         let (free, isFreeTooMuch) = UInt64(status.f_bavail).multipliedReportingOverflow(
             by: UInt64(status.f_frsize)
         )
@@ -53,19 +50,24 @@ public final class PosixDisk: Disk {
 
     /// The names in a directory.
     public func list(_ directory: String) throws(DiskError) -> [String] {
-        guard let stream = opendir(absolute(directory)) else {
+        let descriptor = openDescriptor(directory, flags: O_RDONLY | O_DIRECTORY)
+        guard descriptor >= 0, let stream = fdopendir(descriptor) else {
             if errno == ENOENT { return [] }
-            throw failure("list", directory)
+            let error = failure("list", directory)
+            if descriptor >= 0 { close(descriptor) }
+            throw error
         }
         defer { closedir(stream) }
         var names: [String] = []
-        errno = 0
-        while let entry = readdir(stream) {
+        func next() -> UnsafeMutablePointer<dirent>? {
+            errno = 0
+            return readdir(stream)
+        }
+        while let entry = calls.track("read", directory, next) {
             let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
                 pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
             }
             if name != ".", name != ".." { names.append(name) }
-            errno = 0
         }
         guard errno == 0 else { throw failure("list", directory) }
         return names
@@ -74,7 +76,7 @@ public final class PosixDisk: Disk {
     /// A file's size.
     public func size(_ path: String) throws(DiskError) -> Int? {
         var status = stat()
-        guard stat(absolute(path), &status) == 0 else {
+        guard calls.track("stat", path, { stat(absolute(path), &status) }) == 0 else {
             if errno == ENOENT { return nil }
             throw failure("stat", path)
         }
@@ -87,12 +89,11 @@ public final class PosixDisk: Disk {
         var code: Int32 = 0
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { buffer, initialized in
             while initialized < count {
-                let result = pread(
-                    file.descriptor,
-                    buffer.baseAddress.map { $0 + initialized },
-                    count - initialized,
-                    off_t(offset + initialized)
-                )
+                let start = buffer.baseAddress.map { $0 + initialized }
+                let (length, position) = (count - initialized, off_t(offset + initialized))
+                let result = calls.track("read", path) {
+                    pread(file.descriptor, start, length, position)
+                }
                 if result > 0 {
                     initialized += result
                 } else if result == 0 {
@@ -122,12 +123,9 @@ public final class PosixDisk: Disk {
         var written = 0
         while written < bytes.count {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[written...])
-            let result = pwrite(
-                file.descriptor,
-                rest.baseAddress,
-                rest.count,
-                off_t(offset + written)
-            )
+            let result = calls.track("write", path) {
+                pwrite(file.descriptor, rest.baseAddress, rest.count, off_t(offset + written))
+            }
             if result > 0 {
                 written += result
             } else if result == 0 || errno != EINTR {
@@ -138,9 +136,11 @@ public final class PosixDisk: Disk {
 
     /// Writes zeros: fallocate would cost a journal commit at each flush
     /// (docs/invariants.md, "File syncing").
+    ///
+    /// An existing file keeps its blocks, which another process could take on a full disk.
     public func createZeroed(_ path: String, size: Int) throws(DiskError) {
-        forget(path)
-        let file = try open(path, flags: O_RDWR | O_CREAT | O_TRUNC)
+        let file = try open(path, flags: O_RDWR | O_CREAT)
+        if try self.size(path) ?? 0 > size { try truncate(path, to: size) }
         let zeros = [UInt8](repeating: 0, count: min(size, 1 << 20))
         var offset = 0
         while offset < size {
@@ -148,87 +148,106 @@ public final class PosixDisk: Disk {
             try write(path, at: offset, Array(zeros[..<count]))
             offset += count
         }
-        try check(fsync(file.descriptor), "create", path)
+        let result = calls.track(DiskCalls.sync, path) { fsync(file.descriptor) }
+        guard result == 0 else { throw failure("create", path) }
     }
 
     /// Makes a file end early.
     public func truncate(_ path: String, to size: Int) throws(DiskError) {
         let file = try open(path, flags: O_RDWR)
-        try check(ftruncate(file.descriptor, off_t(size)), "truncate", path)
+        try perform("truncate", path) { ftruncate(file.descriptor, off_t(size)) }
     }
 
     /// Calls fdatasync, which includes a changed size.
     public func sync(_ path: String) throws(DiskError) {
         let file = try open(path, flags: O_RDWR)
-        try check(fdatasync(file.descriptor), "sync", path)
+        try perform(DiskCalls.sync, path) { fdatasync(file.descriptor) }
+        try checkAfterSync(path, file)
     }
 
     /// Calls fsync on a directory.
     public func syncDirectory(_ path: String) throws(DiskError) {
-        let descriptor = Glibc.open(absolute(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        let descriptor = openDescriptor(path, flags: O_RDONLY | O_DIRECTORY)
         guard descriptor >= 0 else { throw failure("open", path) }
         defer { close(descriptor) }
-        try check(fsync(descriptor), "sync", path)
+        try perform(DiskCalls.sync, path) { fsync(descriptor) }
     }
 
     /// Replaces a name.
     public func rename(_ path: String, to other: String) throws(DiskError) {
-        forget(path)
-        forget(other)
-        defer {
-            forget(path)
-            forget(other)
+        let code = calls.track("rename", path) {
+            files.changing([path, other]) { Glibc.rename(absolute(path), absolute(other)) }
         }
-        try check(Glibc.rename(absolute(path), absolute(other)), "rename", path)
+        guard code == 0 else { throw failure("rename", path, code) }
     }
 
     /// Removes a file.
     public func remove(_ path: String) throws(DiskError) {
-        forget(path)
-        defer { forget(path) }
-        try check(unlink(absolute(path)), "remove", path)
+        let code = calls.track("remove", path) {
+            files.changing([path]) { unlink(absolute(path)) }
+        }
+        guard code == 0 else { throw failure("remove", path, code) }
     }
 
     /// Makes a directory unless it is there.
     public func makeDirectory(_ path: String) throws(DiskError) {
-        guard mkdir(absolute(path), 0o755) != 0, errno != EEXIST else { return }
+        let result = calls.track("create", path) { mkdir(absolute(path), 0o700) }
+        guard result != 0, errno != EEXIST else { return }
         throw failure("create", path)
     }
 
     /// Removes a directory if it is there and empty.
     public func removeDirectory(_ path: String) throws(DiskError) {
-        guard rmdir(absolute(path)) != 0, errno != ENOENT, errno != ENOTEMPTY, errno != EEXIST
-        else { return }
+        let result = calls.track("remove", path) { rmdir(absolute(path)) }
+        guard result != 0, errno != ENOENT, errno != ENOTEMPTY, errno != EEXIST else { return }
         throw failure("remove", path)
     }
 
     /// Calls syncfs.
     public func syncAll() throws(DiskError) {
         guard let rootFile else { throw failure("open", "", ENOENT) }
-        try check(wiber_syncfs(rootFile.descriptor), "sync", "")
+        try perform(DiskCalls.sync, "") { wiber_syncfs(rootFile.descriptor) }
     }
 
     // MARK: Open files
 
+    /// Whether a call is waiting for a free file descriptor.
+    var isOutOfDescriptors: Bool { threadsWithoutDescriptor.load(ordering: .relaxed) > 0 }
+
     private func open(_ path: String, flags: Int32) throws(DiskError) -> OpenFile {
-        if let file = cached(path) { return file }
-        let forgotten = cache.withLock { $0.forgotten }
-        var descriptor = Glibc.open(absolute(path), flags | O_CLOEXEC, 0o644)
-        while descriptor < 0, errno == EINTR {
-            descriptor = Glibc.open(absolute(path), flags | O_CLOEXEC, 0o644)
-        }
+        if let file = files.use(path) { return file }
+        let version = files.version
+        let descriptor = openDescriptor(path, flags: flags)
         guard descriptor >= 0 else { throw failure("open", path) }
         let file = OpenFile(descriptor)
-        cache.withLock { cache in
-            guard cache.forgotten == forgotten else { return }
-            cache.clock += 1
-            cache.files[path] = (file, cache.clock)
-            guard cache.files.count > Self.openFilesMax,
-                let oldest = cache.files.min(by: { $0.value.used < $1.value.used })
-            else { return }
-            cache.files[oldest.key] = nil
-        }
+        files.add(file, as: path, version: version, limit: FileLimit.current.dataFiles)
         return file
+    }
+
+    /// Calls `open`.
+    ///
+    /// If no descriptor is free, it closes other data files, and then waits.
+    ///
+    /// A failed `open` has changed nothing on the disk, so a retry is safe.
+    private func openDescriptor(_ path: String, flags: Int32) -> Int32 {
+        calls.track("open", path) {
+            var isWaiting = false
+            defer { if isWaiting { threadsWithoutDescriptor.subtract(1, ordering: .relaxed) } }
+            while true {
+                let descriptor = Glibc.open(absolute(path), flags | O_CLOEXEC, 0o600)
+                let code = errno
+                let isExhausted = code == EMFILE || code == ENFILE
+                guard descriptor < 0, isExhausted || code == EINTR else { return descriptor }
+                if !isExhausted || files.closeOldest() { continue }
+                guard waitsForDescriptors.load(ordering: .relaxed) else {
+                    errno = code
+                    return descriptor
+                }
+                if !isWaiting { threadsWithoutDescriptor.add(1, ordering: .relaxed) }
+                isWaiting = true
+                usleep(Self.descriptorRetry)
+            }
+        }
     }
 
     /// A directory that may only be read can still be checked.
@@ -237,42 +256,26 @@ public final class PosixDisk: Disk {
             return try open(path, flags: O_RDWR)
         } catch {
             guard error.code == EACCES || error.code == EROFS else { throw error }
-            let descriptor = Glibc.open(absolute(path), O_RDONLY | O_CLOEXEC)
+            let descriptor = openDescriptor(path, flags: O_RDONLY)
             guard descriptor >= 0 else { throw failure("open", path) }
             return OpenFile(descriptor)
         }
     }
 
-    private func cached(_ path: String) -> OpenFile? {
-        cache.withLock { cache in
-            guard let found = cache.files[path] else { return nil }
-            cache.clock += 1
-            cache.files[path] = (found.file, cache.clock)
-            return found.file
-        }
-    }
-
-    private func forget(_ path: String) {
-        cache.withLock { cache in
-            cache.files[path] = nil
-            cache.forgotten += 1
-        }
-    }
-
     // MARK: Errors
 
-    private func absolute(_ path: String) -> String { path.isEmpty ? root : root + "/" + path }
+    func absolute(_ path: String) -> String { path.isEmpty ? root : root + "/" + path }
 
-    private func check(_ result: Int32, _ what: String, _ path: String) throws(DiskError) {
-        guard result == 0 else { throw failure(what, path) }
+    private func perform(_ what: String, _ path: String, _ call: () -> Int32) throws(DiskError) {
+        guard calls.track(what, path, call) == 0 else { throw failure(what, path) }
     }
 
-    private func failure(_ what: String, _ path: String, _ code: Int32 = errno) -> DiskError {
+    func failure(_ what: String, _ path: String, _ code: Int32 = errno) -> DiskError {
         DiskError(
             operation: what,
             path: path.isEmpty ? root : path,
             code: code == EDQUOT ? ENOSPC : code,  // To a node a quota is the disk's size.
-            reason: String(cString: strerror(code))
+            reason: String(cString: strerror(code)) + (code == EMFILE ? " (raise `ulimit -n`)" : "")
         )
     }
 }

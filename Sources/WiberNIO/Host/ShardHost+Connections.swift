@@ -15,6 +15,14 @@ extension ShardHost {
         let bootstrap = ServerBootstrap(group: loop)
             .serverChannelOption(.backlog, value: 1_024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    // Without a free descriptor, accept fails at once and the loop would spin.
+                    try channel.pipeline.syncOperations.addHandler(
+                        AcceptBackoffHandler { $0.errnoCode == ECONNABORTED ? nil : .seconds(1) }
+                    )
+                }
+            }
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
             .childChannelOption(Self.tcp(TCP_KEEPIDLE), value: 60)
@@ -62,35 +70,27 @@ extension ShardHost {
     }
 
     private func accept(_ channel: any Channel, _ origin: ConnectionHandler.Origin) throws {
-        let isAccepted =
-            switch origin {
-            case .client: connections.count - peerCount < clientsMax
-            case .peer: peerCount < Self.peerConnectionsMax
-            case .dialed: true
+        let files = FileLimit.current
+        let limit = min(clientsMax, files.clients)
+        if origin == .client, connections.count - peerCount >= limit {
+            let text: StaticString = "connection refused: too many connections; raise `ulimit -n`"
+            refusals.note(text, limit: limit).map(callbacks.trace)
+            let reply = core.refusalOfClient()
+            return try refusals.refuse(channel, with: reply, lingeringMax: files.refused)
+        }
+        if origin == .peer, peerCount >= files.peers {
+            let text: StaticString = "too many connections to the peer port"
+            refusals.note(text, limit: files.peers).map(callbacks.trace)
+            // A node sends its HELLO at once, so idle connections cannot keep it out.
+            guard let idle = core.oldestUnidentifiedPeer else {
+                throw ChannelError.operationUnsupported
             }
-        guard isAccepted else {
-            refused()
-            throw ChannelError.operationUnsupported
+            connections[idle]?.channel?.close(promise: nil)
         }
         let connection = ConnectionID(rawValue: nextConnection)
         nextConnection += 2
         try channel.pipeline.syncOperations.addHandler(
             ConnectionHandler(host: self, connection: connection, origin: origin)
-        )
-    }
-
-    /// Counts a connection that is one too many; the log hears of it every ten seconds at most.
-    private func refused() {
-        refusedCount += 1
-        let now = SystemClock.now
-        if let last = refusalToldAt, now.since(last) < .seconds(10) { return }
-        refusalToldAt = now
-        callbacks.trace(
-            TraceEvent(
-                level: .warning,
-                message: "connection refused: too many connections; raise `ulimit -n`",
-                metadata: [("limit", "\(clientsMax)"), ("refused_so_far", "\(refusedCount)")]
-            )
         )
     }
 

@@ -52,23 +52,21 @@ extension ShardHost {
         }
     }
 
-    /// Tells the shard once a second how much room there is.
-    func watchSpace() {
-        guard let disk = disk as? PosixDisk else { return }
-        loop.scheduleRepeatedTask(initialDelay: .zero, delay: Self.spaceInterval) { task in
-            guard !self.isEnding else { return task.cancel() }
-            guard !self.isLookingAtSpace else { return }
-            self.isLookingAtSpace = true
-            self.readThread.submit { state in
-                guard state == .active else { return }
-                let space = disk.space()
-                self.loop.execute {
-                    self.isLookingAtSpace = false
-                    guard let space else { return }
-                    self.handle(.diskSpace(free: space.free, of: space.size))
-                }
-            }
-        }
+    func startWatchdog() {
+        guard !isEnding else { return }
+        let reports = Watchdog.Reports(
+            event: { if !self.isEnding { self.handle($0) } },
+            trace: callbacks.trace,
+            failure: { self.end(because: $0) }
+        )
+        watchdog.start(reports)
+    }
+
+    private func end(because error: DiskError) {
+        callbacks.fatal(
+            "\(error). The node is stopping because the state of its files is unknown."
+                + " Check the disk, then restart the node."
+        )
     }
 
     /// A full disk is waited for, and the shard is told; anything else ends the process
@@ -78,12 +76,7 @@ extension ShardHost {
         _ job: DiskJob,
         again: @escaping @Sendable () -> Void
     ) {
-        guard error.isNoSpace else {
-            return callbacks.fatal(
-                "\(error). The node is stopping because the state of its files is unknown."
-                    + " Check the disk, then restart the node."
-            )
-        }
+        guard error.isNoSpace else { return end(because: error) }
         loop.execute {
             self.handle(.diskFull(job, path: error.path))
             self.loop.scheduleTask(in: Self.fullDiskRetry, again)

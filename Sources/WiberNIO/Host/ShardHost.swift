@@ -43,12 +43,8 @@ public final class ShardHost: @unchecked Sendable {
 
     /// The most clients at a time, if the system allows as many files.
     public static let connectionsMax = 65_536
-    /// The most connections at a time from other nodes: each has one or two.
-    static let peerConnectionsMax = 256
     /// How long a job that met a full disk waits until it is tried again.
     static let fullDiskRetry = TimeAmount.seconds(1)
-    /// Between two looks at how much room there is.
-    static let spaceInterval = TimeAmount.seconds(1)
     /// The time between two readings of the kernel's clock error.
     static let clockErrorInterval = TimeAmount.seconds(1)
     /// How many bytes are worth a system call of their own, and not too many to keep memory for.
@@ -81,8 +77,8 @@ public final class ShardHost: @unchecked Sendable {
     var lateLookUps: [String: [@Sendable (LookUp) -> Void]] = [:]
     var clientCount = 0
     var peerCount = 0
-    var refusedCount: UInt64 = 0
-    var refusalToldAt: Instant?
+    let refusals = Refusals()
+    let watchdog: Watchdog
     var listeners: [any Channel] = []
     var clientListeners: [any Channel] = []
     var nextConnection: UInt64 = 2
@@ -98,8 +94,6 @@ public final class ShardHost: @unchecked Sendable {
     private var isTurnScheduled = false
     /// Whether what a turn has decided is being carried out.
     private var isInTurn = false
-    /// Whether the read thread is asked how much room there is.
-    var isLookingAtSpace = false
     /// Whether the last connections are being closed: nothing is decided or timed any more.
     private(set) var isEnding = false
     /// Looks at the shard that wait for their turn.
@@ -124,6 +118,7 @@ public final class ShardHost: @unchecked Sendable {
         self.clientsMax = clientsMax
         self.clock = clock
         self.callbacks = callbacks
+        watchdog = Watchdog(disk: disk as? PosixDisk, loop: loop)
     }
 
     /// Listens, and lets the shard run.
@@ -143,7 +138,7 @@ public final class ShardHost: @unchecked Sendable {
         ports.client = try await listen(client, .client)
         loop.execute {
             self.watchClock()
-            self.watchSpace()
+            self.startWatchdog()
             self.scheduleTurn()
         }
         return ports
@@ -179,6 +174,7 @@ public final class ShardHost: @unchecked Sendable {
 
     private func beginFarewell() -> [any Channel] {
         isEnding = true
+        watchdog.stop()
         abandonCommands()
         timer?.task.cancel()
         for look in looks { look() }

@@ -19,7 +19,7 @@ struct Departure {
 /// Replicas that come to this node or leave it, by what the meta log has committed and by nothing
 /// else: no topic is ever removed because something is missing.
 extension ShardCore {
-    /// How long the files of a deleted topic stay, for a person who wants to copy them.
+    /// How long the files of a deleted topic stay for a person to copy, unless the disk is full.
     static let trashDelay = Instant.Span.seconds(60)
 
     /// Takes up a replica that this node is to hold and does not.
@@ -74,7 +74,7 @@ extension ShardCore {
         if scrub.group == id { advanceScrub(after: id) }
         guard store.isRegistered(id) else { return }
         departures[id] = Departure(
-            delay: delay,
+            delay: fullDisk?.lacksSpace == true ? .seconds(0) : delay,
             cause: cause,
             hasBegun: store.remove(id, since: cause)
         )
@@ -86,7 +86,8 @@ extension ShardCore {
             guard let departure = departures[id] else { continue }
             if !departure.hasBegun {
                 departures[id]?.hasBegun = store.remove(id, since: departure.cause)
-            } else if let end = departure.filesGoAt, end <= time.now {
+            } else if let end = departure.filesGoAt, end <= time.now || fullDisk?.lacksSpace == true
+            {
                 store.discard(id)
                 departures[id] = nil
             }

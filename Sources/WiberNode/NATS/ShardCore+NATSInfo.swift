@@ -22,6 +22,13 @@ extension ShardCore {
         return info
     }
 
+    /// The bytes for a client that exceeds the connection limit, as nats-server sends them.
+    public func refusalOfClient() -> [UInt8] {
+        var bytes: [UInt8] = []
+        info(ConnectionID(rawValue: 0), "").write(into: &bytes)
+        return bytes + Array("-ERR 'maximum connections exceeded'\r\n".utf8)
+    }
+
     /// Where clients may go: the nodes that this one reaches, itself included.
     ///
     /// A node that reaches no majority names all of the configuration: who is cut off does not know

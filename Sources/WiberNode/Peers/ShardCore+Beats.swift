@@ -140,6 +140,11 @@ extension ShardCore {
         !hasLogJob && askStore { $0.needsSeal } ? logJobSince + limits.sealAfter : .distantFuture
     }
 
+    /// The connection to the peer port that has been open longest without a valid HELLO.
+    public var oldestUnidentifiedPeer: ConnectionID? {
+        incoming.filter { $0.value.node == nil }.keys.min { $0.rawValue < $1.rawValue }
+    }
+
     /// Connections on which the HELLO does not come.
     private func sweepGreetings() {
         let limit = Instant.Span.seconds(5)

@@ -47,12 +47,4 @@ extension ShardCore {
             diskWorked(.quota)
         }
     }
-
-    /// What clients are told.
-    var quotaText: String {
-        "Node \(configuration.nodeName) has nearly reached its disk_quota of"
-            + " \(configuration.diskQuota ?? 0) bytes, and no other node can take over. The"
-            + " message was not stored. To resume publishing, delete or purge topics on that node,"
-            + " or raise the quota."
-    }
 }

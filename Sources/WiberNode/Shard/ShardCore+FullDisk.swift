@@ -17,6 +17,53 @@ struct FullDisk {
     var isLogOpen: Bool { !waiting.contains(.log) }
     /// Whether only the quota is what keeps publishes out.
     var isQuota: Bool { waiting == [.quota] }
+    /// Whether a call on the disk does not return.
+    var isHung: Bool { waiting.contains(.hung) }
+    /// Whether disk space or the quota is used up.
+    var lacksSpace: Bool { waiting != [.hung] }
+
+    /// The reason that health checks give.
+    var summary: String {
+        if isHung { return "the disk is not responding: publishes are refused" }
+        let cause =
+            isQuota
+            ? "the disk quota is reached"
+            : "the disk is \(isOnlyLow ? "nearly full" : "full") (\(path))"
+        return cause + ": reads work, but publishes are refused"
+    }
+
+    /// The reason that a publisher gets.
+    ///
+    /// `reserve` is in bytes.
+    func refusal(_ configuration: NodeConfiguration, reserve: UInt64) -> String {
+        let node = configuration.nodeName
+        var cause = "The disk of node \(node) is full"
+        var remedy = "free disk space on that node"
+        if isHung {
+            cause = "The disk of node \(node) is not responding"
+            remedy = "check the disk of that node"
+        } else if isQuota {
+            let quota = configuration.diskQuota ?? 0
+            cause = "Node \(node) has nearly reached its disk_quota of \(quota) bytes"
+            remedy = "delete or purge topics on that node, or raise the quota"
+        } else if isOnlyLow {
+            cause = "Node \(node) has less than \(reserve) bytes free (disk_reserve)"
+        }
+        return "\(cause), and no other node can take over. The message was not stored. To resume"
+            + " publishing, \(remedy)."
+    }
+}
+
+extension DiskJob {
+    /// The log line when this makes the node refuse publishes.
+    fileprivate var alarm: StaticString {
+        switch self {
+        case .reserve: "disk nearly full; refusing publishes"
+        case .quota: "disk quota reached; refusing publishes"
+        case .log, .flush: "disk full; refusing publishes"
+        case .hung: "disk not responding; refusing publishes"
+        }
+    }
 }
 
 /// A full disk stores nothing new: publishes are refused, other replicas lead if they can, reading
@@ -28,18 +75,12 @@ extension ShardCore {
     /// A job met a full disk; the host runs it again until it succeeds.
     func diskFull(_ job: DiskJob, _ path: String) {
         if job == .flush { store.flushMetFullDisk() }
+        if fullDisk == nil || job == .hung { trace(.error, job.alarm, [("file", path)]) }
         guard fullDisk == nil else {
             fullDisk?.waiting.insert(job)
             return
         }
         fullDisk = FullDisk(path: path, since: time.now, waiting: [job])
-        let text: StaticString =
-            switch job {
-            case .reserve: "disk nearly full; refusing publishes"
-            case .quota: "disk quota reached; refusing publishes"
-            case .log, .flush: "disk full; refusing publishes"
-            }
-        trace(.error, text, [("file", path)])
         nextBeat = time.now  // The others shall not hand leadership over to this node.
         nextHandover = time.now
         // What was admitted must not wait for the log thread: followers may commit it.
@@ -79,7 +120,8 @@ extension ShardCore {
         markDirty(ShardCore.metaSlot)
         guard fullDisk == nil else { return }
         let seconds = time.now.since(disk.since).nanoseconds / 1_000_000_000
-        trace(.info, "disk space available again", [("after_seconds", "\(seconds)")])
+        let text: StaticString = job == .hung ? "disk responds again" : "disk space available again"
+        trace(.info, text, [("after_seconds", "\(seconds)")])
         nextBeat = time.now
         for slot in groups.indices { markDirty(slot) }
     }
@@ -119,16 +161,5 @@ extension ShardCore {
     }
 
     /// What clients are told.
-    var diskFullText: String {
-        if let disk = fullDisk, disk.isQuota { return quotaText }
-        if let disk = fullDisk, disk.isOnlyLow {
-            return "Node \(configuration.nodeName) has less than \(diskReserve) bytes free"
-                + " (disk_reserve), and no other node can take over. The message was not"
-                + " stored. To resume publishing, free disk space on that node."
-        }
-        return
-            "The disk of node \(configuration.nodeName) is full, and no other node can take"
-            + " over. The message was not stored. To resume publishing, free disk space on"
-            + " that node."
-    }
+    var diskFullText: String { fullDisk?.refusal(configuration, reserve: diskReserve) ?? "" }
 }

@@ -265,6 +265,7 @@ public final class ShardCore {
             continueRewrite()
         case .diskFull(let job, let path): diskFull(job, path)
         case .diskSpace(let free, let size): diskSpace(free, of: size)
+        case .diskResponds: diskWorked(.hung)
         case .clockError(let error): clock.setKernelError(error)
         case .readCompleted(let token, let result): readCompleted(token, result)
         case .recoveryCompleted(let token, let result): recoveryCompleted(token, result)

@@ -54,6 +54,8 @@ public enum ShardEvent: Sendable {
     /// A `.runLog` or `.runFlush` met a full disk; the host runs it again until it succeeds, a flush as
     /// ``ShardCore/renew(_:)`` gives it back.
     case diskFull(DiskJob, path: String)
+    /// The disk call that was reported as ``DiskJob/hung`` has returned.
+    case diskResponds
     /// How many bytes of the file system of the data directory are free, and how many it has.
     case diskSpace(free: UInt64, of: UInt64)
     /// The kernel's maximum error for the system clock; `nil` if the clock is not synchronized.
@@ -82,6 +84,8 @@ public enum DiskJob: Sendable {
     case reserve
     /// None: the data directory holds nearly as much as it may.
     case quota
+    /// None: a call on the disk does not return, and the node must store nothing new.
+    case hung
 }
 
 /// What a shard wants done; the order is the order of the effects.

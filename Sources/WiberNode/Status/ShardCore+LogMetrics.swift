@@ -36,7 +36,7 @@ extension ShardCore {
             ),
             metric(
                 "wiber_disk_full",
-                "1 while publishes are refused because the disk is full or nearly full.",
+                "1 while publishes are refused because the disk is full, nearly full or hung.",
                 .gauge,
                 fullDisk == nil ? 0 : 1
             ),

@@ -8,20 +8,15 @@ import WiberWire
 
 /// What a node says about itself: JSON that HTTP and the line protocol share.
 extension ShardCore {
+    /// The reason why the node wants no more clients, or `nil` if it is not stopping.
+    public var reasonForLeaving: String? {
+        guard shutdown == nil else { return "shutting down" }
+        return lameDuck == nil ? nil : "lame duck mode: asking clients to move to other nodes"
+    }
+
     /// `nil` once the node serves; else the reason for which it does not.
     public func readiness() -> String? {
-        guard shutdown == nil else { return "shutting down" }
-        guard lameDuck == nil else {
-            return "lame duck mode: asking clients to move to other nodes"
-        }
-        if let disk = fullDisk, disk.isQuota {
-            return "the disk quota is reached: reads work, but publishes are refused"
-        }
-        if let disk = fullDisk {
-            let what = disk.isOnlyLow ? "nearly full" : "full"
-            return
-                "the disk is \(what) (\(disk.path)): reads work, but publishes are refused"
-        }
+        if let reason = reasonForLeaving ?? fullDisk?.summary { return reason }
         if let versionRefusal { return versionRefusal }
         guard joining == nil else { return "this node is joining the cluster" }
         guard store.superblock.clusterID != .zero else {

@@ -34,11 +34,12 @@ final class NATSSession {
         for address in servers {
             do {
                 let connection = try Connection(address)
-                // A server speaks first; one that is full closes.
+                // A server speaks first; one that is full refuses at once.
                 guard connection.canRead(within: 5_000) else {
                     throw ClientError.timeout(address: "\(address)", seconds: 5)
                 }
                 try connection.checkOpen()
+                try connection.checkAccepted()
                 return connection
             } catch {
                 failure = error

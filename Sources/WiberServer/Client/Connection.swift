@@ -134,6 +134,19 @@ public final class Connection {
         }
     }
 
+    /// Checks, without waiting, that the server has not refused this connection after its INFO.
+    ///
+    /// - Throws: ``ClientError/refused(_:)`` if the server has reached its connection limit.
+    func checkAccepted() throws {
+        let count = recv(socket, &chunk, chunk.count, Int32(MSG_PEEK) | Int32(MSG_DONTWAIT))
+        let text = String(decoding: buffer[offset...] + chunk[..<max(0, count)], as: UTF8.self)
+        guard text.firstRange(of: "-ERR 'maximum connections exceeded'") != nil else { return }
+        throw ClientError.refused(
+            "The server at \(address) has reached its connection limit. Close other connections,"
+                + " or choose another server with --server."
+        )
+    }
+
     /// Waits until another descriptor (or −1) or the connection can be read; at most a second.
     func wait(or descriptor: Int32) {
         var polls = [

@@ -18,6 +18,7 @@ public final class LineClient {
                 let connection = try Connection(address)
                 let line = try connection.line()
                 guard line.hasPrefix("INFO ") else { throw ClientError.unexpected(line) }
+                try connection.checkAccepted()
                 info = String(line.dropFirst(5))
                 self.connection = connection
                 return

@@ -9,13 +9,14 @@ import WiberNIO
 ///
 /// Its event loops are not those of shards, so that a slow reader here disturbs none.
 final class HTTPServer: Sendable {
-    /// The most connections at a time; more wait in the system's queue.
-    static let connectionsMax = 256
     /// How long a connection may say nothing, or take nothing of an answer.
     static let idleTimeout = TimeAmount.seconds(60)
 
     /// Never shut down: what a connection that was answered just now still has to do finds its loop.
-    private let group = MultiThreadedEventLoopGroup.singleton
+    ///
+    /// One loop is enough, because tasks handle the requests. Each loop costs three descriptors.
+    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    private let connections = HTTPConnections { FileLimit.current.http }
     private let running = TaskBox()
 
     /// Listens; returns the port once requests are answered.
@@ -26,25 +27,27 @@ final class HTTPServer: Sendable {
     {
         let logger = Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
         let started = AsyncStream<Result<Int, ListenError>>.makeStream()
+        let connections = connections
         let application = Application(
             router: router,
             server: .http1(
                 configuration: .init(
-                    additionalChannelHandlers: [SlowReaderHandler(patience: Self.idleTimeout)],
+                    additionalChannelHandlers: [
+                        HTTPConnections.Handler(connections),
+                        SlowReaderHandler(patience: Self.idleTimeout),
+                    ],
                     idleTimeout: Self.idleTimeout
                 )
             ),
             configuration: .init(
                 address: .hostname(address.host, port: address.port),
-                availableConnectionsDelegate: MaximumAvailableConnections(
-                    Self.connectionsMax,
-                    logger: logger
-                )
+                backlog: 1_024,
+                availableConnectionsDelegate: HTTPConnections.AcceptLimit(connections)
             ),
             onServerRunning: { channel in
                 started.continuation.yield(.success(channel.localAddress?.port ?? address.port))
             },
-            eventLoopGroupProvider: .shared(group),
+            eventLoopGroupProvider: .shared(Self.group),
             logger: logger
         )
         let task = Task {

@@ -22,7 +22,7 @@ struct MonitoringRoutes: Sendable {
     let requests: RequestCounts
 
     func add(to router: Router<BasicRequestContext>) {
-        page("/healthz", router) { _ in try await health() }
+        HealthRoutes(health: Health(of: host), requests: requests).add(to: router)
         page("/varz", router) { _ in
             let facts = facts
             return .json(try await host.inspect { $0.varzJSON(facts) })
@@ -49,15 +49,6 @@ struct MonitoringRoutes: Sendable {
             }
             return try await answer(query)
         }
-    }
-
-    /// 200 if the node can serve, else 503 with the reason, as `wiber` and load balancers read it.
-    private func health() async throws -> Response {
-        guard let reason = try await host.inspect({ $0.readiness() }) else {
-            return .json(Array(#"{"status":"ok"}"#.utf8))
-        }
-        let body = ["status": "unavailable", "error": reason]
-        return .json(Array(try JSONEncoder().encode(body)), status: .serviceUnavailable)
     }
 
     private var facts: ProcessFacts {

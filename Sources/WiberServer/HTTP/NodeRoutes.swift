@@ -24,6 +24,7 @@ struct NodeRoutes: Sendable {
 
     var router: Router<BasicRequestContext> {
         let router = Router(options: .autoGenerateHeadEndpoints)
+        router.add(middleware: RequestLimit())
         router.add(
             middleware: RequestGuard(settings: settings) {
                 try await host.inspect { $0.nodeAddresses() }.map(\.host) + [server.host]

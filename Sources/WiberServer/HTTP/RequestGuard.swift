@@ -23,7 +23,7 @@ struct RequestGuard: RouterMiddleware {
     typealias Context = BasicRequestContext
 
     /// Probes and scrapers use whatever name they like, and learn nothing about messages.
-    private static let exemptPaths = ["/healthz", "/metrics"]
+    private static let exemptPaths = HealthRoutes.paths + ["/metrics"]
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:;"
         + " connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

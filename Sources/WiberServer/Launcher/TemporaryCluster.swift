@@ -62,7 +62,8 @@ public final class TemporaryCluster: Sendable {
         directory = FileManager.default.temporaryDirectory.appending(path: name).path
         try FileManager.default.createDirectory(
             atPath: directory,
-            withIntermediateDirectories: false
+            withIntermediateDirectories: false,
+            attributes: [.posixPermissions: 0o700]
         )
     }
 

@@ -22,7 +22,7 @@ struct LogFile: ~Copyable {
         self.sizeMax = sizeMax
         descriptor = Self.open(path)
         guard descriptor >= 0 else {
-            throw LogFileError(path: path, reason: String(cString: strerror(errno)))
+            throw LogFileError(path: path, code: errno)
         }
         size = max(0, Int(lseek(descriptor, 0, SEEK_END)))
     }
@@ -30,7 +30,7 @@ struct LogFile: ~Copyable {
     deinit { Glibc.close(descriptor) }
 
     private static func open(_ path: String) -> Int32 {
-        Glibc.open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
+        Glibc.open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
     }
 
     /// Appends whole lines.
@@ -55,7 +55,9 @@ struct LogFile: ~Copyable {
 /// Why a log file cannot be opened.
 struct LogFileError: Error, CustomStringConvertible {
     let path: String
-    let reason: String
+    /// The value of `errno`.
+    let code: Int32
+    private var reason: String { String(cString: strerror(code)) }
     var description: String {
         "Cannot write the log file \(path): \(reason). Check the directory's owner and"
             + " permissions."

@@ -5,7 +5,7 @@ import Synchronization
 /// One place where log lines go, written by a thread of its own.
 ///
 /// Who logs never waits: a terminal that is held or a disk that hangs must not stop a shard. Lines
-/// that find ``pendingBytesMax`` waiting are dropped and counted; the next line that fits says so.
+/// that find ``pendingBytesMax`` waiting are dropped and counted. A notice in their place says so.
 final class LogOutput: Sendable {
     /// The bytes that may wait.
     static let pendingBytesMax = 1 << 20
@@ -19,11 +19,19 @@ final class LogOutput: Sendable {
 
     private let state = Mutex(State())
     private let queue: DispatchQueue
+    private let notice: @Sendable (UInt64) -> String
     private let write: @Sendable ([UInt8]) -> Void
 
     /// Lines go to `write`, whole lines in order, several at a time if they come quickly.
-    init(label: String, write: @escaping @Sendable ([UInt8]) -> Void) {
+    ///
+    /// `notice` makes the line that stands for a number of dropped lines.
+    init(
+        label: String,
+        notice: @escaping @Sendable (UInt64) -> String = { "(\($0) lines were dropped here)" },
+        write: @escaping @Sendable ([UInt8]) -> Void
+    ) {
         queue = DispatchQueue(label: label)
+        self.notice = notice
         self.write = write
     }
 
@@ -31,24 +39,24 @@ final class LogOutput: Sendable {
     var droppedLines: UInt64 { state.withLock { $0.dropped } }
 
     /// Takes a line without its newline.
-    func add(_ line: String) {
-        let mustStart = state.withLock { state in
-            guard state.pending.count + line.utf8.count < Self.pendingBytesMax else {
+    ///
+    /// - Returns: whether this line is the first of a run of dropped lines.
+    @discardableResult
+    func add(_ line: String) -> Bool {
+        let (mustStart, isFirstDropped) = state.withLock { state in
+            let fits = state.pending.count + line.utf8.count < Self.pendingBytesMax
+            if fits, state.droppedUntold == 0 {
+                state.pending.append(contentsOf: line.utf8)
+                state.pending.append(UInt8(ascii: "\n"))
+            } else {
                 state.dropped += 1
                 state.droppedUntold += 1
-                return false
             }
-            if state.droppedUntold > 0 {
-                let note = "(\(state.droppedUntold) lines were dropped here)\n"
-                state.pending.append(contentsOf: note.utf8)
-                state.droppedUntold = 0
-            }
-            state.pending.append(contentsOf: line.utf8)
-            state.pending.append(UInt8(ascii: "\n"))
             defer { state.isWriting = true }
-            return !state.isWriting
+            return (!state.isWriting, state.droppedUntold == 1)
         }
         if mustStart { queue.async { self.writePending() } }
+        return isFirstDropped
     }
 
     /// Waits until everything so far is written, for at most a second.
@@ -61,8 +69,12 @@ final class LogOutput: Sendable {
     private func writePending() {
         while true {
             let bytes = state.withLock { state in
-                let bytes = state.pending
+                var bytes = state.pending
+                if state.droppedUntold > 0 {
+                    bytes += Array((notice(state.droppedUntold) + "\n").utf8)
+                }
                 state.pending = []
+                state.droppedUntold = 0
                 if bytes.isEmpty { state.isWriting = false }
                 return bytes
             }

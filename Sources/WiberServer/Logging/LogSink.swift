@@ -1,26 +1,43 @@
+import CWiber
 import Glibc
 import Synchronization
+import WiberBase
 
 /// Where a node's log lines go: standard error, and `console.log` in a directory.
 ///
 /// The two do not wait for each other, and nobody waits for them.
 final class LogSink: Sendable {
-    private let errors = LogOutput(label: "log to standard error") {
-        writeAll($0, to: STDERR_FILENO)
-    }
+    private let errors: LogOutput
     private let file: LogOutput
+    private let format: LogFormat
     /// The latest lines, for the console.
     let recent = RecentLines()
 
     /// Opens the file, with its directory, whose parent exists.
     ///
+    /// On a full disk, the file is opened once there is space.
+    ///
     /// - Throws: ``LogFileError``
-    init(directory: String) throws(LogFileError) {
-        if mkdir(directory, 0o755) != 0, errno != EEXIST {
-            throw LogFileError(path: directory, reason: String(cString: strerror(errno)))
+    init(directory: String, format: LogFormat = .text) throws(LogFileError) {
+        let opened = try OpenLogFile(directory: directory)
+        let notice: @Sendable (UInt64) -> String = { count in
+            Self.warning("log lines were dropped here", [("lines", "\(count)")], format)
         }
-        let opened = OpenLogFile(try LogFile(path: directory + "/console.log"))
-        file = LogOutput(label: "log to console.log") { opened.write($0) }
+        self.format = format
+        file = LogOutput(label: "log to console.log", notice: notice) { opened.write($0) }
+        errors = LogOutput(label: "log to standard error", notice: notice) {
+            writeAll($0, to: STDERR_FILENO)
+        }
+    }
+
+    private static func warning(
+        _ message: String,
+        _ facts: [(key: String, value: String)],
+        _ format: LogFormat
+    ) -> String {
+        let now = Timestamp(wiber_wall_nanoseconds())
+        let line = LogLine(time: now, level: "warning", message: message, facts: facts)
+        return line.rendered(as: format)
     }
 
     /// The lines that were dropped because they could not be written fast enough.
@@ -28,9 +45,13 @@ final class LogSink: Sendable {
 
     /// Writes a line to both.
     func write(_ line: String) {
-        errors.add(line)
+        let hasBegunToDrop = errors.add(line)
         file.add(line)
         recent.add(line)
+        guard hasBegunToDrop else { return }
+        let warning = Self.warning("standard error is blocked; dropping its log lines", [], format)
+        file.add(warning)
+        recent.add(warning)
     }
 
     /// Writes a line to the file only: somebody else tells standard error.
@@ -45,7 +66,37 @@ final class LogSink: Sendable {
 
 /// A ``LogFile`` that two threads may hold.
 private final class OpenLogFile: Sendable {
-    private let file: Mutex<LogFile>
-    init(_ file: consuming sending LogFile) { self.file = Mutex(file) }
-    func write(_ bytes: [UInt8]) { file.withLock { $0.write(bytes) } }
+    private let directory: String
+    /// `nil` until the disk has had space for the file.
+    private let file: Mutex<LogFile?>
+
+    init(directory: String) throws(LogFileError) {
+        self.directory = directory
+        file = Mutex(try Self.open(in: directory))
+    }
+
+    func write(_ bytes: [UInt8]) {
+        file.withLock { file in
+            if file == nil {
+                do throws(LogFileError) {
+                    file = try Self.open(in: directory)
+                } catch {
+                    return  // Standard error has these lines, and a log must not end a node.
+                }
+            }
+            file?.write(bytes)
+        }
+    }
+
+    private static func open(in directory: String) throws(LogFileError) -> sending LogFile? {
+        do throws(LogFileError) {
+            if mkdir(directory, 0o700) != 0, errno != EEXIST {
+                throw LogFileError(path: directory, code: errno)
+            }
+            return try LogFile(path: directory + "/console.log")
+        } catch {
+            guard error.code == ENOSPC || error.code == EDQUOT else { throw error }
+            return nil
+        }
+    }
 }

@@ -30,6 +30,8 @@ public struct NodeRunner: Sendable {
 
     /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
+    /// The time after SIGTERM or SIGINT at which the process ends, whatever still blocks.
+    private static let exitSeconds = 15
 
     /// A node that has not started.
     public init(
@@ -64,6 +66,7 @@ public struct NodeRunner: Sendable {
         let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint, .sigusr2])
         let waiting = Task {
             for await signal in signals {
+                if signal != .sigusr2 { ExitDeadline.set(seconds: Self.exitSeconds) }
                 stops.continuation.yield(signal == .sigusr2 ? .lameDuck : .now)
             }
         }
@@ -78,7 +81,7 @@ public struct NodeRunner: Sendable {
     ) async throws {
         let data = try DataDirectory(path: directory)
         defer { data.removeProcessID() }
-        let sink = try LogSink(directory: directory + "/logs")
+        let sink = try LogSink(directory: directory + "/logs", format: logFormat)
         defer { sink.flush() }
         let format = logFormat
         let level: Logger.Level = isVerbose ? .debug : .info
@@ -90,7 +93,7 @@ public struct NodeRunner: Sendable {
         logStart(logger)
         do {
             let events = AsyncStream<NodeEvent>.makeStream()
-            let clientsMax = FileLimit.connections(ofFiles: FileLimit.raise())
+            let clientsMax = FileLimit.raise().clients
             if clientsMax < ShardHost.connectionsMax {
                 logger.info(
                     "client connections limited by `ulimit -n`",
@@ -175,6 +178,7 @@ public struct NodeRunner: Sendable {
                 trace: { logger.log($0) },
                 tracesConnections: isVerbose,
                 fatal: { reason in
+                    ExitDeadline.set(seconds: 3)
                     sink.write("wiber: \(reason)")
                     sink.flush()
                     data.removeProcessID()
@@ -233,6 +237,9 @@ public struct NodeRunner: Sendable {
                 "rewritten_bytes": "\(recovery.rewrittenBytes)",
             ]
         )
+        if recovery.isContinuedInPlace {
+            logger.warning("no disk space for a new WAL file; continuing in the existing files")
+        }
         if let torn = recovery.tornTail {
             logger.info("incomplete last batch discarded", metadata: ["what": "\(torn)"])
         }

@@ -64,6 +64,8 @@ struct RunningNode: Sendable {
             await host.close()
             throw error
         }
+        // Closing would wait for the hung thread.
+        guard Health(of: host).storageProblem == nil else { throw StopError() }
         await http.stop()
         await host.close()
         logger.info("stopped")

@@ -165,10 +165,12 @@ struct ClusterCommand: AsyncParsableCommand {
             }
             try FileManager.default.createDirectory(
                 atPath: folder,
-                withIntermediateDirectories: true
+                withIntermediateDirectories: true,
+                attributes: [.posixPermissions: 0o700]
             )
             let path = folder + "/cluster.yaml"
             try Data(yaml.utf8).write(to: URL(filePath: path), options: .atomic)
+            try FileManager.default.setAttributes([.posixPermissions: 0o600], ofItemAtPath: path)
             return path
         }
     }

@@ -57,6 +57,7 @@ struct Serve: AsyncParsableCommand {
                 http: cluster.http
             ).run()
         } catch {
+            ExitDeadline.set(seconds: 2)
             Terminal.complain("wiber: \(error)")
             throw ExitCode(1)
         }

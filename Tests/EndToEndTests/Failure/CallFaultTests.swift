@@ -34,8 +34,9 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3, more: configuration, volumeSize: 128)
             try run("A full disk", cluster) { load in
                 let leader = try cluster.leader(of: Load.topic)
-                let ballast = try #require(leader.volume).mountPoint.appending(path: "ballast")
-                try fill(ballast)
+                let volume = try #require(leader.volume)
+                let ballast = volume.mountPoint.appending(path: "ballast")
+                try volume.fill("ballast")
                 load.log.allow(200_000)
                 try eventually("\(leader.id) says that its disk is full", within: .seconds(60)) {
                     leader.log.contains(words)
@@ -91,18 +92,6 @@ extension EndToEnd {
                 (found.toEnd ?? 60) < (Settings.isStrict ? 1 : 15),
                 "\(fault): \(found.count) faults, seconds to the end"
             )
-        }
-
-        /// Writes until there is no room.
-        private func fill(_ file: URL) throws {
-            let descriptor = open(file.path, O_WRONLY | O_CREAT | O_CLOEXEC, 0o644)
-            guard descriptor >= 0 else { throw SystemError(call: "open \(file.path)") }
-            defer { close(descriptor) }
-            let zeros = [UInt8](repeating: 0, count: 64 << 10)
-            for size in [zeros.count, 4_096] {
-                while write(descriptor, zeros, size) > 0 {}
-                guard errno == ENOSPC else { throw SystemError(call: "fill \(file.path)") }
-            }
         }
 
         private func run(_ what: String, _ cluster: Cluster, _ faults: (Load) throws -> Void) throws

@@ -36,6 +36,26 @@ final class Volume {
         }
     }
 
+    /// Blocks every write to the file system while `body` runs.
+    func frozen(_ body: () throws -> Void) throws {
+        try Tool.run(["fsfreeze", "--freeze", mountPoint.path])
+        defer { _ = try? Tool.run(["fsfreeze", "--unfreeze", mountPoint.path]) }
+        try body()
+    }
+
+    /// Fills the file system to its last block with a file named `name`.
+    func fill(_ name: String) throws {
+        let path = mountPoint.appending(path: name).path
+        let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
+        guard descriptor >= 0 else { throw SystemError(call: "open \(path)") }
+        defer { Glibc.close(descriptor) }
+        let zeros = [UInt8](repeating: 0, count: 64 << 10)
+        for size in [zeros.count, 4_096, 1_024] {
+            while write(descriptor, zeros, size) > 0 {}
+            guard errno == ENOSPC else { throw SystemError(call: "fill \(path)") }
+        }
+    }
+
     /// Mounts it again, which replays the journal; no process may have a file open.
     func remount() throws {
         try Tool.run(["umount", mountPoint.path])

@@ -22,11 +22,17 @@ struct LimitTests {
         #expect(code == EADDRNOTAVAIL || error.description.contains("`http_port`"))
     }
 
-    @Test func `clients leave files for the log`() {
-        #expect(FileLimit.connections(ofFiles: 1_024) == 256)
-        #expect(FileLimit.connections(ofFiles: 64) == 16)
-        #expect(FileLimit.connections(ofFiles: .max) == ShardHost.connectionsMax)
-        #expect(FileLimit.raise() >= 64)
+    @Test(arguments: [72, 128, 256, 1_024, 4_096, 65_536, Int.max])
+    func `all shares of the file limit fit into it`(files: Int) {
+        let limit = FileLimit(files: files)
+        let connections = limit.clients + limit.refused + 2 * (limit.http + limit.peers)
+        #expect(FileLimit.fixed + limit.dataFiles + connections <= files)
+    }
+
+    @Test func `most of a large file limit goes to clients`() {
+        #expect(FileLimit(files: 1_024).clients > 500)
+        #expect(FileLimit(files: .max).clients == ShardHost.connectionsMax)
+        #expect(FileLimit.raise() == FileLimit.current)
     }
 
     @Test func `a digest is the beginning of a SHA-256`() {

@@ -68,15 +68,15 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client too many is closed, and a place that becomes free is given`() async throws
-    {
+    @Test func `a client over the limit is told why, and a freed slot is reused`() async throws {
         let test = try await TestHost(clientsMax: 2)
         let first = try test.client()
         var second: RawClient? = try test.client()
         try second?.send("PING\n")
         #expect(try second?.line() == "PONG")
         let refused = try RawClient(port: test.port)
-        #expect((try? refused.linesToEnd()) ?? [] == [])
+        #expect(try refused.line()?.hasPrefix("INFO {") == true)
+        #expect(try refused.linesToEnd() == ["-ERR 'maximum connections exceeded'"])
         let told = await test.event { $0 != .stopped && "\($0)".contains("too many") }
         #expect(told != nil)
 

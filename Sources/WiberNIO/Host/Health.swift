@@ -1,0 +1,49 @@
+import Dispatch
+import NIOCore
+import WiberNode
+
+/// The kinds of health checks.
+///
+/// Each includes the conditions of the one before it.
+public enum HealthCheck: Sendable {
+    /// The event loop and the storage respond. A failure calls for a restart.
+    case live
+    /// The node accepts clients: it is not shutting down.
+    case accepting
+    /// The node can store and read messages.
+    case ready
+}
+
+/// Answers health checks in bounded time, whatever state the shard is in.
+public struct Health: Sendable {
+    /// How long a check waits for the shard, in seconds.
+    private static let patience = 2
+
+    private let host: ShardHost
+
+    /// Creates the checks for a host.
+    public init(of host: ShardHost) { self.host = host }
+
+    /// The reason why the storage counts as hung, or `nil` if it does not.
+    public var storageProblem: String? { host.watchdog.storageProblem }
+
+    /// Returns the reason why a check fails, or `nil` if it passes.
+    public func problem(_ check: HealthCheck) async -> String? {
+        if let storageProblem { return storageProblem }
+        let stuck = "the node's event loop is not responding"
+        let delay = host.watchdog.loopDelay
+        guard check != .live else { return delay >= Watchdog.hungTicks ? stuck : nil }
+        // Requests must not pile up behind a stuck loop.
+        guard delay <= Self.patience else { return stuck }
+        let (answers, answer) = AsyncStream.makeStream(of: String?.self)
+        // Not through `inspect`, where the check would queue behind expensive monitoring pages.
+        host.loop.execute {
+            answer.yield(check == .ready ? host.core.readiness() : host.core.reasonForLeaving)
+        }
+        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.patience)) {
+            answer.yield(stuck)
+        }
+        for await problem in answers { return problem }
+        return stuck
+    }
+}

@@ -2,6 +2,7 @@ import WiberBackup
 import WiberBase
 import WiberMeta
 import WiberTopic
+import WiberWire
 
 /// Backups: a topic as it was when somebody asked, read block by block while publishing goes on.
 ///
@@ -50,8 +51,8 @@ extension ShardCore {
         guard let place = places.first(where: { peers[$0].openLane != nil }) ?? places.first else {
             return nil
         }
-        let address = peers[place].address
-        return .elsewhere(host: address.host, httpPort: address.httpPort)
+        let address = peers[place].address.forHTTPClients
+        return .elsewhere(host: address.host, httpPort: address.port)
     }
 
     /// What was committed when the backup was asked for is applied here.

@@ -50,6 +50,9 @@ extension ShardCore {
             return self.publish(slot, body, from: connection)
         }
         guard !publish.topicIsSubject else {
+            if unconfirmedTopics?.name(capturing: publish.topic, isHeard: false) != nil {
+                return reply(connection, error: .noLeader, UnconfirmedTopics.refusal)
+            }
             return reply(
                 connection,
                 error: .noTopic,

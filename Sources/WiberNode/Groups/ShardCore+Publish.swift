@@ -171,9 +171,9 @@ extension ShardCore {
     /// The node that the next batch goes to, if it may go now.
     private func forwardTarget(_ slot: Int) -> Int? {
         let group = groups[slot]
-        guard let leader = group.leader, let place = place(of: leader),
-            peers[place].openLane != nil, peers[place].isWritable,
-            peers[place].incoming != nil  // The answer comes on the lane that it opened.
+        // A publish that is sent to a silent leader can only end with an unknown outcome.
+        guard let leader = group.leader, let place = place(of: leader), peers[place].canReply,
+            peers[place].isWritable
         else { return nil }
         guard group.outstandingForwards > 0 else { return place }
         guard group.forwardedBytes < limits.forwardedBytes else { return nil }

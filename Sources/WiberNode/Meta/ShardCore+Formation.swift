@@ -16,7 +16,7 @@ import WiberWire
 extension ShardCore {
     /// How many entries of the meta log's end are looked at; there are a few at most before meta has
     /// a leader that everybody follows.
-    private static let formationEntriesMax: UInt64 = 1_024
+    static let formationEntriesMax: UInt64 = 1_024
 
     /// The meta group's state as it will be if all of this node's log is committed.
     ///

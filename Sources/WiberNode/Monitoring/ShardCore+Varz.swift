@@ -85,7 +85,7 @@ extension ShardCore {
             }
         }
         json.object("jetstream") { _ in }
-        if presentPeers.count > 1 { json.array("connect_urls", clientURLs) { $0.string($1) } }
+        if !clientURLs.isEmpty { json.array("connect_urls", clientURLs) { $0.string($1) } }
     }
 
     private func writeTraffic(into json: inout JSONWriter) {

@@ -63,6 +63,11 @@ final class NATSClient {
         nextPing = now + .seconds(2)
     }
 
+    /// Whether it may get a message that `sender` published.
+    func accepts(from sender: NATSClient?) -> Bool {
+        !isClosing && (self !== sender || options.echoes)
+    }
+
     /// When it is pinged first.
     var firstPing: Instant { since + .seconds(2) }
 

@@ -61,14 +61,14 @@ struct NATSHub {
     /// Subscriptions that ever began, and that ended.
     private(set) var inserted: UInt64 = 0
     private(set) var removed: UInt64 = 0
-    /// How many subscriptions of this node's clients there are to each interest; kept only where
-    /// there are other nodes to tell.
+    /// How many subscriptions of this node's clients there are to each plain interest; kept only
+    /// where there are other nodes to tell.
     private(set) var own: [Interest: UInt32] = [:]
     private let isAlone: Bool
     /// What the others have not been told.
     var changes: [InterestChange] = []
     /// By peer: what it wants.
-    private var remote: [[Interest: SubscriptionID]] = []
+    private var remote: [RemoteInterest] = []
     /// By peer: how many of its lanes have ended.
     private var epochs: [UInt32] = []
     /// Subscriptions before this place may be gone already, and leave the table in parts.
@@ -111,6 +111,7 @@ struct NATSHub {
         var out: [UInt8] = []
         var isPlain = false
         var queues: [[UInt8]] = []
+        var overflow = RouteOverflow()
 
         var isWanted: Bool { isPlain || !queues.isEmpty }
     }
@@ -124,7 +125,7 @@ struct NATSHub {
     /// Makes room for more nodes.
     mutating func grow(to nodes: Int) {
         while remote.count < nodes {
-            remote.append([:])
+            remote.append(RemoteInterest())
             epochs.append(0)
             routes.append(Route())
         }
@@ -132,6 +133,11 @@ struct NATSHub {
 
     /// How many subscriptions there are, of clients and of other nodes.
     var listenerCount: Int { subscriptions.count - free.count - topicCount }
+
+    /// Whether a client has a publish whose outcome is still open.
+    var owesReplies: Bool {
+        clients.values.contains { !$0.acknowledgements.isEmpty || $0.isHeld }
+    }
 
     subscript(_ id: SubscriptionID) -> NATSSubscription? {
         let place = Int(clamping: id.rawValue)
@@ -149,6 +155,37 @@ struct NATSHub {
             total += 1
         }
         return (page, total)
+    }
+
+    /// Whether a subscription belongs to a client of this node that may get a message of `sender`.
+    func isReceiver(_ id: SubscriptionID, of sender: NATSClient?) -> Bool {
+        guard case .client(let client, _)? = self[id]?.target else { return false }
+        return client.accepts(from: sender)
+    }
+
+    /// The other node that a subscription stands for.
+    func peer(of id: SubscriptionID) -> Int? {
+        guard case .node(let place)? = self[id]?.target else { return nil }
+        return place
+    }
+
+    /// Draws the worker that gets a message, here or on another node.
+    ///
+    /// A worker behind a full connection is drawn only if no other is available, and a worker on
+    /// a silent node only after that.
+    func drawWorker(
+        of queue: QueueMatch,
+        for sender: NATSClient?,
+        peers: [Peer],
+        using random: inout RandomSource
+    ) -> SubscriptionID? {
+        for least in Peer.Reach.preferred {
+            let id = queue.draw(using: &random) { id in
+                peer(of: id).map { peers[$0].reach >= least } ?? isReceiver(id, of: sender)
+            }
+            if let id { return id }
+        }
+        return nil
     }
 
     /// Counts a delivery; a subscription ends with the last one that it may have.
@@ -205,10 +242,13 @@ struct NATSHub {
 
     private mutating func count(_ interest: Interest, isWanted: Bool) {
         guard !isAlone else { return }
-        let before = own[interest] ?? 0
-        let after = isWanted ? before + 1 : before - 1
-        own[interest] = after == 0 ? nil : after
-        guard before == 0 || after == 0 else { return }
+        // Other nodes hear of every worker, but only of the first and last plain subscription.
+        if interest.queue == nil {
+            let before = own[interest] ?? 0
+            let after = isWanted ? before + 1 : before - 1
+            own[interest] = after == 0 ? nil : after
+            guard before == 0 || after == 0 else { return }
+        }
         changes.append(
             InterestChange(isWanted: isWanted, subject: interest.subject, queue: interest.queue)
         )
@@ -226,17 +266,17 @@ struct NATSHub {
     mutating func change(_ change: InterestChange, ofPeer place: Int) {
         let interest = Interest(subject: change.subject, queue: change.queue)
         if !change.isWanted {
-            if let id = remote[place].removeValue(forKey: interest) { remove(id) }
-        } else if remote[place][interest] == nil {
-            remote[place][interest] = add(.node(place), interest)
+            if let id = remote[place].remove(interest) { remove(id) }
+        } else if remote[place].accepts(interest), let id = add(.node(place), interest) {
+            remote[place].add(id, for: interest)
         }
     }
 
     /// Another node wants nothing more.
     mutating func forget(peer place: Int) {
-        guard !remote[place].isEmpty else { return }
+        guard remote[place].count > 0 else { return }
         epochs[place] &+= 1
-        remote[place] = [:]
+        remote[place] = RemoteInterest()
         removeStaleLater()
     }
 
@@ -261,13 +301,13 @@ struct NATSHub {
     /// How many subscriptions leave at once.
     static let staleMax = 4_096
 
-    /// What the clients of this node want, each once.
+    /// This node's interest: each plain subject once, and each queue group once per worker.
     var wanted: [InterestChange] {
         var told: Set<Interest> = []
         var wanted: [InterestChange] = []
         for case let subscription? in subscriptions where subscription.isOfClient {
             let interest = subscription.interest
-            guard told.insert(interest).inserted else { continue }
+            guard interest.queue != nil || told.insert(interest).inserted else { continue }
             wanted.append(
                 InterestChange(isWanted: true, subject: interest.subject, queue: interest.queue)
             )

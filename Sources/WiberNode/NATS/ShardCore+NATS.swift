@@ -176,6 +176,7 @@ extension ShardCore {
         if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
         let outcome = route(publish, from: client)
         if let group = outcome.topic { return store(publish, in: group, from: client) }
+        if refuseUnconfirmed(publish, isHeard: outcome.isHeard, from: client) { return }
         guard !outcome.isHeard, let reply = publish.reply, client.options.wantsNoResponders else {
             return
         }

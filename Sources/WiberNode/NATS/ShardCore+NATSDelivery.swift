@@ -32,7 +32,7 @@ extension ShardCore {
                 }
             case .node(let place):
                 guard peers[place].openLane != nil else {
-                    counters.natsRoutedLost += 1
+                    dropRouted(for: place)
                     continue
                 }
                 nats.routes[place].isPlain = true
@@ -41,15 +41,10 @@ extension ShardCore {
             }
         }
         for queue in matches.queues {
-            if let place = drawnNode(of: queue) {
-                nats.routes[place].queues.append(queue.name)
-                isRemote = true
-            } else if deliver(message, queue, from: sender) {
-                routing.isHeard = true
-            } else if let place = otherNode(for: queue) {
-                nats.routes[place].queues.append(queue.name)
-                isRemote = true
-            }
+            guard let id = nats.drawWorker(of: queue, for: sender, peers: peers, using: &random)
+            else { continue }
+            routing.isHeard = true
+            if assign(message, to: id, in: queue, from: sender) { isRemote = true }
         }
         if isRemote {
             routing.isHeard = true
@@ -73,56 +68,32 @@ extension ShardCore {
         }
         var isRemote = false
         for name in routed.queues {
+            // If the last worker here has just left, the message goes on to another node. It follows
+            // the news that the worker left, so it does not come back.
             guard let queue = matches.queue(named: name),
-                !deliver(routed.message, queue, from: nil), let place = otherNode(for: queue)
+                let id = queue.draw(using: &random, where: { nats.isReceiver($0, of: nil) })
+                    ?? nats.drawWorker(of: queue, for: nil, peers: peers, using: &random)
             else { continue }
-            // The last member here has just left. What a node sends on comes after the news of that, so
-            // that no message comes back.
-            nats.routes[place].queues.append(name)
-            isRemote = true
+            if assign(routed.message, to: id, in: queue, from: nil) { isRemote = true }
         }
         if isRemote { send(routed.message, from: nil) }
     }
 
-    /// To one member on this node, by chance; to the next one, if that one may not have it.
-    private func deliver(
+    /// Delivers to a local worker, or marks the worker's node in `nats.routes` and returns `true`.
+    private func assign(
         _ message: NATSPublish,
-        _ queue: QueueMatch,
+        to id: SubscriptionID,
+        in queue: QueueMatch,
         from sender: NATSClient?
     ) -> Bool {
-        func give(_ id: SubscriptionID) -> Bool {
-            guard let subscription = nats[id],
-                case .client(let client, let sid) = subscription.target
-            else { return false }
-            return deliver(message, id, subscription, client, sid, from: sender)
+        if let place = nats.peer(of: id) {
+            nats.routes[place].queues.append(queue.name)
+            return true
         }
-        // Drawn anew at first, so that who is next to one that cannot have it gets no more than others.
-        for _ in 0..<8 {
-            if let id = queue.members.randomElement(using: &random), give(id) { return true }
+        if let worker = nats[id], case .client(let client, let sid) = worker.target {
+            _ = deliver(message, id, worker, client, sid, from: sender)
         }
-        return queue.members.contains(where: give)
-    }
-
-    /// The node of a member that is drawn from all of a queue group, if that is another one and well: as
-    /// nats-server does it, so that workers on other nodes have their share.
-    private func drawnNode(of queue: QueueMatch) -> Int? {
-        guard let id = queue.members.randomElement(using: &random),
-            case .node(let place)? = nats[id]?.target, peers[place].openLane != nil,
-            peers[place].isWritable, peers[place].health == .alive
-        else { return nil }
-        return place
-    }
-
-    /// Another node with a member of a queue group, by chance; one that is well, if there is one.
-    private func otherNode(for queue: QueueMatch) -> Int? {
-        let places = queue.members.compactMap { id -> Int? in
-            guard case .node(let place) = nats[id]?.target, peers[place].openLane != nil else {
-                return nil
-            }
-            return place
-        }
-        let well = places.filter { peers[$0].health == .alive }
-        return (well.isEmpty ? places : well).randomElement(using: &random)
+        return false
     }
 
     private func deliver(
@@ -133,7 +104,7 @@ extension ShardCore {
         _ sid: [UInt8],
         from sender: NATSClient?
     ) -> Bool {
-        guard !client.isClosing, client !== sender || client.options.echoes else { return false }
+        guard client.accepts(from: sender) else { return false }
         write(message, sid, to: client)
         client.messagesOut &+= 1
         counters.natsMessagesOut &+= 1

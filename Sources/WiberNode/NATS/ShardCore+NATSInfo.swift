@@ -14,7 +14,9 @@ extension ShardCore {
         info.clientID = connection.rawValue
         info.clientAddress = address
         if let own = peers.first(where: { $0.id == selfID })?.address {
-            (info.host, info.port, info.httpPort) = (own.host, own.port, own.httpPort)
+            (info.host, info.port) = (own.forClients.host, own.forClients.port)
+            (info.listenPort, info.httpPort) = (own.port, own.httpPort)
+            info.httpAdvertise = own.advertised.http
         }
         info.urls = clientURLs
         info.isLameDuck = lameDuck != nil
@@ -35,14 +37,11 @@ extension ShardCore {
     /// which of the others are there. A node that announced its shutdown is always left out.
     var clientURLs: [String] {
         let peers = presentPeers
-        guard peers.count > 1 else { return [] }
+        guard peers.count > 1, configuration.advertisesNodes else { return [] }
         let reached = peers.filter { $0.id == selfID || $0.openLane != nil }
         let known = reached.count * 2 > peers.count ? reached : peers
         let staying = known.filter { $0.id == selfID ? lameDuck == nil : !$0.saidGoodbye }
-        return staying.map { peer in
-            let host = peer.address.host
-            return (host.contains(":") ? "[\(host)]" : host) + ":\(peer.address.port)"
-        }
+        return staying.map { $0.address.forClients.description }
     }
 
     /// A lane opened or ended: clients may have to hear of it.

@@ -41,6 +41,33 @@ extension ShardCore {
         if hasMuchPending(client) { hold(client) }
     }
 
+    /// Refuses a request for a topic that this node knows of but cannot confirm.
+    ///
+    /// - Returns: `false` if there is no such topic.
+    func refuseUnconfirmed(_ publish: NATSPublish, isHeard: Bool, from client: NATSClient) -> Bool {
+        guard let reply = publish.reply,
+            let name = unconfirmedTopics?.name(capturing: publish.subject, isHeard: isHeard)
+        else { return false }
+        counters.refusedWithoutLeader += 1
+        var json: [UInt8] = []
+        NATSWriter.refusal(name, .noLeader, UnconfirmedTopics.refusal, into: &json)
+        if send(json, to: Array(reply)) { stall(client) }
+        return true
+    }
+
+    /// The topics that may exist but are not applied here; `nil` while this node is up to date.
+    var unconfirmedTopics: UnconfirmedTopics? {
+        let group = groups[ShardCore.metaSlot]
+        guard !areTopicsKnown || group.leader == nil else { return nil }
+        let tail = group.lastEntry.index.rawValue &- group.applied.rawValue
+        guard !areTopicsKnown || tail > 0 else { return nil }
+        return UnconfirmedTopics(
+            inLog: metaInLog,
+            isLogComplete: tail <= ShardCore.formationEntriesMax,
+            configured: configuration.topics
+        )
+    }
+
     /// Lets clients that speak NATS hear what a person publishes.
     func hear(_ publish: PublishRequest, _ connection: ConnectionID) {
         guard nats.listenerCount > 0 else { return }
@@ -102,7 +129,8 @@ extension ShardCore {
             case .failed(let code, let text, _):
                 NATSWriter.refusal(stream, code, text, into: &json)
             }
-            if send(json, to: target) { stall(client) }
+            // An unknown outcome gets no reply.
+            if !json.isEmpty, send(json, to: target) { stall(client) }
         }
     }
 

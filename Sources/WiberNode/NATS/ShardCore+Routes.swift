@@ -9,6 +9,8 @@ extension ShardCore {
 
     /// Tells a node all that this node's clients want: its lane has just opened.
     func sendInterest(to place: Int) {
+        // The list includes the pending changes. Sending both would count workers twice.
+        flushChanges(except: place)
         sendChanges(nats.wanted, to: place)
     }
 
@@ -68,7 +70,7 @@ extension ShardCore {
             append(routed, to: place)
             nats.routes[place].isPlain = false
             nats.routes[place].queues.removeAll()
-            if peers[place].openLane != nil, !peers[place].isWritable {
+            if peers[place].reach == .congested {
                 if let sender { stall(sender) }
                 hasMetFullLane = true
             }
@@ -77,15 +79,30 @@ extension ShardCore {
     }
 
     private func append(_ routed: RoutedMessage, to place: Int) {
-        guard peers[place].openLane != nil else {
-            counters.natsRoutedLost += 1
-            return
-        }
+        guard peers[place].reach > .frozen else { return dropRouted(for: place) }
         if nats.routes[place].out.count + routed.encodedLength > Self.routedFrameBytes {
             flushRoute(place)
         }
         routed.encode(into: &nats.routes[place].out)
         counters.natsRouted += 1
+    }
+
+    /// Counts a core message that cannot be sent to a node, and logs the first of a series.
+    func dropRouted(for place: Int) {
+        counters.natsRoutedLost += 1
+        guard nats.routes[place].overflow.drop() else { return }
+        let facts = [("node", peers[place].address.name)]
+        trace(.warning, "dropping core messages for a node that is not responding", facts)
+    }
+
+    /// Logs the number of dropped messages for each node that responds again.
+    func sweepRoutes() {
+        for place in peers.indices where peers[place].reach >= .congested {
+            let dropped = nats.routes[place].overflow.end()
+            guard dropped > 0 else { continue }
+            let facts = [("node", peers[place].address.name), ("dropped", "\(dropped)")]
+            trace(.warning, "routing core messages to the node again", facts)
+        }
     }
 
     /// What a frame of several messages holds at most; a longer message has one to itself.
@@ -102,11 +119,20 @@ extension ShardCore {
         sendFrame(.routed(messages), to: place)
     }
 
-    private func flushChanges() {
+    private func flushChanges(except skipped: Int? = nil) {
         guard !nats.changes.isEmpty else { return }
         let changes = nats.changes
         nats.changes = []
-        for place in peers.indices where peers[place].openLane != nil {
+        for place in peers.indices where place != skipped {
+            guard let lane = peers[place].openLane else { continue }
+            if peers[place].reach == .frozen {
+                let bytes = changes.reduce(0) { $0 + $1.encodedLength }
+                // Changes cannot be dropped, but the next connection starts with the full list.
+                if !nats.routes[place].overflow.queueInterest(bytes: bytes) {
+                    emit(.close(lane, reason: "the node is not reading"))
+                    continue
+                }
+            }
             sendChanges(changes, to: place)
         }
     }
@@ -190,7 +216,7 @@ extension ShardCore {
         if !haveLanesRoom { stall(client) }
     }
 
-    private var haveLanesRoom: Bool { peers.allSatisfy { $0.openLane == nil || $0.isWritable } }
+    private var haveLanesRoom: Bool { peers.allSatisfy { $0.reach != .congested } }
 
     /// Goes on with those that waited, if no lane is full.
     func resumeStalled() {

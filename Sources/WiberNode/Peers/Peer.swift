@@ -87,10 +87,18 @@ final class Peer {
     }
 
     /// Takes over where the node is; `nil`: there is no such node.
-    func take(_ address: NodeAddress?) {
+    ///
+    /// The meta log does not record advertised addresses, so the node keeps the known ones.
+    func take(_ address: NodeAddress?, configured: NodeAddress? = nil) {
         isPresent = address != nil
-        if let address { self.address = address }
+        guard var address else { return }
+        let known = address.name == self.address.name ? self.address : configured
+        if let known { address.advertised = known.advertised }
+        self.address = address
     }
+
+    /// Takes the addresses from the node's handshake, which override the local configuration.
+    func advertise(_ addresses: AdvertisedAddresses) { address.advertised = addresses }
 
     /// Where it is dialled next: where the configuration has it every other time.
     var dialedAddress: NodeAddress {

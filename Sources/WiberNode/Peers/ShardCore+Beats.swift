@@ -86,6 +86,7 @@ extension ShardCore {
         takePostponed()
         releaseRequests()
         resumeStalled()
+        sweepRoutes()
         retryReads()
         retryRelays()
         sweepRepairs()

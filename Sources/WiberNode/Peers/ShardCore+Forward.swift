@@ -148,11 +148,7 @@ extension ShardCore {
         guard groups[slot].raft == nil, groups[slot].outstandingForwards == 0,
             let hint = groups[slot].leaderHint
         else { return }
-        if let place = place(of: hint), peers[place].openLane != nil,
-            peers[place].incoming != nil
-        {
-            return
-        }
+        if let place = place(of: hint), peers[place].canReply { return }
         groups[slot].leaderHint = nextReplica(slot, hint)
         retrySlots.insert(slot)
     }

@@ -52,6 +52,8 @@ extension ShardCore {
         incoming[connection]?.reader.version = peers[place].wireVersion
         noteLevel(hello.level)
         peers[place].announced = announced(hello)
+        peers[place].advertise(hello.advertised)
+        lanesChanged()
         peers[place].formation = hello.cluster == .zero ? .none : .committed
         incoming[connection]?.node = peers[place].id
         heard(peers[place].id)

@@ -103,6 +103,7 @@ extension ShardCore {
         hello.levels = configuration.levels
         hello.level = level
         hello.software = configuration.version
+        hello.advertised = ownAddress?.advertised ?? AdvertisedAddresses()
         if known.contains(where: { $0.id == peers[place].id }) { hello.receiver = peers[place].id }
         if let record = ownAddress.map({ NodeRecord($0) }) {
             hello.host = record.host

@@ -103,8 +103,9 @@ extension ShardCore {
                 peers[place].isPresent = false
                 continue
             }
-            peers[place].take(isOther ? NodeAddress(record) : ownAddress ?? NodeAddress(record))
             let configured = configuration.nodes.first { $0.name == record.name }
+            let address = isOther ? NodeAddress(record) : ownAddress ?? NodeAddress(record)
+            peers[place].take(address, configured: configured)
             peers[place].otherAddress = isOther && !record.isLeaving ? configured : nil
         }
         let present = presentPeers.map(\.id)
@@ -166,7 +167,7 @@ extension ShardCore {
             peers.count(where: \.isGuess) < MetaState.nodesMax
         else { return }
         isBehind = true
-        let address = NodeAddress(
+        var address = NodeAddress(
             name: hello.node,
             host: hello.host,
             port: Int(hello.port),
@@ -174,6 +175,7 @@ extension ShardCore {
             httpPort: Int(hello.httpPort),
             listen: hello.host
         )
+        address.advertised = hello.advertised
         guard !peers.contains(where: { $0.isPresent && $0.address == address }) else { return }
         growPeers(to: peers.count + 1)
         peers[peers.count - 1].take(address)

@@ -1,6 +1,7 @@
 public import WiberBase
 public import WiberTime
 import WiberTopic
+public import WiberWire
 
 /// Where one node of the configuration listens.
 public struct NodeAddress: Equatable, Sendable {
@@ -16,6 +17,15 @@ public struct NodeAddress: Equatable, Sendable {
     public var httpPort: Int
     /// The address to bind.
     public var listen: String
+    /// The addresses that clients are given, which nodes never use to reach each other.
+    public var advertised = AdvertisedAddresses()
+
+    /// The address at which clients reach the client port.
+    public var forClients: HostPort { advertised.client ?? HostPort(host: host, port: port) }
+    /// The address at which clients reach the HTTP port.
+    public var forHTTPClients: HostPort { advertised.http ?? HostPort(host: host, port: httpPort) }
+    /// The names under which clients and other nodes reach this node.
+    public var hosts: [String] { [host, forClients.host, forHTTPClients.host] }
 
     /// One node's addresses.
     public init(
@@ -75,6 +85,8 @@ public struct NodeConfiguration: Sendable {
     public var topics: [TopicConfiguration]
     /// Whether PUB and SUB create a missing topic.
     public var autoCreateTopics: Bool
+    /// Whether INFO lists the nodes of the cluster (the opposite of `no_advertise`).
+    public var advertisesNodes = true
     /// The version that INFO states.
     public var version: String
     /// How it leaves in lame duck mode.

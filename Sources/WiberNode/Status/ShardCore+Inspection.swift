@@ -156,6 +156,9 @@ extension ShardCore {
         groups[ShardCore.metaSlot].isLeader && topicsWithoutPlace.contains(topic)
     }
 
+    /// Whether a NATS client of this node has a publish whose outcome is still open.
+    package var owesNATSReplies: Bool { nats.owesReplies }
+
     /// Whether a node shall lead nothing.
     package var hasDrainedNode: Bool { meta.nodes.contains(where: \.isDrained) }
 

@@ -102,7 +102,7 @@ extension ShardCore {
             ),
             counter(
                 "wiber_nats_messages_unrouted_total",
-                "Core NATS messages dropped because the destination node was unreachable.",
+                "Core NATS messages dropped because the destination node was unreachable or frozen.",
                 counters.natsRoutedLost
             ),
             counter(

@@ -61,6 +61,7 @@ extension ShardCore {
                 software: software(of: peer)
             )
             let status = clock.status(of: peer.id, named: node.id)
+            node.advertised = peer.address.advertised
             node.clock = status.state
             node.clockOffset = status.reading?.clusterOffset
             return node

@@ -27,6 +27,12 @@ public enum HTTPGet {
         return try ask(head + bytes, host: host, port: port, timeout: timeout)
     }
 
+    /// The request line, and the headers of every request.
+    static func start(_ method: String, _ path: String, _ host: String) -> String {
+        "\(method) \(path) HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n"
+            + "\(RequestGuard.commandHeader): \(Version.current)\r\n"
+    }
+
     static func head(
         _ method: String,
         _ path: String,
@@ -35,7 +41,7 @@ public enum HTTPGet {
         type: String
     ) -> [UInt8] {
         Array(
-            ("\(method) \(path) HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n"
+            (start(method, path, host)
                 + "Content-Type: \(type)\r\nContent-Length: \(body.count)\r\n\r\n").utf8
         )
     }
@@ -49,7 +55,7 @@ public enum HTTPGet {
         port: Int,
         timeout: Int = 2
     ) throws -> (status: Int, body: [UInt8]) {
-        let request = "GET \(path) HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n\r\n"
+        let request = start("GET", path, host) + "\r\n"
         return try ask(Array(request.utf8), host: host, port: port, timeout: timeout)
     }
 

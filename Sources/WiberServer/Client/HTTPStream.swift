@@ -36,8 +36,7 @@ final class HTTPStream {
     private init(_ path: String, _ address: ServerAddress) throws {
         connection = try Connection(address)
         connection.timeout = 60
-        let request =
-            "GET \(path) HTTP/1.1\r\nHost: \(address.host)\r\nConnection: close\r\n\r\n"
+        let request = HTTPGet.start("GET", path, address.host) + "\r\n"
         try connection.send(Array(request.utf8))
         let lines = try head()
         status = lines.first?.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0

@@ -98,8 +98,20 @@ public final class LineClient {
     public var isWiber: Bool { infoFields["wiber_version"] != nil }
 
     /// Where this server's HTTP port is: as INFO says, or the client port + 4000.
+    ///
+    /// The advertised address applies unless this client has bypassed the advertised client address
+    /// and connected to the node's own port, as it does on the node's machine.
     public var httpAddress: ServerAddress {
-        let port = infoFields["http_port"].flatMap { Int($0) } ?? connection.address.port + 4_000
+        let fields = infoFields
+        let isDirect =
+            fields["listen_port"] == "\(connection.address.port)"
+            && fields["host"]?.lowercased() != connection.address.host.lowercased()
+        if !isDirect, let text = fields["http_advertise"],
+            let advertised = try? ServerAddress.list(text).first
+        {
+            return advertised
+        }
+        let port = fields["http_port"].flatMap { Int($0) } ?? connection.address.port + 4_000
         return ServerAddress(host: connection.address.host, port: port)
     }
 

@@ -10,6 +10,8 @@ public struct ClusterConfiguration: Sendable {
     public var cluster = "wiber"
     /// The nodes, sorted by id.
     public var nodes: [NodeAddress] = []
+    /// Whether INFO lists the nodes of the cluster (the opposite of `no_advertise`).
+    public var advertisesNodes = true
     /// Where each node has its directory.
     public var dataDirectory = "./wiber-data"
     /// Whether PUB and SUB create a missing topic.
@@ -67,6 +69,16 @@ public struct ClusterConfiguration: Sendable {
             )
         }
         return configuration
+    }
+
+    /// Makes a node bind `address`, in place of the address that the configuration gives it.
+    public mutating func listen(on address: String, node name: String) {
+        guard let place = nodes.firstIndex(where: { $0.name == name }) else { return }
+        nodes[place].listen = address
+        // The node that runs without a file has no `host` of its own.
+        if nodes[place].rpcPort == nil, !["0.0.0.0", "::"].contains(address) {
+            nodes[place].host = address
+        }
     }
 
     /// Reads a file.
@@ -183,6 +195,7 @@ public struct ClusterConfiguration: Sendable {
         node.clock = clock
         node.hasArchive = archiveDirectory != nil
         node.tags = tags[name] ?? []
+        node.advertisesNodes = advertisesNodes
         node.onlyJoins = onlyJoins
         node.levels = node.levels.held(to: levelMax)
         return node

@@ -2,6 +2,7 @@ import WiberBase
 import WiberConsole
 import WiberNode
 import WiberTime
+import WiberWire
 import Yams
 
 /// From YAML nodes to a ``ClusterConfiguration``.
@@ -13,7 +14,8 @@ struct ConfigurationParser {
     mutating func parse(_ root: Node, path: String) -> ClusterConfiguration {
         var configuration = ClusterConfiguration()
         let known = [
-            "cluster", "nodes", "data_dir", "durability", "sync_interval", "auto_create_topics",
+            "cluster", "nodes", "no_advertise",
+            "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "http", "topics",
         ]
@@ -40,6 +42,7 @@ struct ConfigurationParser {
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
         configuration.nodes = parseNodes(fields["nodes"], root)
         configuration.tags = tags
+        configuration.advertisesNodes = reader.flag(fields["no_advertise"], "no_advertise") != true
         // Without a usable list of nodes, replica counts are checked only against the upper limit.
         let count = fields["nodes"]?.sequence?.count ?? 0
         let nodeCount = count == 0 ? 15 : min(count, 15)
@@ -193,7 +196,10 @@ struct ConfigurationParser {
     }
 
     private mutating func parseNode(_ node: Node, _ claims: inout NodeClaims) -> NodeAddress? {
-        let known = ["id", "host", "port", "rpc_port", "http_port", "listen", "tags"]
+        let known = [
+            "id", "host", "port", "rpc_port", "http_port", "listen", "advertise", "http_advertise",
+            "tags",
+        ]
         guard let fields = reader.fields(node, "a node", known: known) else { return nil }
         for key in ["id", "host", "port"] where fields[key] == nil {
             reader.error(
@@ -237,14 +243,31 @@ struct ConfigurationParser {
         for conflict in claims.add(id: name, host: host, ports: ports) {
             reader.error(node, conflict)
         }
+        let advertised = parseAdvertised(fields, port: port, httpPort: http)
         guard let name, let host, let port else { return nil }
-        return NodeAddress(
+        var address = NodeAddress(
             name: name,
             host: host,
             port: port,
             rpcPort: rpc ?? port + 1_000,
             httpPort: http ?? port + 4_000,
             listen: listen ?? host
+        )
+        address.advertised = advertised
+        return address
+    }
+
+    private mutating func parseAdvertised(
+        _ fields: [String: Node],
+        port: Int?,
+        httpPort: Int?
+    ) -> AdvertisedAddresses {
+        // An invalid port is reported already, and must not cause a second error here.
+        let port = port ?? 1
+        let httpPort = httpPort ?? min(port + 4_000, 65_535)
+        return AdvertisedAddresses(
+            client: reader.address(fields["advertise"], "advertise", port: port),
+            http: reader.address(fields["http_advertise"], "http_advertise", port: httpPort)
         )
     }
 }

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberWire
 import Yams
 
 /// Takes values out of YAML and remembers everything that is wrong, with its place.
@@ -108,6 +109,22 @@ struct ConfigurationReader {
             return nil
         }
         return text
+    }
+
+    /// An address that clients can connect to; `port` applies if it has none.
+    mutating func address(_ node: Node?, _ what: String, port: Int) -> HostPort? {
+        guard let text = text(node, what) else { return nil }
+        guard let address = HostPort(text, defaultPort: port),
+            !["0.0.0.0", "::"].contains(address.host)
+        else {
+            error(
+                node,
+                "Invalid \(what) '\(Self.shown(text))': expected a HOST or HOST:PORT that clients"
+                    + " can connect to, without a scheme, such as n1.example.com:\(port)."
+            )
+            return nil
+        }
+        return address
     }
 
     /// A list; nothing after the colon is one without entries.

@@ -27,7 +27,7 @@ struct NodeRoutes: Sendable {
         router.add(middleware: RequestLimit())
         router.add(
             middleware: RequestGuard(settings: settings) {
-                try await host.inspect { $0.nodeAddresses() }.map(\.host) + [server.host]
+                try await host.inspect { $0.nodeAddresses() }.flatMap(\.hosts) + [server.host]
             }
         )
         router.add(middleware: ErrorsAsJSON())

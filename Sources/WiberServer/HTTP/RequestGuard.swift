@@ -24,6 +24,11 @@ struct RequestGuard: RouterMiddleware {
 
     /// Probes and scrapers use whatever name they like, and learn nothing about messages.
     private static let exemptPaths = HealthRoutes.paths + ["/metrics"]
+    /// The header with which the `wiber` command identifies itself.
+    ///
+    /// A web page cannot set a header that starts with `Sec-` (Fetch standard, "forbidden
+    /// request-header"), so such a request is not the result of DNS rebinding.
+    static let commandHeader = "Sec-Wiber-Client"
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:;"
         + " connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -54,9 +59,11 @@ struct RequestGuard: RouterMiddleware {
         guard !Self.exemptPaths.contains(request.uri.path) else { return nil }
         let authority = request.head.authority?.lowercased() ?? ""
         let host = Self.host(in: authority)
-        guard await isKnown(host) else {
+        let isCommand = HTTPField.Name(Self.commandHeader).flatMap { request.headers[$0] } != nil
+        guard await isKnown(host) || isCommand else {
             return "Unknown host '\(host.prefix(255))'. Use an IP address, or add this name to"
-                + " http.allowed_hosts in the configuration."
+                + " http.allowed_hosts in the configuration, or pass it to `wiber serve"
+                + " --allowed-host`."
         }
         guard let origin = request.headers[.origin]?.lowercased() else { return nil }
         let source = origin.firstRange(of: "://").map { String(origin[$0.upperBound...]) } ?? ""

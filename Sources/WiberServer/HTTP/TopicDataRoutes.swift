@@ -102,8 +102,15 @@ struct TopicDataRoutes: Sendable {
         return await calls.respond {
             Self.attempt {
                 let client = try NATSCommandClient(servers: server.description, name: "HTTP API")
-                let stored = try client.store(subject, payload, headers: headers)
-                return ["sequence": stored.sequence, "duplicate": stored.isDuplicate]
+                do {
+                    let stored = try client.store(subject, payload, headers: headers)
+                    return ["sequence": stored.sequence, "duplicate": stored.isDuplicate]
+                } catch ClientError.timeout {
+                    throw ClientError.unavailable(
+                        "No acknowledgement arrived, so the message may or may not be stored."
+                            + " Retry with the same message ID, or check the topic's history."
+                    )
+                }
             }
         }
     }

@@ -29,7 +29,7 @@ final class LauncherRoutes: Sendable {
 
     var router: Router<BasicRequestContext> {
         let router = Router(options: .autoGenerateHeadEndpoints)
-        let (settings, hosts) = (configuration.http, configuration.nodes.map(\.host))
+        let (settings, hosts) = (configuration.http, configuration.nodes.flatMap(\.hosts))
         router.add(middleware: RequestGuard(settings: settings) { hosts })
         router.add(middleware: ErrorsAsJSON())
         router.add(middleware: Fallback(routes: self))

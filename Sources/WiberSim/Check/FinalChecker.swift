@@ -183,7 +183,8 @@ extension World {
     /// Whether every client has got all its replies, and every message of what it follows.
     var areClientsServed: Bool {
         for client in clients where client.link != nil {
-            guard client.pending.isEmpty || waitsForPlace(client) else { return false }
+            let isAnswered = client.pending.isEmpty || client.hasOnlyUnknownOutcomes(self)
+            guard isAnswered || waitsForPlace(client) else { return false }
             guard client.subscriptions.allSatisfy(isServed) else { return false }
         }
         return true

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberNode
 import WiberTopic
 
 /// A client that speaks NATS: it publishes to the subjects of `keys`, often on a condition, as clients of a
@@ -6,6 +7,16 @@ import WiberTopic
 extension SimClient {
     /// Where its answers go.
     private var inbox: String { "\(name).\(epoch)" }
+
+    /// The number of NATS publishes without a reply.
+    var unansweredInNATS: Int {
+        (0..<pending.count).count { if case .publish = pending[$0] { true } else { false } }
+    }
+
+    /// Whether the replies that are missing will never come, because their outcome is unknown.
+    func hasOnlyUnknownOutcomes(_ world: World) -> Bool {
+        speaksNATS && server(world)?.core?.owesNATSReplies == false
+    }
 
     func greetInNATS(_ world: World) {
         send(
@@ -112,7 +123,7 @@ extension SimClient {
             if publish.after != nil { checkClocks(in: words, of: publish, sequence ?? 0, world) }
             return .stored(sequence ?? 0, isDuplicate: words.contains("duplicate"))
         }
-        if text.contains("may or may not be stored") { return .unknown }
+        // Every error promises that the message was not stored. An unknown outcome gets no reply.
         if let place = words.firstIndex(of: "wrong last sequence"), place + 1 < words.count,
             let last = UInt64(words[place + 1].dropFirst())
         {

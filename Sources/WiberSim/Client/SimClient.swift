@@ -73,7 +73,7 @@ final class SimClient {
         if !pending.isEmpty, world.now - waitingSince > 12_000_000_000 {
             return disconnect(world)
         }
-        guard pending.count < 200 else { return }
+        guard pending.count < 200 || speaksNATS && unansweredInNATS < 200 else { return }
         guard !speaksNATS else { return publishInNATS(world) }
         switch random.draw(0...99) {
         case 0...64: publishSome(world)

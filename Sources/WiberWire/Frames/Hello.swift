@@ -36,6 +36,8 @@ public struct Hello: Sendable, Equatable {
     public var httpPort: UInt16 = 0
     /// Whether it knows no nodes but those of its configuration.
     public var wantsNodes: Bool
+    /// The addresses at which clients reach it.
+    public var advertised = AdvertisedAddresses()
 
     /// A greeting.
     public init(
@@ -74,6 +76,7 @@ public struct Hello: Sendable, Equatable {
         bytes.appendInteger(number.rawValue)
         bytes.appendInteger(receiver.rawValue)
         bytes.append(wantsNodes ? 1 : 0)
+        advertised.encode(into: &bytes)
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> Hello {
@@ -100,6 +103,7 @@ public struct Hello: Sendable, Equatable {
         hello.number = try reader.identifier()
         hello.receiver = try reader.identifier()
         hello.wantsNodes = try reader.integer(UInt8.self) & 1 != 0
+        hello.advertised = try AdvertisedAddresses.decode(&reader)
         return hello
     }
 }

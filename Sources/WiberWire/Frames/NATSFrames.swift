@@ -1,6 +1,8 @@
 public import WiberBase
 
 /// A change of what a node's clients want; its parts are bytes as clients sent them.
+///
+/// A change with a queue group adds or removes one worker, so it must be sent exactly once.
 public struct InterestChange: Sendable, Equatable {
     /// The most bytes of changes that one frame should hold.
     public static let frameBytes = 256 << 10

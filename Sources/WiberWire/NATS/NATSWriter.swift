@@ -116,33 +116,16 @@ public enum NATSWriter {
     }
 
     /// Writes why a message was not stored, in JetStream's form and with its codes.
+    ///
+    /// Writes nothing if the message may have been stored. JetStream has no code for that, and
+    /// clients treat a timeout as an unknown outcome.
     public static func refusal(
         _ stream: String,
         _ code: LineErrorCode,
         _ text: String,
         into bytes: inout [UInt8]
     ) {
-        let (status, number): (UInt64, UInt64) =
-            switch code {
-            case .tooLong: (400, 10_097)
-            case .overloaded: (429, 10_167)
-            case .dedupFull: (503, 10_023)
-            case .diskFull: (503, 10_047)
-            case .quota, .clock: (503, 10_077)
-            case .conflict: (400, 10_071)
-            case .idConflict: (400, 10_070)
-            case .badArguments: (400, 10_193)
-            case .badTime: (400, 10_003)
-            case .timeToLive: (400, 10_166)
-            case .timeToLiveInvalid: (400, 10_165)
-            case .kept: (400, 10_111)
-            case .rollup: (400, 10_111)
-            case .wrongTopic: (400, 10_060)
-            case .batch: (400, 10_174)
-            case .counter: (400, 10_168)
-            case .schedule: (400, 10_188)
-            default: (503, 10_008)
-            }
+        guard let (status, number) = jetStreamCode(code) else { return }
         var json = JSONWriter()
         json.object { json in
             json.object("error") { json in
@@ -154,6 +137,34 @@ public enum NATSWriter {
             json.field("seq", UInt64(0))
         }
         bytes += json.bytes
+    }
+
+    /// The `code` and `err_code` of an error; `nil` if it does not rule out a stored message.
+    private static func jetStreamCode(_ code: LineErrorCode) -> (UInt64, UInt64)? {
+        switch code {
+        case .unknown, .storage: nil
+        case .noLeader, .notHere: (503, 10_008)
+        case .noTopic: (404, 10_059)
+        case .restoring: (500, 10_118)
+        case .tooLong: (400, 10_097)
+        case .overloaded: (429, 10_167)
+        case .dedupFull, .limit: (503, 10_023)
+        case .diskFull: (503, 10_047)
+        case .quota, .clock: (503, 10_077)
+        case .conflict: (400, 10_071)
+        case .idConflict: (400, 10_070)
+        case .badArguments: (400, 10_193)
+        case .timeToLive: (400, 10_166)
+        case .timeToLiveInvalid: (400, 10_165)
+        case .kept, .rollup: (400, 10_111)
+        case .wrongTopic: (400, 10_060)
+        case .batch: (400, 10_174)
+        case .counter: (400, 10_168)
+        case .schedule: (400, 10_188)
+        case .badTime, .unknownCommand, .badNumber, .badName, .badWindow, .lineTimeout,
+            .unsupported, .notSubscribed:
+            (400, 10_003)
+        }
     }
 
     /// Writes the answer to a request that nobody hears.

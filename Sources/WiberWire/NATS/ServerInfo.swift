@@ -23,6 +23,10 @@ public struct ServerInfo: Sendable {
     public var port = 0
     /// The port of console and metrics.
     public var httpPort = 0
+    /// The advertised address of the HTTP port, if there is one.
+    public var httpAdvertise: HostPort?
+    /// The client port that the node binds, whereas ``port`` may be an advertised one.
+    public var listenPort = 0
     /// `host:port` of every node; none, if there is only this one.
     public var urls: [String] = []
     /// Whether clients should go elsewhere.
@@ -48,6 +52,10 @@ public struct ServerInfo: Sendable {
             json.field("host", host)
             json.field("port", UInt64(clamping: port))
             json.field("http_port", UInt64(clamping: httpPort))
+            if let httpAdvertise {
+                json.field("http_advertise", httpAdvertise.description)
+                json.field("listen_port", UInt64(clamping: listenPort))
+            }
             json.field("headers", true)
             json.field("max_payload", UInt64(LineLimits.payloadLengthMax))
             json.field("jetstream", false)

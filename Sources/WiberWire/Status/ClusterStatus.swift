@@ -13,6 +13,8 @@ public struct ClusterStatus: Sendable {
         public var port: Int
         /// Its HTTP port.
         public var httpPort: Int
+        /// The addresses at which clients reach it, if they differ.
+        public var advertised = AdvertisedAddresses()
         /// `alive`, `suspect` or `dead`.
         public var state: String
         /// Whether it shall lead nothing and hold nothing.
@@ -129,6 +131,12 @@ public struct ClusterStatus: Sendable {
                     json.field("host", node.host)
                     json.field("port", UInt64(clamping: node.port))
                     json.field("http_port", UInt64(clamping: node.httpPort))
+                    if let address = node.advertised.client {
+                        json.field("advertise", address.description)
+                    }
+                    if let address = node.advertised.http {
+                        json.field("http_advertise", address.description)
+                    }
                     json.field("state", node.state)
                     json.field("drained", node.isDrained)
                     json.field("leaving", node.isLeaving)

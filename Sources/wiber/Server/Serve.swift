@@ -1,6 +1,7 @@
 import ArgumentParser
 import CWiber
 import Foundation
+import WiberBase
 import WiberNode
 import WiberServer
 
@@ -23,11 +24,21 @@ struct Serve: AsyncParsableCommand {
               wiber serve --config cluster.yaml --node n1
               wiber serve --config cluster.yaml --node n4 --join
               wiber serve --port 5222 --data /var/lib/wiber
+              wiber serve --listen 0.0.0.0 --allowed-host wiber.example.com
             """
     )
 
     @Option(help: "The cluster's configuration file (YAML).") var config: String?
     @Option(help: "The ID of this node in the configuration.") var node: String?
+    @Option(help: ArgumentHelp("The address to bind, such as 0.0.0.0.", valueName: "address"))
+    var listen: String?
+    @Option(
+        help: ArgumentHelp(
+            "Another name under which browsers may reach the HTTP port. Can be repeated.",
+            valueName: "name"
+        )
+    )
+    var allowedHost: [String] = []
     @Option(help: "The data directory. The node uses the subdirectory with its ID.") var data:
         String?
     @Option(help: "The client port, if there is no --config. (default: 4222)") var port: Int?
@@ -39,7 +50,7 @@ struct Serve: AsyncParsableCommand {
         if let parent {
             Self.end(with: parent)
         }
-        let cluster = try load()
+        let cluster = try addingAddresses(to: load())
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
@@ -88,6 +99,20 @@ struct Serve: AsyncParsableCommand {
             throw ValidationError("--port must be from 1 to 61535, because HTTP uses port + 4000.")
         }
         return .single(port: port)
+    }
+
+    /// Applies `--listen` and `--allowed-host`.
+    private func addingAddresses(to cluster: ClusterConfiguration) throws -> ClusterConfiguration {
+        for host in allowedHost + [listen].compactMap({ $0 }) where !HostName.isValid(host) {
+            throw ValidationError(
+                "Invalid address '\(host)': use a host name or IP address without a scheme or"
+                    + " port. Set the port with --port or in the configuration."
+            )
+        }
+        var changed = cluster
+        if let listen { changed.listen(on: listen, node: try chosenNode(cluster)) }
+        changed.http.allowedHosts += allowedHost
+        return changed
     }
 
     /// Whether this is the folder in which each node's data has a folder of its name.

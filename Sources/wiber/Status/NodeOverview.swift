@@ -10,6 +10,7 @@ struct NodeOverview {
     let isDrained: Bool
     let isLeaving: Bool
     let address: String
+    /// The HTTP port, or the advertised HTTP address if there is one.
     let httpPort: String
     /// Its role in the meta group: `voter`, `learner`, `none` or `unknown`.
     let metaRole: String
@@ -33,8 +34,9 @@ struct NodeOverview {
         }
         isDrained = fields["drained"] as? Bool ?? false
         isLeaving = fields["leaving"] as? Bool ?? false
-        address = "\(Terminal.text(fields["host"])):\(Terminal.text(fields["port"]))"
-        httpPort = Terminal.text(fields["http_port"])
+        let own = "\(Terminal.text(fields["host"])):\(Terminal.text(fields["port"]))"
+        address = fields["advertise"] as? String ?? own
+        httpPort = Terminal.text(fields["http_advertise"] ?? fields["http_port"])
         metaRole = fields["meta"] as? String ?? "unknown"
         replicas = fields["replicas"] as? Int ?? 0
         leaders = fields["leaders"] as? Int ?? 0

@@ -14,6 +14,13 @@ struct AllErrorsTests {
         for (text, fragment) in zip(texts, fragments) { #expect(text.contains(fragment)) }
     }
 
+    @Test func `advertised addresses must be reachable and have no scheme`() {
+        expectErrors(
+            "nodes: [{id: a, host: h, port: 1, advertise: 0.0.0.0, http_advertise: 'http://h'}]",
+            ["Invalid advertise '0.0.0.0'", "Invalid http_advertise 'http://h'"]
+        )
+    }
+
     @Test func `a topic without a valid name has its other fields checked`() {
         expectErrors(
             oneNode + """

@@ -12,6 +12,7 @@ export interface ClusterNode {
   id: string;
   host: string;
   port: number;
+  advertise?: string;
   state: "alive" | "suspect" | "dead";
   drained: boolean;
   leaving: boolean;

@@ -14,7 +14,7 @@ export function NodeCard({ node }: { node: NodeView }) {
   const live = isUp ? member : undefined;
   const lag = stats?.lag_entries[id];
   const uptime = isUp ? traffic.latest.get(id)?.uptime_seconds : undefined;
-  const address = member && `${member.host}:${member.port}`;
+  const address = member && (member.advertise ?? `${member.host}:${member.port}`);
   const details = [address, process?.pid && `PID ${process.pid}`, ...member?.tags ?? []];
 
   return (

@@ -1,0 +1,26 @@
+/// Tracks the core messages for one other node that are dropped because it does not respond.
+struct RouteOverflow {
+    /// The most bytes of interest changes that are queued behind a frozen node's full connection.
+    static let interestBytesMax = 16 << 20
+
+    private var dropped: UInt64 = 0
+    private var interestBytes = 0
+
+    /// Counts a dropped message, and returns whether it is the first since ``end()``.
+    mutating func drop() -> Bool {
+        dropped += 1
+        return dropped == 1
+    }
+
+    /// Counts queued interest changes, and returns whether they are still within their limit.
+    mutating func queueInterest(bytes: Int) -> Bool {
+        interestBytes += bytes
+        return interestBytes <= Self.interestBytesMax
+    }
+
+    /// Starts over, and returns the number of dropped messages.
+    mutating func end() -> UInt64 {
+        defer { self = RouteOverflow() }
+        return dropped
+    }
+}

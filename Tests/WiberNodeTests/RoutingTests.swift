@@ -1,0 +1,179 @@
+import Testing
+import WiberBase
+import WiberWire
+
+@testable import WiberNode
+
+@Suite("Routing of NATS messages between nodes")
+struct RoutingTests {
+    private let lab = NodeLab.news()
+
+    private func client(_ place: Int, _ commands: String = "") -> LabClient {
+        let client = lab.connect(to: place)
+        let connect = "CONNECT {\"headers\":true,\"no_responders\":true}\r\n"
+        lab.send(client, Array((connect + commands).utf8))
+        return client
+    }
+
+    private func workers(_ count: Int, at place: Int) -> [LabClient] {
+        defer { lab.run(for: .milliseconds(100)) }
+        return (0..<count).map { _ in client(place, "SUB jobs pool 1\r\n") }
+    }
+
+    private func publish(_ count: Int, from client: LabClient) {
+        lab.send(client, Array(String(repeating: "PUB jobs 1\r\nx\r\n", count: count).utf8))
+        lab.run(for: .milliseconds(20))
+    }
+
+    /// Publishes 200 messages per worker, and expects each worker to get about that many.
+    private func expectEqualShares(_ workers: [LabClient], from place: Int) {
+        let before = workers.map(\.messages.count)
+        publish(200 * workers.count, from: client(place))
+        let shares = zip(workers, before).map { $0.messages.count - $1 }
+        #expect(shares.reduce(0, +) == 200 * workers.count)
+        #expect(shares.allSatisfy { (140...260).contains($0) }, "\(shares)")
+    }
+
+    /// Reports that the connection from the first node to another is full, or has space again.
+    private func setWritable(_ isWritable: Bool, towards place: Int) throws {
+        let lane = try #require(lab.machines[0].core?.peers[place].openLane)
+        lab.handle(0, .writable(lane, isWritable))
+    }
+
+    private var stalledCount: Int { lab.machines[0].core?.nats.stalled.count ?? -1 }
+
+    @Test(arguments: 0...2)
+    func `every worker gets an equal share, wherever the publisher is`(place: Int) {
+        expectEqualShares(workers(2, at: 0) + workers(12, at: 1), from: place)
+    }
+
+    @Test func `shares follow workers that unsubscribe, disconnect and reach their maximum`() {
+        let all = workers(1, at: 0) + workers(6, at: 1)
+        lab.send(all[3], Array("UNSUB 1\r\n".utf8))
+        lab.send(all[4], Array("UNSUB 1 1\r\n".utf8))
+        lab.disconnect(all[5])
+        lab.disconnect(all[6])
+        lab.run(for: .milliseconds(100))
+        publish(100, from: client(2))
+        #expect(all[4].messages.count == 1)
+        expectEqualShares(Array(all[...2]), from: 2)
+    }
+
+    @Test func `workers are counted once when nodes reconnect while they subscribe`() {
+        var all = workers(1, at: 0)
+        lab.resetLinks(between: 1, 2)
+        for _ in 0..<5 { all.append(client(1, "SUB jobs pool 1\r\n")) }
+        let busy = client(1)
+        for number in 0..<1_000 {
+            lab.send(busy, Array("SUB other pool \(number)\r\n".utf8))
+            lab.run(for: lab.microseconds(50...150))
+        }
+        lab.run(for: .seconds(1))
+        #expect(lab.machines[2].core?.nats.listenerCount == 1_006)
+        expectEqualShares(all, from: 2)
+    }
+
+    @Test(arguments: [false, true])
+    func `workers on a frozen or dead node get no share`(isKilled: Bool) {
+        let healthy = workers(1, at: 0) + workers(3, at: 1)
+        _ = workers(8, at: 2)
+        if isKilled { lab.kill(2) } else { lab.isolate(2) }
+        lab.run(for: .milliseconds(600))
+        expectEqualShares(healthy, from: 0)
+    }
+
+    @Test func `a frozen node loses its messages and stalls nobody`() throws {
+        let (healthy, frozen) = (client(1, "SUB jobs 1\r\n"), client(2, "SUB jobs 1\r\n"))
+        let publisher = client(0)
+        lab.run(for: .milliseconds(100))
+        lab.isolate(2)
+        try setWritable(false, towards: 2)
+        publish(1, from: publisher)
+        #expect(lab.run(within: .milliseconds(600)) { stalledCount == 0 })
+        lab.send(publisher, Array("SUB more 1\r\n".utf8))
+        publish(10, from: publisher)
+        #expect(stalledCount == 0 && healthy.messages.count == 11)
+        #expect(lab.counters(0).natsRoutedLost == 10)
+        #expect(lab.story.count { $0.contains("dropping core messages") } == 1)
+        lab.heal()
+        try setWritable(true, towards: 2)
+        #expect(lab.run { lab.story.contains { $0.contains("again node=n3 dropped=10") } })
+        publish(1, from: publisher)
+        #expect(frozen.messages.count == 2)
+    }
+
+    @Test func `a slow node that sends heartbeats loses nothing`() throws {
+        let (slow, publisher) = (client(2, "SUB jobs 1\r\n"), client(0))
+        lab.run(for: .milliseconds(100))
+        try setWritable(false, towards: 2)
+        publish(10, from: publisher)
+        lab.run(for: .seconds(2))
+        #expect(stalledCount == 1)
+        try setWritable(true, towards: 2)
+        #expect(stalledCount == 0 && slow.messages.count == 10)
+        #expect(lab.counters(0).natsRoutedLost == 0)
+    }
+
+    @Test(arguments: [false, true])
+    func `an unknown outcome gets no reply, and a later publish gets 10008`(isLeader: Bool) throws {
+        let leader = try #require(lab.leader("news"))
+        let place = isLeader ? leader : (leader + 1) % 3
+        let client = lab.natsClient(place)
+        #expect(lab.publish(client, "news").contains("\"seq\":1"))
+        lab.isolate(place)
+        lab.begin(client, "news", [])
+        lab.run(for: .seconds(12))
+        #expect(client.messages.count == 1 && lab.machines[place].core?.owesNATSReplies == false)
+        #expect(lab.publish(client, "news").contains("\"err_code\":10008"))
+    }
+
+    @Test func `a node without a replica does not forward to a frozen leader`() throws {
+        var options = NodeLab.Options()
+        options.topics = [TopicConfiguration(name: "alone", replicas: 1)]
+        let lab = NodeLab(options)
+        #expect(lab.run { lab.isSettled("alone") })
+        let holder = try #require(lab.replicas("alone").first)
+        let client = lab.natsClient((holder + 1) % 3)
+        #expect(lab.publish(client, "alone").contains("\"seq\":1"))
+        lab.isolate(holder)
+        lab.run(for: .seconds(1))
+        #expect(lab.publish(client, "alone").contains("\"err_code\":10008"))
+    }
+
+    @Test(arguments: [false, true])
+    func `a node that restarts without a majority answers 10008`(isWiped: Bool) {
+        for place in 0..<3 { lab.kill(place) }
+        if isWiped { lab.wipe(0) }
+        lab.start(0)
+        let asking = client(0, "SUB inbox 1\r\nPUB news.eu inbox 1\r\nx\r\n")
+        #expect(lab.run { asking.replies.contains { $0.contains("\"err_code\":10008") } })
+        #expect(!asking.replies.contains { $0.contains("NATS/1.0 503") })
+        #expect(lab.ask(node: 0, "PUB news.eu x").first?.hasPrefix("ERR NO_LEADER") == true)
+        lab.send(asking, Array("PUB nobody inbox 1\r\nx\r\n".utf8))
+        #expect(lab.run { asking.replies.contains { $0.contains("NATS/1.0 503") } })
+    }
+
+    @Test func `errors other than a missing leader have their own codes`() {
+        let codes: [(LineErrorCode, String)] = [
+            (.limit, "10023"), (.restoring, "10118"), (.noTopic, "10059"), (.noLeader, "10008"),
+        ]
+        for (code, number) in codes {
+            var bytes: [UInt8] = []
+            NATSWriter.refusal("news", code, "", into: &bytes)
+            #expect(String(decoding: bytes, as: UTF8.self).contains("\"err_code\":\(number)"))
+        }
+    }
+
+    @Test func `an advertised address has an optional port`() {
+        let valid = [
+            "a.example": "a.example:7", "a:80": "a:80", "::1": "[::1]:7", "[::1]": "[::1]:7",
+            "[::1]:80": "[::1]:80",
+        ]
+        for (text, expected) in valid {
+            #expect(HostPort(text, defaultPort: 7)?.description == expected)
+        }
+        for text in ["", ":80", "a:", "a:0", "a:65536", "http://a", "a\r\nb", "[", "[]", "[::1"] {
+            #expect(HostPort(text, defaultPort: 7) == nil, "\(text)")
+        }
+    }
+}

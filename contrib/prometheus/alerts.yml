@@ -116,6 +116,13 @@ groups:
           summary: "{{ $labels.instance }} cannot repair a corrupt replica."
           description: "The replica is out of service. Check that the other replicas are up."
 
+      - alert: WiberCommittedEntriesLost
+        expr: wiber_replicas_diverged > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has committed entries that their leader has lost."
+          description: "Save them with `wiber data export`. The node's /healthz names the topic."
+
       - alert: WiberArchiveFailing
         expr: rate(wiber_archive_failures_total[5m]) > 0
         for: 15m

@@ -325,3 +325,17 @@ tests:
             exp_annotations:
               summary: "Topics with timestamps in the future: 2."
               description: "A wrong clock assigned the timestamps. Run `wiber time`."
+
+  - name: a diverged replica alerts at once
+    interval: 1m
+    input_series:
+      - series: 'wiber_replicas_diverged{job="wiber",instance="a:8222"}'
+        values: 0 1
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: WiberCommittedEntriesLost
+        exp_alerts:
+          - exp_labels: { severity: critical, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "a:8222 has committed entries that their leader has lost."
+              description: "Save them with `wiber data export`. The node's /healthz names the topic."

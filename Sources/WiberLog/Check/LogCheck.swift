@@ -89,6 +89,7 @@ public struct LogCheck {
             report.files += scan.files.count
             let chain = try scan.chain()
             report.add(scan.damages, .replicas)
+            report.add(scan.mark?.badCopies ?? [], .start)
             try replay.run(chain, on: disk)
             if let torn = chain.tornTail {
                 report.notes.append("the write of \(torn) was interrupted")

@@ -36,6 +36,11 @@ public struct LogRepair {
         guard slots.damages.isEmpty else { return }
         do throws(DiskError) {
             for step in slots.repairSteps { try step.run(on: disk) }
+            let mark = try DurableMark.Stored(disk)
+            if let batch = mark.batch, !mark.badCopies.isEmpty {
+                _ = try DurableMark(starting: batch, on: disk)
+                report.repaired += mark.badCopies.map(\.description)
+            }
         } catch {
             throw .disk(error)
         }

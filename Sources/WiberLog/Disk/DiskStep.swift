@@ -22,6 +22,7 @@ enum DiskStep: Sendable {
     case removeDirectory(path: String)
     case syncAll
     case quarantine(path: String, offset: Int, count: Int)
+    case quarantineBytes(path: String, offset: Int, [UInt8])
     /// Writes zeros over a part of a file, as far as it is there.
     case overwrite(path: String, range: Range<Int>)
     case truncate(path: String, size: Int)
@@ -66,12 +67,9 @@ enum DiskStep: Sendable {
         case .syncAll: try disk.syncAll()
         case .overwrite(let path, let range): try disk.overwrite(path, range)
         case .quarantine(let path, let offset, let count):
-            do throws(DiskError) {
-                try Quarantine.keep(path, at: offset, count: count, on: disk)
-            } catch {
-                // A full disk must not keep a repair from being made.
-                guard error.isNoSpace else { throw error }
-            }
+            try Quarantine.keep(path, at: offset, count: count, on: disk)
+        case .quarantineBytes(let path, let offset, let bytes):
+            try Quarantine.keep(bytes, from: path, at: offset, on: disk)
         }
     }
 

@@ -64,6 +64,10 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
         case .wrongNode(let found, let expected):
             "The data directory belongs to node \(found), not to \(expected). Use the"
                 + " directory of \(expected), or start node \(found)."
+        case .unknownFormat(let version, _) where version < Superblock.formatVersion:
+            "The data directory has format \(version), which was never released. This binary"
+                + " needs format \(Superblock.formatVersion). Start with an empty directory. To"
+                + " keep the messages, run `wiber backup` with the old binary first."
         case .unknownFormat(let version, let writer):
             "The data directory has format \(version), but this binary supports formats only"
                 + " up to \(Superblock.formatVersion). Use the release that wrote it"

@@ -41,10 +41,14 @@ extension LogOpening {
         ]
         steps.append(.create(path: temporary))
         steps += Superblock.steps([(0, superblock)], path: temporary)
-        try attempt { () throws(DiskError) in
+        let mark = try attempt { () throws(DiskError) in
             for step in steps { try step.run(on: disk) }
+            // An interrupted creation may have left one.
+            if try disk.size(DurableMark.path) != nil { try disk.remove(DurableMark.path) }
+            let mark = try DurableMark(starting: header.sequence, on: disk)
             try disk.rename(temporary, to: Superblock.path)
             if !Mutant.renameNotSynced.isOn { try disk.syncDirectory("") }
+            return mark
         }
         let wal = WriteAheadLog(
             salt: superblock.salt,
@@ -53,7 +57,8 @@ extension LogOpening {
             header: batch.header,
             free: [],
             lastNumber: 1,
-            slots: []
+            slots: [],
+            mark: mark
         )
         return finish(superblock, wal)
     }

@@ -90,6 +90,7 @@ struct LogOpening {
         recovery.tornTail = chain.tornTail
         recovery.impairedBy = damages
         recovery.repairs += damages.map { "\($0) (kept in quarantine)" }
+        recovery.repairs += scan.mark?.badCopies.map(\.description) ?? []
         damages = []
         for (slot, hard) in slots {
             do throws(LogError) {
@@ -108,6 +109,9 @@ struct LogOpening {
             )
         }
         guard damages.isEmpty else { throw .damaged(damages) }
+        for place in groups.indices {
+            groups[place].recordedCommit = replay.commits[groups[place].id] ?? .zero
+        }
         var found = FoundLog(files: scan.files, badFiles: scan.badFiles, chain: chain)
         found.quarantine = scan.damages.compactMap { damage in
             damage.offset.map {
@@ -245,18 +249,19 @@ struct LogOpening {
         _ continuation: WALContinuation,
         _ superblock: Superblock
     ) throws(LogError) -> WriteAheadLog {
-        try attempt { () throws(DiskError) in
-            try continuation.syncLastBatch(on: disk)
+        let mark = try attempt { () throws(DiskError) in
+            let mark = try continuation.syncLastBatch(on: disk)
             for step in Superblock.steps([(0, superblock)], path: Superblock.path) {
                 try step.run(on: disk)
             }
+            return mark
         }
         recovery.isContinuedInPlace = true
         recovery.rewrittenBytes = 0
         append(continuation.generation)
         let slots = groups.indices.filter { !tails[$0].rows.isEmpty }
         let voided = groups.map(\.hard.voided).max() ?? 0
-        return continuation.log(superblock, slots: slots, voided: voided)
+        return continuation.log(superblock, slots: slots, voided: voided, mark: mark)
     }
 
     /// Cuts a group's segments.
@@ -306,11 +311,14 @@ struct LogOpening {
             oldestGeneration: generation,
             previousChecksum: chain.batches.last?.header.checksum ?? 0
         )
-        let batch = Batch(header, rows.flatMap { $0 }, salt: superblock.salt)
+        let commits = groups.filter { $0.recordedCommit.index > $0.last.index }.map {
+            BatchRow.mark(RecordHeader(committed: $0.recordedCommit, $0.id))
+        }
+        let batch = Batch(header, rows.flatMap { $0 } + commits, salt: superblock.salt)
         let (file, steps) = fresh(batch, log.files, chain, superblock)
         superblock.walFileCount = max(superblock.walFileCount, file.number)
         let block = superblock
-        try attempt { () throws(DiskError) in
+        let mark = try attempt { () throws(DiskError) in
             for step in steps { try step.run(on: disk) }
             try DiskStep.batch(path: file.path, offset: WALFile.firstOffset, batch).run(on: disk)
             if !Mutant.cacheTrusted.isOn { try disk.sync(file.path) }
@@ -318,6 +326,7 @@ struct LogOpening {
             for step in Superblock.steps([(0, block)], path: Superblock.path) {
                 try step.run(on: disk)
             }
+            return try DurableMark(starting: header.sequence, on: disk)
         }
         append(generation)
         return WriteAheadLog(
@@ -327,7 +336,8 @@ struct LogOpening {
             header: batch.header,
             free: log.files.filter { $0 != file },
             lastNumber: superblock.walFileCount,
-            slots: groups.indices.filter { !rows[$0].isEmpty }
+            slots: groups.indices.filter { !rows[$0].isEmpty },
+            mark: mark
         )
     }
 

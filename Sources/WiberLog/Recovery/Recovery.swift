@@ -46,6 +46,17 @@ public struct Recovery: Sendable {
         public var segmentEnd: LogIndex
         /// The newest configuration chunk at or below ``segmentEnd``, if there is one, and all above.
         public var configurations: [Chunk]
+
+        /// Set if the hard state is older than the log, because the disk lost writes to `hard`.
+        ///
+        /// The node may then have forgotten a vote, and must not use the group.
+        public var staleHardState: LogError? {
+            guard last.term > term else { return nil }
+            let what =
+                "the disk has lost synced writes: group \(id) has term \(term), but its log has"
+                + " entries of term \(last.term)"
+            return .damaged([Damage(path: HardSlot.path, what: what)])
+        }
     }
 
     /// All groups ever opened here, by id, but those that are impaired or were

@@ -28,11 +28,11 @@ struct WALContinuation {
     /// Files are released oldest first, so every file is kept until those entries are in segments.
     var generation: UInt64 { used[0].generation }
 
-    /// Writes the last batch again with the same bytes, and syncs it.
+    /// Writes the last batch again with the same bytes, syncs it and marks it as durable.
     ///
     /// It is the only batch that may exist in the page cache alone. A sync would not be enough,
     /// because a sync that failed earlier leaves its pages marked as clean.
-    func syncLastBatch(on disk: any Disk) throws(DiskError) {
+    func syncLastBatch(on disk: any Disk) throws(DiskError) -> DurableMark {
         let end = last.offset + last.header.paddedLength
         // A torn batch behind it proves that it was synced.
         let start = last.header.sequence <= chain.durable ? end : last.offset
@@ -42,13 +42,19 @@ struct WALContinuation {
             try disk.write(last.file.path, at: offset, bytes)
         }
         if !Mutant.cacheTrusted.isOn { try disk.sync(last.file.path) }
+        return try DurableMark(starting: last.header.sequence, on: disk)
     }
 
     /// The log that continues behind the last batch.
     ///
     /// `slots` are the groups that have recovered entries. `voided` is the highest batch sequence
     /// that a hard state declares void.
-    func log(_ superblock: Superblock, slots: [Int], voided: UInt64) -> WriteAheadLog {
+    func log(
+        _ superblock: Superblock,
+        slots: [Int],
+        voided: UInt64,
+        mark: DurableMark
+    ) -> WriteAheadLog {
         var used = used
         used[0].slots = slots
         var wal = WriteAheadLog(
@@ -58,7 +64,8 @@ struct WALContinuation {
             header: last.header,
             free: files.filter { file in !used.contains { $0.file == file } },
             lastNumber: superblock.walFileCount,
-            slots: used.count == 1 ? slots : []
+            slots: used.count == 1 ? slots : [],
+            mark: mark
         )
         wal.resume(
             full: Array(used.dropLast()),

@@ -37,6 +37,8 @@ struct WALReplay {
     /// By group: where its log begins, if it has lost its front.
     private let starts: [GroupID: LogIndex]
     private(set) var tails: [GroupID: Tail] = [:]
+    /// The last committed entry that the log recorded for each group.
+    private(set) var commits: [GroupID: EntryID] = [:]
     private(set) var damages: [Damage] = []
     private(set) var entryCount = 0
     /// The bytes that were damaged, for quarantine.
@@ -93,6 +95,11 @@ struct WALReplay {
 
     private mutating func add(_ row: BatchRow, _ found: WALScan.Found) {
         if let end = voided[row.group], found.header.sequence <= end { return }
+        if case .mark(let header) = row, header.kind == .committed {
+            guard header.index > commits[row.group]?.index ?? .zero else { return }
+            commits[row.group] = EntryID(index: header.index, term: header.term)
+            return
+        }
         var tail = tails.removeValue(forKey: row.group) ?? newTail
         switch row {
         case .entry: addEntry(row, &tail, found)
@@ -101,6 +108,7 @@ struct WALReplay {
             case .entry, .hole: addEntry(row, &tail, found)
             case .suspect: tail = Tail(isSuspect: true)
             case .trusted: tail.isSuspect = tail.isBroken
+            case .committed: break
             }
         }
         tails[row.group] = tail

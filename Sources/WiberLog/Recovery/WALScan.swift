@@ -3,9 +3,9 @@ import WiberBase
 /// Finds the batches of the write-ahead log, and decides which of them count.
 ///
 /// Every block of every file is looked at, so that a damaged batch is never taken for the end: the
-/// last batch alone may be cut, and only if no header anywhere says that it was durable
-/// (docs/invariants.md, "Torn writes"). Anything else that is missing is a *gap*, which makes every
-/// group suspect.
+/// last batch alone may be cut, and only if neither a header nor the ``DurableMark`` says that it
+/// was durable (docs/invariants.md, "Torn writes"). Anything else that is missing is a *gap*, which
+/// makes every group suspect.
 struct WALScan {
     /// A batch header that is intact, and where it is.
     struct Found {
@@ -57,6 +57,9 @@ struct WALScan {
     private var found: [Found] = []
     /// Whether the batch that was durable last is known.
     private var isEndKnown = true
+    private(set) var mark: DurableMark.Stored?
+    /// The batch that the durable mark names, or `nil` if the mark is damaged.
+    private var marked: UInt64? { mark?.batch }
 
     init(_ disk: any Disk, salt: UInt32, fileCount: UInt64) {
         self.disk = disk
@@ -73,6 +76,7 @@ struct WALScan {
             return
         }
         for number in 1...fileCount { try scan(number) }
+        mark = try DurableMark.Stored(disk)
     }
 
     private mutating func scan(_ number: UInt64) throws(DiskError) {
@@ -114,21 +118,38 @@ struct WALScan {
         if Mutant.rotCutAsTorn.isOn { cutAtRot() }
         guard let top = found.last else {
             damages.append(Damage(path: WALFile.directory, what: "no batch is intact"))
-            return Chain(items: [.gap], durable: 0, generationMax: 0, sequenceMax: 0)
+            return Chain(items: [.gap], durable: 0, generationMax: 0, sequenceMax: marked ?? 0)
         }
         var chain = Chain(
             durable: top.header.durable,
             generationMax: found.reduce(0) { max($0, $1.header.generation) },
-            sequenceMax: top.header.sequence
+            sequenceMax: max(top.header.sequence, marked ?? 0)
         )
+        checkEnd(top)
         let last = try last(top, &chain)
         if let last { try collect(through: last, into: &chain) }
-        if chain.tornTail == nil, let last {
+        if chain.tornTail == nil, isEndKnown, let last {
             chain.tornTail = try tornHeader(after: found[last])
         }
         if !isEndKnown || !badFiles.isEmpty { chain.items.append(.gap) }
         noteLive(last.map { found[$0] } ?? top, &chain)
         return chain
+    }
+
+    /// Compares the end of the log with the durable mark (docs/invariants.md, "Durable mark").
+    private mutating func checkEnd(_ top: Found) {
+        guard let marked else {
+            isEndKnown = false
+            let what = "the record of how far the log was synced is missing or damaged"
+            return damages.append(Damage(path: DurableMark.path, what: what))
+        }
+        guard top.header.sequence < marked else { return }
+        isEndKnown = false
+        let what =
+            "the disk has lost synced writes: the log ends at batch \(top.header.sequence), but"
+            + " batch \(marked) had been synced"
+        let end = top.offset + top.header.paddedLength
+        damages.append(Damage(path: top.file.path, offset: end, what: what))
     }
 
     /// A header that is there twice was written to a wrong place once, where its batch is not.
@@ -156,9 +177,10 @@ struct WALScan {
         }
     }
 
-    /// Where the last batch that counts is: the top one if it is complete; else the one before,
-    /// which was durable when the top one was written, in whatever state it is now.
+    /// Where the last batch that counts is: the top one if it is complete or marked as durable;
+    /// else the one before, which was durable when the top one was written.
     private mutating func last(_ top: Found, _ chain: inout Chain) throws(DiskError) -> Int? {
+        if top.header.sequence <= marked ?? 0 { return found.count - 1 }
         if try isComplete(top) { return found.count - 1 }
         chain.tornTail = Self.describe(top.header.sequence, top.file, top.offset)
         if let before = predecessor(of: top, before: found.count) { return before }

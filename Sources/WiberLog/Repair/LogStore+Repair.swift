@@ -9,8 +9,11 @@ struct PendingRepair: Sendable {
     var bytes: [UInt8]
     /// The file that goes aside first.
     var replacing: String?
+    /// Whether the bytes are entries to keep in quarantine. `offset` is then their first index.
+    var isQuarantineOnly = false
 
     var steps: [DiskStep] {
+        if isQuarantineOnly { return [.quarantineBytes(path: path, offset: offset, bytes)] }
         let steps = Self.steps(path: path, offset: offset, bytes: bytes)
         guard let replacing else { return steps }
         return [.setAside(path: replacing)] + steps
@@ -163,7 +166,8 @@ extension LogStore {
         var bytes = 0
         while bytes < options.flushTarget, let repair = repairs.popFirst() {
             tokens.append(repair.token)
-            guard end(of: repair.path, groups[repair.slot].id) != nil else { continue }
+            let group = groups[repair.slot].id
+            guard repair.isQuarantineOnly || end(of: repair.path, group) != nil else { continue }
             steps += repair.steps
             bytes += repair.bytes.count
         }

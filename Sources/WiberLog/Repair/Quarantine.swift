@@ -19,8 +19,30 @@ enum Quarantine {
         on disk: any Disk
     ) throws(DiskError) {
         guard let bytes = readable(path, at: offset, count: count, on: disk) else { return }
+        try keep(bytes, from: path, at: offset, on: disk)
+    }
+
+    /// Keeps bytes, unless the quarantine or the disk is full.
+    static func keep(
+        _ bytes: [UInt8],
+        from path: String,
+        at offset: Int,
+        on disk: any Disk
+    ) throws(DiskError) {
+        do throws(DiskError) {
+            try add(Array("\(path) \(offset) \(bytes.count)\n".utf8), bytes, on: disk)
+        } catch {
+            // A full disk must not prevent the repair.
+            guard error.isNoSpace else { throw error }
+        }
+    }
+
+    private static func add(_ line: [UInt8], _ bytes: [UInt8], on disk: any Disk) throws(DiskError)
+    {
         let names = try disk.list(directory)
-        guard names.count < filesMax, try size(names, on: disk) + count <= bytesMax else { return }
+        guard names.count < filesMax, try size(names, on: disk) + bytes.count <= bytesMax else {
+            return
+        }
         let last = names.compactMap { UInt64($0.prefix { $0 != "." }) }.max() ?? 0
         guard last < 1 << 40 else { return }
         let digits = String(last + 1)
@@ -29,7 +51,7 @@ enum Quarantine {
             + digits + ".bad"
         try disk.makeDirectory(directory)
         try disk.create(file)
-        try disk.write(file, at: 0, Array("\(path) \(offset) \(bytes.count)\n".utf8) + bytes)
+        try disk.write(file, at: 0, line + bytes)
         try disk.sync(file)
         try disk.syncDirectory(directory)
         try disk.syncDirectory("")

@@ -4,8 +4,7 @@ public import WiberBase
 ///
 ///     byte  size  field
 ///     0     16    see ``SlotRecord``; magic "WSB1"
-///     16    8     format         1 below feature level 2, else 2; what a binary that knows nothing of
-///                                levels looks at
+///     16    8     format         the version of the whole directory
 ///     24    16    clusterID      zero until the node is part of a cluster
 ///     40    16    storeID        drawn when the directory was made
 ///     56    16    bootID         of the machine when the directory was last opened
@@ -19,8 +18,8 @@ public import WiberBase
 ///
 /// Up to here it stays as it is in all formats, so that any release can say which one is needed.
 public struct Superblock: Equatable, Sendable {
-    /// The newest version that this code writes and reads.
-    public static let formatVersion: UInt64 = 2
+    /// The only version that this code writes and reads.
+    public static let formatVersion: UInt64 = 3
     static let path = "super"
 
     /// Counts the changes of this block.
@@ -49,7 +48,7 @@ extension Superblock: SlotRecord {
     static let slotSize = 4_096
 
     func encodeFields(into bytes: inout [UInt8]) {
-        bytes.appendInteger(UInt64(level > .base ? 2 : 1))
+        bytes.appendInteger(Self.formatVersion)
         for id in [clusterID, storeID, bootID] {
             bytes.appendInteger(id.high)
             bytes.appendInteger(id.low)
@@ -67,7 +66,7 @@ extension Superblock: SlotRecord {
         generation: UInt64
     ) throws(CodecError) -> Superblock {
         let format = try reader.integer(UInt64.self)
-        guard (1...formatVersion).contains(format) else {
+        guard format == formatVersion else {
             throw .invalid(field: "format", value: format)
         }
         return try decodeLayout(&reader, generation: generation)

@@ -54,6 +54,11 @@ struct GroupLog: Sendable {
     var eraseThrough = LogIndex.zero
     /// Bytes of segments that are still there though it was removed.
     var leftBytes = 0
+    /// The last committed entry that the write-ahead log recorded before this process started.
+    var recordedCommit = EntryID.zero
+    /// Whether the group is listed in ``WriteAheadLog/unrecordedCommits``.
+    var isCommitUnrecorded = false
+    var divergence: Divergence?
 
     init(number: Int, slot: GroupSlot, hard: HardSlot) {
         self.number = number
@@ -79,6 +84,18 @@ struct GroupLog: Sendable {
     var firstIndex: LogIndex { base.index.next }
     var isEmpty: Bool { last.index == base.index }
     var lastHeader: ChunkHeader? { entries.isEmpty ? headerBelow : entries.last?.chunk.header }
+
+    /// The last entry of this log that any process of this node has known to be committed.
+    var knownCommit: LogIndex {
+        let isAhead = recordedCommit.index > commit
+        return isAhead && term(at: recordedCommit.index) == recordedCommit.term
+            ? recordedCommit.index : commit
+    }
+
+    /// A divergence ends with its term, because the next leader may have the entries.
+    var currentDivergence: Divergence? {
+        divergence?.term == hard.term && removal == nil ? divergence : nil
+    }
 
     /// Takes over what recovery found: segments first; each later entry is then appended.
     mutating func restore(_ segments: RecoveredSegments) {

@@ -317,13 +317,13 @@ extension LogStore {
             !parts.rows.isEmpty || isSealRequested || !wal.releasing.isEmpty || parts.hasLeft
         else { return }
         isSealRequested = false
-        let (step, generation) = wal.makeBatch(parts.rows)
+        parts.steps += wal.makeBatch(parts.rows, &groups)
+        let generation = wal.generation
         let slots = parts.records.map(\.slot) + parts.marked
         for slot in slots where groups[slot].notedGeneration != generation {
             groups[slot].notedGeneration = generation
             wal.note(slot: slot)
         }
-        parts.steps += [step, .sync(path: wal.active.file.path)]
         parts.generation = generation
         parts.hasBatch = true
     }

@@ -180,6 +180,7 @@ public struct LogStore: Sendable {
     public mutating func commit(_ group: GroupID, through index: LogIndex) {
         let slot = known(group)
         groups[slot].advance(commit: index)
+        wal.noteCommit(of: &groups[slot])
         noteFlushable(slot)
     }
 
@@ -219,6 +220,12 @@ public struct LogStore: Sendable {
     /// also while entries wait for room, and at a clean stop (docs/invariants.md, "Torn writes").
     public var needsSeal: Bool {
         !wal.isSealed && !isSealRequested && jobInFlight == nil && !Mutant.sealMissing.isOn
+    }
+
+    /// Schedules the jobs that record how far the log is durable.
+    public var durableMark: DurableMark {
+        get { wal.mark }
+        set { wal.mark = newValue }
     }
 
     /// Records with the next job that everything before it is durable.

@@ -14,7 +14,7 @@ import WiberBase
 ///     32    8     oldestGeneration  the first file that replay needs
 ///     40    4     previousChecksum  bytes 4 ..< 8 of the batch before
 ///     44    4     tableChecksum     CRC-32C of the table
-///     48    4     count             rows of the table; 0: a seal
+///     48    4     count             rows of the table
 ///     52    4     length            of header, table and payloads, in bytes
 ///     56    8     zeros
 ///     64    32·n  table             see ``RecordHeader``

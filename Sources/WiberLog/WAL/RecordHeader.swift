@@ -6,7 +6,7 @@ import WiberBase
 ///     0     8     group
 ///     8     8     index
 ///     16    8     term
-///     24    4     length    of the entry, in bytes, below the kind in the two highest bits
+///     24    4     length    of the entry, in bytes, below the kind in the three highest bits
 ///     28    4     checksum  CRC-32C of the entry
 struct RecordHeader: Equatable, Sendable {
     /// What a row stands for.
@@ -22,10 +22,12 @@ struct RecordHeader: Equatable, Sendable {
         case suspect = 2
         /// The group is suspect no more.
         case trusted = 3
+        /// The entry with this index and term is committed. The row has no payload.
+        case committed = 4
     }
 
     static let size = 32
-    private static let kindShift: UInt32 = 30
+    private static let kindShift: UInt32 = 29
 
     var kind = Kind.entry
     var group: GroupID
@@ -54,6 +56,13 @@ struct RecordHeader: Equatable, Sendable {
         term = .zero
         length = 0
         checksum = 0
+    }
+
+    /// The row that records a committed entry.
+    init(committed entry: EntryID, _ group: GroupID) {
+        self.init(.committed, group)
+        index = entry.index
+        term = entry.term
     }
 
     func encode(into bytes: inout [UInt8]) {

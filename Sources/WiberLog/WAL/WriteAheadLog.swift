@@ -37,6 +37,9 @@ struct WriteAheadLog: Sendable {
     private(set) var lastNumber: UInt64
     /// Whether the last batch is a seal.
     private(set) var isSealed = false
+    var mark: DurableMark
+    /// The slots of groups whose commit index has advanced since a batch recorded it.
+    private(set) var unrecordedCommits = RingBuffer<Int>()
 
     /// Continues after the batch of a start, which is durable (docs/invariants.md, "Page cache").
     init(
@@ -46,8 +49,10 @@ struct WriteAheadLog: Sendable {
         header: BatchHeader,
         free: [WALFile],
         lastNumber: UInt64,
-        slots: [Int]
+        slots: [Int],
+        mark: DurableMark
     ) {
+        self.mark = mark
         self.salt = salt
         self.active = Used(file: active, generation: header.generation, slots: slots)
         self.offset = offset
@@ -151,8 +156,36 @@ struct WriteAheadLog: Sendable {
         offset = WALFile.firstOffset
     }
 
-    /// Builds the next batch and says where it goes; it has room.
-    mutating func makeBatch(_ rows: [BatchRow]) -> (step: DiskStep, generation: UInt64) {
+    /// Lists a group whose commit index has advanced.
+    mutating func noteCommit(of group: inout GroupLog) {
+        guard !group.isCommitUnrecorded else { return }
+        group.isCommitUnrecorded = true
+        unrecordedCommits.append(group.number)
+    }
+
+    /// Rows that record commit indexes, as many as fit into the padding of a batch.
+    private mutating func takeCommits(
+        after rows: [BatchRow],
+        _ groups: inout [GroupLog]
+    ) -> [BatchRow] {
+        let payload = rows.reduce(0) { $0 + ($1.chunk?.bytes.count ?? 0) }
+        let length = Batch.length(records: rows.count, payload: payload)
+        let room = (WALFile.padded(length) - length) / RecordHeader.size
+        var commits: [BatchRow] = []
+        while commits.count < room, let slot = unrecordedCommits.popFirst() {
+            groups[slot].isCommitUnrecorded = false
+            let index = groups[slot].commit
+            guard index > groups[slot].synced, let term = groups[slot].term(at: index) else {
+                continue
+            }
+            let entry = EntryID(index: index, term: term)
+            commits.append(.mark(RecordHeader(committed: entry, groups[slot].id)))
+        }
+        return commits
+    }
+
+    /// Builds the next batch, which must fit, and returns the steps that make it durable.
+    mutating func makeBatch(_ rows: [BatchRow], _ groups: inout [GroupLog]) -> [DiskStep] {
         let header = BatchHeader(
             generation: active.generation,
             sequence: sequence + 1,
@@ -160,21 +193,28 @@ struct WriteAheadLog: Sendable {
             oldestGeneration: oldestGeneration,
             previousChecksum: lastChecksum
         )
-        let batch = Batch(header, rows, salt: salt)
+        let batch = Batch(header, rows + takeCommits(after: rows, &groups), salt: salt)
         invariant(hasRoom(for: batch.length), "a batch of \(batch.length) bytes at \(offset)")
-        let step = DiskStep.batch(path: active.file.path, offset: offset, batch)
+        var steps: [DiskStep] = [
+            .batch(path: active.file.path, offset: offset, batch), .sync(path: active.file.path),
+        ]
         sequence += 1
         lastChecksum = batch.header.checksum
         offset += batch.paddedLength
         isSealed = rows.isEmpty
-        return (step, active.generation)
+        // Losing a seal loses nothing, so it need not be marked.
+        if !isSealed { steps.append(DurableMark.step(after: sequence)) }
+        return steps
     }
 
     /// Notes that a group has records in the file in use.
     mutating func note(slot: Int) { active.slots.append(slot) }
 
     /// The batch that was built last is durable.
-    mutating func completeBatch() { durable = sequence }
+    mutating func completeBatch() {
+        durable = sequence
+        if !isSealed { mark.advance(to: sequence) }
+    }
 
     /// The oldest full files are needed no more; the next batch will say so.
     mutating func release(_ count: Int) {

@@ -29,6 +29,18 @@ extension ShardHost {
         }
     }
 
+    func run(_ job: MarkJob) {
+        markThread.submit { state in
+            guard state == .active else { return }
+            do throws(DiskError) {
+                try job.run(on: self.disk)
+            } catch {
+                return self.failed(error, nil) { self.run(job) }
+            }
+            self.loop.execute { self.handle(.markCompleted) }
+        }
+    }
+
     func run(_ plan: ReadPlan, token: UInt64) {
         readThread.submit { state in
             guard state == .active else { return }
@@ -73,12 +85,12 @@ extension ShardHost {
     /// (docs/invariants.md, "Write errors").
     private func failed(
         _ error: DiskError,
-        _ job: DiskJob,
+        _ job: DiskJob?,
         again: @escaping @Sendable () -> Void
     ) {
         guard error.isNoSpace else { return end(because: error) }
         loop.execute {
-            self.handle(.diskFull(job, path: error.path))
+            if let job { self.handle(.diskFull(job, path: error.path)) }
             self.loop.scheduleTask(in: Self.fullDiskRetry, again)
         }
     }

@@ -66,6 +66,7 @@ public final class ShardHost: @unchecked Sendable {
     public let clientsMax: Int
     let logThread = NIOThreadPool(numberOfThreads: 1)
     let flushThread = NIOThreadPool(numberOfThreads: 1)
+    let markThread = NIOThreadPool(numberOfThreads: 1)
     let readThread = NIOThreadPool(numberOfThreads: 1)
     let archive: ArchiveThreads?
     var connections: [ConnectionID: ConnectionHandler] = [:]
@@ -132,6 +133,7 @@ public final class ShardHost: @unchecked Sendable {
     ) async throws(ListenError) -> Ports {
         logThread.start()
         flushThread.start()
+        markThread.start()
         readThread.start()
         var ports = Ports(client: 0, peer: nil)
         if let peer { ports.peer = try await listen(peer, .peer) }
@@ -168,6 +170,7 @@ public final class ShardHost: @unchecked Sendable {
         timeout.cancel()
         try? await logThread.shutdownGracefully()
         try? await flushThread.shutdownGracefully()
+        try? await markThread.shutdownGracefully()
         try? await readThread.shutdownGracefully()
         try? await group.shutdownGracefully()
     }
@@ -269,6 +272,7 @@ public final class ShardHost: @unchecked Sendable {
         case .stopListening: stopListening()
         case .runLog(let job): run(job)
         case .runFlush(let job): run(job)
+        case .runMark(let job): run(job)
         case .runRead(let token, let plan): run(plan, token: token)
         case .runRecovery(let token, let plan): run(plan, token: token)
         case .runArchive(let token, let job): run(job, token: token)

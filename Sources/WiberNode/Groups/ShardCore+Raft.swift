@@ -234,8 +234,9 @@ extension ShardCore {
         case .timeoutNow: guard mayCampaign else { return }
         case .append, .appendResponse, .stepDown, .confirm, .confirmed: break
         }
-        if store.isOverrun, group != .meta, case .append(var request) = message,
-            store.hurry(group)
+        if case .append(var request) = message,
+            diverges(group, request, chunks)
+                || store.isOverrun && group != .meta && store.hurry(group)
         {
             // What it says of the leader still counts. Without an answer the entries come again, but not
             // before the leader's next look.
@@ -255,6 +256,19 @@ extension ShardCore {
             )
         }
         step(slot, .received(message, from: members.sender), chunks: chunks)
+    }
+
+    private func diverges(_ group: GroupID, _ request: AppendRequest, _ chunks: [Chunk]) -> Bool {
+        let found = store.checkAppend(
+            group,
+            leader: request.term,
+            previous: request.previous,
+            chunks
+        )
+        if let found, found.isNew {
+            trace(.error, "committed entries quarantined", [("why", "\(found.divergence)")])
+        }
+        return found != nil
     }
 
     /// Whether each chunk names the one before it by its checksum, the first one's in this log

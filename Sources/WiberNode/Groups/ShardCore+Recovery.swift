@@ -121,6 +121,7 @@ extension ShardCore {
             departures[id] == nil
         else { return }
         let recovered = recoveredGroups[id]
+        if let error = recovered?.staleHardState { return emit(.fatal("\(error)")) }
         let committed = max(recovered?.segmentEnd ?? .zero, groups[slot].skippedTo)
         groups[slot].applied = committed
         let seed = random.next()

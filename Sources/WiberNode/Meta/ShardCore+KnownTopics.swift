@@ -69,6 +69,14 @@ extension ShardCore {
         return holdsRequests || groups[slot].raft?.configuration.voters.count == 1
     }
 
+    /// Whether a new cluster still lacks configured topics.
+    ///
+    /// The wait is limited, because a topic may be impossible to place.
+    var isCreatingConfiguredTopics: Bool {
+        awaitsTopics && !hasConfiguredTopics
+            && time.now.since(topicsAskedAt ?? time.now) < limits.answerWait
+    }
+
     /// Whether the topics of the configuration have been made.
     private var hasConfiguredTopics: Bool {
         meta.isFormed

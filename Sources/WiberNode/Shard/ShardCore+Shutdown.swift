@@ -40,7 +40,7 @@ extension ShardCore {
                 shutdown?.isSealed = true
                 return store.seal()
             }
-            if !hasLogJob { end() }
+            if !hasLogJob, store.durableMark.isSynced { end() }
             return
         }
         shutdown?.isFarewellSaid = true

@@ -140,7 +140,7 @@ public final class ShardCore {
     var nextDialedConnection: UInt64 = 1
     var nextBeat = Instant.zero
     var nextSweep = Instant.zero
-    /// What ``sealDeadline`` was at the end of the last turn.
+    /// The time at which the next seal or durable mark is due, as of the end of the last turn.
     private(set) var sealAt = Instant.distantFuture
     /// Not later than the time at which the next node is to be dialled.
     var nextDial = Instant.zero
@@ -263,6 +263,7 @@ public final class ShardCore {
             if !store.isOutOfRoom { diskWorked(.flush) }
             repaired(job.repaired)
             continueRewrite()
+        case .markCompleted: store.durableMark.completeJob()
         case .diskFull(let job, let path): diskFull(job, path)
         case .diskSpace(let free, let size): diskSpace(free, of: size)
         case .diskResponds: diskWorked(.hung)
@@ -330,7 +331,7 @@ public final class ShardCore {
         flushRoutes()
         handOutJobs()
         flushPeers()
-        sealAt = sealDeadline
+        sealAt = min(sealDeadline, askStore { $0.durableMark.deadline })
         counters.turns += 1
         swap(&effects, &pendingEffects)
         pendingEffects.removeAll(keepingCapacity: true)
@@ -414,5 +415,6 @@ public final class ShardCore {
             hasFlushJob = true
             emit(.runFlush(job))
         }
+        if let job = store.durableMark.nextJob(at: time.now) { emit(.runMark(job)) }
     }
 }

@@ -51,6 +51,8 @@ public enum ShardEvent: Sendable {
     indirect case logCompleted(LogJob)
     /// A `.runFlush` is done.
     indirect case flushCompleted(FlushJob)
+    /// A `.runMark` is done.
+    case markCompleted
     /// A `.runLog` or `.runFlush` met a full disk; the host runs it again until it succeeds, a flush as
     /// ``ShardCore/renew(_:)`` gives it back.
     case diskFull(DiskJob, path: String)
@@ -108,6 +110,8 @@ public enum ShardEffect: Sendable {
     indirect case runLog(LogJob)
     /// Run on the flush thread, then `.flushCompleted`.
     indirect case runFlush(FlushJob)
+    /// Run on a thread of its own, again while the disk is full, then `.markCompleted`.
+    indirect case runMark(MarkJob)
     /// Run on a read thread, then `.readCompleted`.
     indirect case runRead(token: UInt64, ReadPlan)
     /// Run on a read thread, then `.recoveryCompleted`.

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberLog
 import WiberRaft
 import WiberWire
 
@@ -60,6 +61,11 @@ extension ShardCore {
                 totals.underReplicated
             ),
             ("wiber_topics_leaderless", "Topics that have no leader.", totals.leaderless),
+            (
+                "wiber_replicas_diverged",
+                "Replicas on this node with committed entries that their leader has lost.",
+                UInt64(store.divergences.count)
+            ),
         ]
         let gauges = counts.map { name, help, count in
             Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(count))

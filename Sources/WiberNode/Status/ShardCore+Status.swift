@@ -24,6 +24,7 @@ extension ShardCore {
             if configuration.onlyJoins { return "no cluster to join has been found yet" }
             return "the cluster is not formed yet: a majority of its nodes must be up"
         }
+        if let divergence = store.divergences.first { return "\(divergence)" }
         if let reason = recoveryReadiness { return reason }
         guard groups[ShardCore.metaSlot].leader != nil else {
             return "the meta group has no leader"
@@ -31,7 +32,7 @@ extension ShardCore {
         guard meta.node(selfID) != nil else {
             return "this node is joining the cluster and waiting for the meta log"
         }
-        guard areTopicsKnown else {
+        guard areTopicsKnown, !isCreatingConfiguredTopics else {
             return "this node has just started and is still syncing the topic list"
         }
         let waiting = groups.first { $0.raft != nil && $0.leader == nil }

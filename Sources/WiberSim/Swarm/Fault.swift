@@ -29,6 +29,9 @@ package struct Fault: Sendable {
         /// A node loses what it alone has acknowledged: its leader's disk hangs, the others are cut
         /// off, and come back when it is started without its newest log file. Scenarios only.
         case lostPromise
+        /// The end of a follower's write-ahead log reads as zeros, seals included, while only the
+        /// leader has the same entries. The leader is killed too.
+        case lostTail
         /// See ``World/loseFounder(until:)``. Scenarios only.
         case lostFounder
         /// The power fails as soon as a snapshot has taken the place of a log. Scenarios only.
@@ -42,7 +45,7 @@ package struct Fault: Sendable {
         var isDamage: Bool {
             switch self {
             case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise,
-                .lostFounder, .rotEverywhere, .rotAlone:
+                .lostTail, .lostFounder, .rotEverywhere, .rotAlone:
                 true
             case .kill, .crashAtEffect, .powerCut, .powerCutAll, .pause, .shutdown, .isolate,
                 .oneWay, .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync,

@@ -50,7 +50,8 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .damage:
             [
                 .rot, .rot, .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .kill, .kill,
-                .powerCut, .hungDisk, .isolate, .lostPromise, .rotEverywhere, .rotAlone,
+                .powerCut, .hungDisk, .isolate, .lostPromise, .lostTail, .lostTail, .rotEverywhere,
+                .rotAlone,
             ]
         case .leaders:
             [

@@ -61,38 +61,11 @@ extension World {
             .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync, .fullDisk,
             .unreadable, .crashLoop, .clockJump, .transfer, .move, .scratch, .drain, .purge,
             .remove,
-            .cutAtInstall, .lostPromise, .lostFounder, .rotEverywhere, .rotAlone, .addNode,
+            .cutAtInstall, .lostPromise, .lostTail, .lostFounder, .rotEverywhere, .rotAlone,
+            .addNode,
             .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota:
             break
         }
-    }
-
-    /// See ``Fault/Kind/lostPromise``.
-    func losePromise(_ fault: Fault, _ machine: Machine, _ random: inout RandomSource) {
-        let topics = settings.topics.filter { topic in
-            leader(of: topic).map { $0 != machine.place } ?? false
-        }
-        guard machine.damageCount == 0, let topic = random.pick(topics),
-            let leader = leader(of: topic)
-        else { return }
-        machines[leader].isDiskHung = true
-        let others = machines.indices.filter { $0 != leader && $0 != machine.place }
-        let links = others.flatMap { other in
-            machines.indices.filter { $0 != other }.flatMap { [(other, $0), ($0, other)] }
-        }
-        for (from, to) in links { block(from: from, to: to) }
-        after(random.draw(50_000_000...300_000_000)) { world in
-            for (from, to) in links { world.unblock(from: from, to: to) }
-            guard !world.isQuiet, let path = machine.disk.newestWAL,
-                machine.damageCount == 0, world.mayDamage(machine)
-            else { return }
-            world.kill(machine.place)
-            machine.isDamaged = true
-            machine.damageCount += 1
-            machine.disk.lose(path)
-            world.after(10_000_000) { world in world.start(machine.place) }
-        }
-        after(1_500_000_000) { $0.releaseDisk(leader) }
     }
 
     /// Where damage comes: often in what the write-ahead log got last, which could pass for a torn
@@ -103,7 +76,7 @@ extension World {
     ) -> (path: String, offset: Int)? {
         var kinds = ["wal/", "wal/", ".seg", ".seg"]
         // A node that refuses to start for good ends the story of who moves there.
-        if !settings.scenario.damagesWhatMoves { kinds += ["hard", "groups", "super"] }
+        if !settings.scenario.damagesWhatMoves { kinds += ["hard", "groups", "super", "durable"] }
         let kind = random.pick(kinds) ?? "wal/"
         if kind == "wal/", random.chance(perMille: 500), let path = disk.newestWAL,
             let written = disk.file(path)?.lastWritten, !written.isEmpty

@@ -71,7 +71,9 @@ extension World {
         case .downgrade: changeRelease(machines[place], to: LevelRange.supported.held(to: .base))
         case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe:
             damage(fault, machines[place], &random)
-        case .lostPromise: losePromise(fault, machines[place], &random)
+        case .lostPromise: LostWrites(self, victim: machines[place], &random)?.loseFile(&random)
+        case .lostTail:
+            LostWrites(self, victim: machines[place], &random)?.loseTail(fault, &random)
         case .lostFounder: loseFounder(until: now + 2_000_000_000)
         case .rotEverywhere: rotEverywhere(&random)
         case .rotAlone: rotAlone(fault, &random)
@@ -210,7 +212,7 @@ extension World {
             .transfer, .move, .scratch, .drain, .purge, .remove, .cutAtInstall, .rot, .addNode,
             .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota,
             .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise, .lostFounder,
-            .rotEverywhere, .rotAlone, .crashLoop:
+            .rotEverywhere, .rotAlone, .crashLoop, .lostTail:
             for other in others { pairs += [(place, other), (other, place)] }
         }
         for (from, to) in pairs { block(from: from, to: to) }
@@ -261,7 +263,8 @@ extension World {
             .split, .partial, .reset, .stall, .clockJump, .transfer, .move, .scratch, .drain,
             .purge, .remove, .cutAtInstall, .rot, .staleSector, .misdirected, .lostEnd, .lostFile,
             .wipe, .lostPromise, .lostFounder, .rotEverywhere, .rotAlone, .addNode, .removeNode,
-            .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota, .crashLoop:
+            .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota, .crashLoop,
+            .lostTail:
             break
         }
     }

@@ -91,6 +91,7 @@ extension World {
         case .runFlush(let job):
             trace.note(.flush, place, job.number, UInt64(job.byteCount), now)
             run(job, place)
+        case .runMark(let job): run(job, place)
         case .runRead(let token, let plan):
             trace.note(.read, place, token, 0, now)
             onMachine(place, after: diskTime(place)) { world, machine in
@@ -158,6 +159,20 @@ extension World {
             }
             machine.flushJob = nil
             world.handle(place, .flushCompleted(job))
+        }
+    }
+
+    private func run(_ job: MarkJob, _ place: Int) {
+        onMachine(place, after: diskTime(place)) { world, machine in
+            guard !machine.isDiskHung else {
+                return machine.hungJobs.append { $0.run(job, place) }
+            }
+            do throws(DiskError) {
+                try job.run(on: machine.disk)
+            } catch {
+                return world.failed(place, error, .log) { world, _ in world.run(job, place) }
+            }
+            world.handle(place, .markCompleted)
         }
     }
 

@@ -114,7 +114,8 @@ extension Story {
         let files = disk.all.filter { !$0.key.hasPrefix("quarantine/") }
         return files.keys.count == start.files.keys.count
             && start.files.allSatisfy { other, bytes in
-                other.hasPrefix("wal/") || other == path || files[other] == bytes
+                other.hasPrefix("wal/") || other == DurableMark.path || other == path
+                    || files[other] == bytes
             }
     }
 

@@ -86,6 +86,8 @@ struct Story {
         if end == .open { try telling.writeLast() }
         // The last job writes hard states first: those stay, whatever becomes of its batch.
         last.set("hard", telling.driver.disk.bytes("hard"))
+        // The process ended before it could mark the last batch.
+        telling.driver.disk.set(DurableMark.path, last.bytes(DurableMark.path))
         self.size = size
         files = Self.files(telling.driver.disk)
         whole = try Self.start(files, size)

@@ -185,8 +185,9 @@ struct RotTests {
         #expect(try LogCheck.run(disk).damages == [])
     }
 
-    @Test func `an unsealed last batch that is damaged is cut, and the start says so`() throws {
+    @Test func `a damaged last batch is cut only if it is neither sealed nor marked`() throws {
         var driver = try Self.make()
+        let oldMark = driver.disk.bytes(DurableMark.path)
         driver.append(.meta, count: 1)
         try driver.runJob()
         let path = driver.store.wal.active.file.path
@@ -196,6 +197,8 @@ struct RotTests {
             var bytes = disk.bytes(path)
             bytes[byte] ^= 4
             disk.set(path, bytes)
+            #expect(Self.open(driver, disk) == .refused, "byte \(byte - last)")
+            disk.set(DurableMark.path, oldMark)
             let (_, recovery) = try LogStore.open(
                 disk,
                 options: driver.store.options,

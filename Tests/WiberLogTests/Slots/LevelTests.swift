@@ -35,7 +35,6 @@ struct LevelTests {
     @Test func `a raised level is durable, and a release that knows less does not start`() throws {
         let disk = MemoryDisk()
         var (store, _) = try LogStore.open(disk, identity: new)
-        #expect(format(of: disk) == 1, "a release without levels may still open it")
         store.raise(to: .base)
         #expect(!store.hasUnwritten)
         store.raise(to: .software)
@@ -43,7 +42,7 @@ struct LevelTests {
         let job = try #require(next)
         try job.run(on: disk)
         #expect(store.complete(job) == [.superblock])
-        #expect(format(of: disk) == 2)
+        #expect(format(of: disk) == Superblock.formatVersion)
 
         let text = refusal(disk, old)
         #expect(text.contains("was written by wiber 0.2 at feature level 2"), "\(text)")
@@ -52,6 +51,16 @@ struct LevelTests {
         let (again, _) = try LogStore.open(disk, identity: new)
         #expect(again.superblock.level == .software)
         #expect(findings(disk) == [])
+    }
+
+    @Test func `a directory of an unreleased format is refused`() throws {
+        let disk = MemoryDisk()
+        _ = try LogStore.open(disk, identity: new)
+        var bytes = Array(disk.bytes(Superblock.path).prefix(Superblock.slotSize))
+        bytes.setInteger(UInt64(2), at: 16)
+        bytes.setInteger(CRC32C.checksum(bytes, in: 8..<bytes.count), at: 4)
+        disk.set(Superblock.path, bytes + bytes)
+        #expect(refusal(disk, new).contains("has format 2, which was never released"))
     }
 
     private func findings(_ disk: MemoryDisk) -> [String] {

@@ -25,7 +25,7 @@ struct LogStoreTests {
         #expect(next.store.lastIndex(GroupID(7)) == LogIndex(5))
     }
 
-    @Test func `in the steady state a batch is one write and one sync`() throws {
+    @Test func `in the steady state a batch is one write, one sync and an unsynced mark`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 1)
         driver.append(GroupID(7), count: 1)
         try driver.settle()
@@ -34,9 +34,9 @@ struct LogStoreTests {
         driver.append(GroupID(9), count: 1)
         driver.append(.meta, count: 1)
         try driver.runJob()
-        #expect(driver.disk.writes == before.0 + 1)
+        #expect(driver.disk.writes == before.0 + 2)
         #expect(driver.disk.syncs == before.1 + 1)
-        #expect(driver.disk.operations == before.2 + 2)
+        #expect(driver.disk.operations == before.2 + 3)
     }
 
     @Test func `committed entries move to segments and are read from there`() throws {

@@ -348,6 +348,11 @@ final class NodeLab {
                 }
                 return .flushCompleted(job)
             }
+        case .runMark(let job):
+            run(place, .log, within: options.slowestJob) { machine throws(DiskError) in
+                try job.run(on: machine.disk)
+                return .markCompleted
+            }
         case .runRead(let token, let plan):
             onMachine(place, after: microseconds(50...2_000)) { lab, machine in
                 let disk = machine.disk

@@ -1,0 +1,92 @@
+import WiberBase
+
+/// Faults in which a disk loses synced entries that only this node and one other have.
+struct LostWrites {
+    private unowned let world: World
+    private let victim: Machine
+    private let leader: Int
+    /// The links of all other machines, which must not get the entries.
+    private let links: [(from: Int, to: Int)]
+
+    /// Returns `nil` if the victim is already damaged, or if no other machine leads a topic.
+    init?(_ world: World, victim: Machine, _ random: inout RandomSource) {
+        let topics = world.settings.topics.filter { topic in
+            world.leader(of: topic).map { $0 != victim.place } ?? false
+        }
+        guard victim.damageCount == 0, let topic = random.pick(topics),
+            let leader = world.leader(of: topic)
+        else { return nil }
+        self.world = world
+        self.victim = victim
+        self.leader = leader
+        let places = world.machines.indices
+        links = places.filter { $0 != leader && $0 != victim.place }.flatMap { other in
+            places.filter { $0 != other }.flatMap { [(other, $0), ($0, other)] }
+        }
+    }
+
+    /// See ``Fault/Kind/lostPromise``.
+    func loseFile(_ random: inout RandomSource) {
+        world.machines[leader].isDiskHung = true
+        partition(for: random.draw(50_000_000...300_000_000)) {
+            guard mayDamage, let path = victim.disk.newestWAL else { return }
+            world.kill(victim.place)
+            damage { victim.disk.lose(path) }
+        }
+        world.after(1_500_000_000) { [leader] in $0.releaseDisk(leader) }
+    }
+
+    /// See ``Fault/Kind/lostTail``.
+    func loseTail(_ fault: Fault, _ random: inout RandomSource) {
+        guard let path = victim.disk.newestWAL, let file = victim.disk.file(path) else { return }
+        let start = file.lastWritten.upperBound
+        let (before, epoch) = (victim.durable.mapValues(\.through), victim.epoch)
+        let writing = random.draw(100_000_000...400_000_000)
+        // After a power cut, the guarantee covers writes older than 100 ms on a disk that syncs
+        // promptly. Only this scenario has no slow disks.
+        var cutsPower = world.settings.scenario == .damage && random.chance(perMille: 500)
+        var hasWritten = false
+        world.after(writing) { _ in hasWritten = victim.durable.mapValues(\.through) != before }
+        for step in 0...2 as ClosedRange<UInt64> {
+            world.after(writing + step * 45_000_000) { _ in
+                if victim.isDiskHung { cutsPower = false }
+            }
+        }
+        partition(for: writing + 100_000_000) {
+            guard mayDamage, hasWritten, victim.epoch == epoch else { return }
+            world.endProcess(leader, fault) { $0.kill(leader) }
+            if cutsPower { world.cutPower(victim.place) } else { world.kill(victim.place) }
+            victim.disk.file("durable")?.sync()  // The kernel writes it back.
+            damage {
+                zero(path, from: start)
+                if let newest = victim.disk.newestWAL, newest != path { zero(newest, from: 4_096) }
+            }
+        }
+    }
+
+    private var mayDamage: Bool {
+        !world.isQuiet && victim.damageCount == 0 && world.mayDamage(victim)
+    }
+
+    private func partition(for nanoseconds: UInt64, then action: @escaping () -> Void) {
+        for (from, to) in links { world.block(from: from, to: to) }
+        world.after(nanoseconds) { world in
+            for (from, to) in links { world.unblock(from: from, to: to) }
+            action()
+        }
+    }
+
+    private func damage(_ harm: () -> Void) {
+        victim.isDamaged = true
+        victim.damageCount += 1
+        world.trace.record("damaged", node: victim.name, [("file", "wal")], world.now)
+        harm()
+        world.after(10_000_000) { [victim] in $0.start(victim.place) }
+    }
+
+    private func zero(_ path: String, from offset: Int) {
+        guard let file = victim.disk.file(path), offset < file.bytes.count else { return }
+        file.sync()
+        file.corrupt(at: offset, [UInt8](repeating: 0, count: file.bytes.count - offset))
+    }
+}

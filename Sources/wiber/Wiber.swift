@@ -1,4 +1,5 @@
 import ArgumentParser
+import Glibc
 import WiberServer
 
 /// The one binary: server, client commands and tools.
@@ -53,6 +54,11 @@ struct Wiber: AsyncParsableCommand {
     static func main() async {
         do {
             let typed = Array(CommandLine.arguments.dropFirst())
+            // These two must not end a server, even before it has installed its handlers.
+            if typed.first == "serve" || typed.starts(with: ["cluster", "up"]) {
+                signal(SIGHUP, SIG_IGN)
+                signal(SIGUSR1, SIG_IGN)
+            }
             await main(try Invocation.arguments(from: typed, root: Wiber.self))
         } catch {
             Terminal.complain("wiber: \(error)")

@@ -12,7 +12,7 @@ struct NATSTests {
             TopicConfiguration(name: "news", replicas: 3),
             TopicConfiguration(name: "alone", replicas: 1),
         ]
-        options.limits.natsPendingBytes = pendingBytes
+        options.limits.clients.pendingBytes = pendingBytes
         let lab = NodeLab(options)
         #expect(lab.run { lab.isSettled("news") && lab.isSettled("alone") })
         return lab

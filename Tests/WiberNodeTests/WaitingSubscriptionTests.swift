@@ -58,7 +58,7 @@ struct WaitingSubscriptionTests {
 
     @Test func `waiting subscriptions count toward the limit of a connection`() {
         var options = NodeLab.Options()
-        options.limits.subscriptionsPerConnection = 2
+        options.limits.clients.subscriptionsPerConnection = 2
         let lab = NodeLab(options)
         #expect(lab.run { lab.ask(node: 0, "SUB a") == ["OK subscribed to a"] })
         let replies = lab.ask(node: 0, "SUB a", "SUB b", "SUB c")

@@ -31,11 +31,15 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var isDrained = false
     private var unwritableSince: NIODeadline?
     private var wasReset = false
+    private var receiveBuffer = ReceiveBuffer()
+    /// `nil` for connections between nodes, which have flow control of their own.
+    private let meter: BacklogMeter?
 
     init(host: ShardHost, connection: ConnectionID, origin: Origin) {
         self.host = host
         self.connection = connection
         self.origin = origin
+        meter = origin == .client ? BacklogMeter(host: host, connection: connection) : nil
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -51,6 +55,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let buffer = unwrapInboundIn(data)
+        host.buffers.noteReceiveBuffer(of: self, grewBy: receiveBuffer.note(buffer))
         host.outsideTurn {
             guard !self.isClosing else { return }
             buffer.withUnsafeReadableBytes { self.host.received(self.connection, $0) }
@@ -89,6 +94,19 @@ final class ConnectionHandler: ChannelInboundHandler {
     func write(_ buffer: ByteBuffer) {
         guard !isClosing, let channel else { return }
         channel.write(buffer, promise: nil)
+        meter?.add(buffer.readableBytes)
+    }
+
+    /// Writes a buffer that other connections get too, without a flush.
+    func write(_ shared: SharedBuffer) {
+        guard !isClosing, let channel else { return }
+        channel.write(shared.buffer, promise: nil)
+        meter?.add(shared)
+    }
+
+    /// Frees the buffer that the channel keeps for its next read.
+    func releaseReceiveBuffer() {
+        if let channel { receiveBuffer.release(in: channel) }
     }
 
     /// Writes and sends; `buffer` is free again afterwards, unless the socket is full.
@@ -97,12 +115,16 @@ final class ConnectionHandler: ChannelInboundHandler {
         buffer.clear(minimumCapacity: bytes.count)
         buffer.writeBytes(bytes)
         channel.writeAndFlush(buffer, promise: nil)
+        meter?.add(buffer.capacity)
+        meter?.flushed(channel)
     }
 
     /// Sends what was written.
     func flush() {
         isUnflushed = false
-        channel?.flush()
+        guard let channel else { return }
+        channel.flush()
+        meter?.flushed(channel)
     }
 
     /// Closes once what was written is out, which may take ``lastReadTime`` for a client that reads.

@@ -30,7 +30,7 @@ extension ShardHost {
             .childChannelOption(Self.tcp(TCP_KEEPCNT), value: 4)
             .childChannelOption(.allowRemoteHalfClosure, value: origin == .client)
             .childChannelOption(.writeBufferWaterMark, value: Self.clientWaterMark)
-            .childChannelOption(.recvAllocator, value: Self.receiveAllocator)
+            .childChannelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try self.accept(channel, origin) }
             }
@@ -55,11 +55,6 @@ extension ShardHost {
     private static let laneWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
         low: 4 << 20,
         high: 16 << 20
-    )
-    private static let receiveAllocator = AdaptiveRecvByteBufferAllocator(
-        minimum: 1_024,
-        initial: 4_096,
-        maximum: 256 << 10
     )
 
     private static func tcp(_ option: Int32) -> ChannelOptions.Types.SocketOption {
@@ -141,7 +136,7 @@ extension ShardHost {
             .channelOption(Self.tcp(TCP_KEEPIDLE), value: 2)
             .channelOption(Self.tcp(TCP_KEEPINTVL), value: 2)
             .channelOption(.writeBufferWaterMark, value: Self.laneWaterMark)
-            .channelOption(.recvAllocator, value: Self.receiveAllocator)
+            .channelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(

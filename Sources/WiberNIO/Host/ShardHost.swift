@@ -42,7 +42,7 @@ public final class ShardHost: @unchecked Sendable {
     }
 
     /// The most clients at a time, if the system allows as many files.
-    public static let connectionsMax = 65_536
+    public static let connectionsMax = 1_000_000
     /// How long a job that met a full disk waits until it is tried again.
     static let fullDiskRetry = TimeAmount.seconds(1)
     /// The time between two readings of the kernel's clock error.
@@ -87,8 +87,7 @@ public final class ShardHost: @unchecked Sendable {
     private var unflushed: [ConnectionHandler] = []
     /// What goes out is copied here, and the next thing after it: that memory is warm.
     private var scratch = ByteBuffer()
-    /// Buffers of what several connections get in this turn.
-    private var shared: [ObjectIdentifier: ByteBuffer] = [:]
+    let buffers = SocketBuffers()
     /// Commands that the shard has not answered.
     var commands: [UInt64: EventLoopPromise<AdminOutcome>] = [:]
     var nextCommand: UInt64 = 1
@@ -141,6 +140,7 @@ public final class ShardHost: @unchecked Sendable {
         loop.execute {
             self.watchClock()
             self.startWatchdog()
+            self.buffers.tidy(on: self)
             self.scheduleTurn()
         }
         return ports
@@ -154,6 +154,13 @@ public final class ShardHost: @unchecked Sendable {
     /// The same without haste, so that clients move first; ``stop()`` cuts it short.
     public func leave() {
         loop.execute { self.handle(.lameDuck) }
+    }
+
+    /// Replaces the limits on clients; ``clientsMax`` still caps the connections.
+    public func reload(_ limits: ClientLimits) {
+        var capped = limits
+        capped.connections = min(limits.connections, clientsMax)
+        loop.execute { [capped] in self.handle(.limitsReloaded(capped)) }
     }
 
     /// Closes every connection and ends the threads; nothing can be asked of the host after.
@@ -216,7 +223,7 @@ public final class ShardHost: @unchecked Sendable {
         core.endTurn(at: clock.time, effects: &effects)
         for effect in effects { perform(effect) }
         effects.removeAll(keepingCapacity: true)
-        if !shared.isEmpty { shared.removeAll() }
+        buffers.endTurn()
         for handler in unflushed { handler.flush() }
         unflushed.removeAll(keepingCapacity: true)
         armTimer()
@@ -265,6 +272,7 @@ public final class ShardHost: @unchecked Sendable {
         case .write(let connection, let bytes): write(bytes, to: connection)
         case .writeShared(let connection, let payload): write(payload, to: connection)
         case .close(let connection, _): close(connection)
+        case .abort(let connection): connections[connection]?.channel?.close(promise: nil)
         case .dial(let connection, let host, let port): dial(connection, host, port)
         case .setReading(let connection, let isReading):
             connections[connection]?.channel?.setOption(.autoRead, value: isReading)
@@ -297,10 +305,7 @@ public final class ShardHost: @unchecked Sendable {
     /// All connections that get a payload share one buffer, also while they cannot be written to.
     private func write(_ payload: SharedBytes, to connection: ConnectionID) {
         guard let handler = connections[connection] else { return }
-        let name = ObjectIdentifier(payload)
-        let buffer = shared[name] ?? ByteBuffer(bytes: payload.bytes)
-        shared[name] = buffer
-        handler.write(buffer)
+        handler.write(buffers.buffer(of: payload))
         markUnflushed(handler)
     }
 

@@ -215,7 +215,7 @@ extension ShardCore {
         guard case .createTopic(let topic, let nodes) = command,
             meta.group(named: topic.name) == nil
         else { return nil }
-        return refusal(ofNew: topic, on: nodes)
+        return refusal(ofAnotherTopic: topic.name) ?? refusal(ofNew: topic, on: nodes)
     }
 
     /// A command as the leader puts it into the log; `nil` if it is none that others may ask for.

@@ -5,6 +5,7 @@ struct RelayTable {
     /// All of them.
     private(set) var all: [ConnectionID: Relay] = [:]
     private var ofSession: [ConnectionID: Set<ConnectionID>] = [:]
+    private var inboxBytes: [ConnectionID: Int] = [:]
 
     var count: Int { all.count }
 
@@ -13,6 +14,11 @@ struct RelayTable {
         set {
             let before = all.removeValue(forKey: connection)
             all[connection] = newValue
+            if let session = (newValue ?? before)?.session {
+                let growth = (newValue?.inbox.count ?? 0) - (before?.inbox.count ?? 0)
+                let bytes = inboxBytes(of: session) + growth
+                inboxBytes[session] = bytes == 0 ? nil : bytes
+            }
             if let newValue {
                 if before == nil { ofSession[newValue.session, default: []].insert(connection) }
             } else if let before {
@@ -23,6 +29,9 @@ struct RelayTable {
     }
 
     func count(of session: ConnectionID) -> Int { ofSession[session]?.count ?? 0 }
+
+    /// The bytes of incomplete lines that replicas have sent for a client.
+    func inboxBytes(of session: ConnectionID) -> Int { inboxBytes[session] ?? 0 }
 
     /// The connections of a client's relays, oldest first.
     func connections(of session: ConnectionID) -> [ConnectionID] {

@@ -82,6 +82,8 @@ struct ReplyQueue {
     private(set) var requestCount = 0
     /// The bytes of publishes that wait.
     private(set) var byteCount = 0
+    /// An estimate of the memory that the waiting requests use, in bytes.
+    var memoryBytes: Int { byteCount + requestCount * 64 }
 
     /// Adds a request whose reply comes later; returns its slot.
     ///

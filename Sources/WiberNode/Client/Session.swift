@@ -61,11 +61,69 @@ final class Session {
     var isTouched = false
     /// Requests that arrived, for INFO and metrics.
     var requestCount: UInt64 = 0
+    /// The size of the `HISTORY` reply that is being assembled, in bytes.
+    var historyBytes = 0
+    let account = ClientAccount()
 
     init(connection: ConnectionID, address: String, now: Instant) {
         self.connection = connection
         self.address = address
         since = now
         lastHeard = now
+    }
+
+    /// Whether reading must pause until replies have gone out.
+    func isCongested(_ limits: ClientLimits, _ memory: ClientMemory) -> Bool {
+        unwritableSince != nil || isStalled
+            || replies.requestCount >= limits.requestsPerConnection
+            || replies.byteCount >= limits.publishBytesPerConnection
+            || out.count >= 4 << 20
+            || replies.memoryBytes >= ClientMemory.allowance && memory.throttlesPublishes
+    }
+
+    /// Measures a text-protocol client; `relayBytes` is input from replicas that answer for it.
+    func charge(
+        _ memory: ClientMemory,
+        relayBytes: Int,
+        waitingSubscriptions: Int,
+        at now: Instant
+    ) {
+        var usage = ClientUsage()
+        usage.input = inbox.isEmpty ? 0 : inbox.capacity
+        usage.output = out.count + relayBytes
+        usage.subscriptions = subscriptions.count * 128 + waitingSubscriptions * 768
+        for place in subscriptions.indices {
+            usage.subscriptions += subscriptions[place].reader?.byteCount ?? 0
+        }
+        usage.history = historyBytes
+        usage.publishes = replies.memoryBytes
+        let isPaused = !isReading || replies.requestCount > 0
+        memory.charge(account) {
+            $0.update(usage, requestCount: requestCount, isPaused: isPaused, at: now)
+        }
+    }
+
+    /// Returns the last output for a client that is disconnected to free memory.
+    ///
+    /// The error is left out while a request is unanswered. The client would take it for the reply,
+    /// and conclude that a message was not stored.
+    func shed() -> [UInt8] {
+        replies.drain(into: &out)
+        guard replies.requestCount == 0 else { return out }
+        let text =
+            "The node's client_memory is full, and this connection held too much of it"
+            + " (\(account.cause)). Reconnect, or raise client_memory."
+        LineWriter.error(.limit, text, into: &out)
+        return out
+    }
+}
+
+extension [UInt8] {
+    /// Appends to an incomplete request, without doubling the capacity beyond the longest request.
+    mutating func appendInput(_ bytes: UnsafeRawBufferPointer) {
+        let longest = LineLimits.lineLengthMax + (68 << 10)
+        let needed = count + bytes.count
+        if needed > capacity, needed <= longest, capacity * 2 > longest { reserveCapacity(longest) }
+        append(contentsOf: bytes)
     }
 }

@@ -45,7 +45,15 @@ extension ShardCore {
     /// Sends what is committed to everyone who follows the group.
     func deliver(_ slot: Int) {
         guard !groups[slot].subscribers.isEmpty else { return }
-        for connection in groups[slot].subscribers { deliver(slot, to: connection) }
+        let subscribers = groups[slot].subscribers
+        for (place, connection) in subscribers.enumerated() {
+            guard place == 0 || !clientMemory.throttlesDelivery else {
+                // The remaining subscribers come first in the next turn.
+                groups[slot].subscribers = Array(subscribers[place...] + subscribers[..<place])
+                return markDirty(slot)
+            }
+            deliver(slot, to: connection)
+        }
     }
 
     private func deliver(_ slot: Int, to connection: ConnectionID) {
@@ -181,6 +189,7 @@ extension ShardCore {
             written = out.count - before
         }
         counters.delivered += delivered
+        clientMemory.deliveredBytes += written
         if sessions[connection]?.isRelayed == true { counters.relayedDeliveries += delivered }
         next = max(reached, chunk.header.nextSequence, next.next)
         guard reader != nil else { return max(1, written) }

@@ -26,6 +26,9 @@ extension ShardCore {
                 + "Create it with `wiber topic add \(topic)`."
             return fail(connection, slot, .noTopic, text)
         }
+        if let text = refusal(ofAnotherTopic: String(decoding: name, as: UTF8.self)) {
+            return fail(connection, slot, .limit, text)
+        }
         guard pendingTopics[name] != nil || pendingTopics.count < limits.pendingTopics else {
             return fail(
                 connection,
@@ -113,23 +116,20 @@ extension ShardCore {
     func expirePendingTopics() {
         for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
             guard let pending = pendingTopics[name] else { continue }
+            let failure: (code: LineErrorCode, text: String)
             if refusesForFullDisk(ShardCore.metaSlot) {
-                pendingTopics[name] = nil
-                for (connection, slot, _) in pending.publishes {
-                    fail(connection, slot, .diskFull, diskFullText)
-                }
+                failure = (.diskFull, diskFullText)
+            } else if let text = refusal(ofAnotherTopic: String(decoding: name, as: UTF8.self)) {
+                failure = (.limit, text)
             } else if time.now.since(pending.since) > limits.leaderWait || pending.failure != nil {
-                pendingTopics[name] = nil
-                for (connection, slot, _) in pending.publishes {
-                    fail(
-                        connection,
-                        slot,
-                        .noLeader,
-                        pending.failure ?? topicLateText
-                    )
-                }
+                failure = (.noLeader, pending.failure ?? topicLateText)
             } else {
                 askForTopic(name)
+                continue
+            }
+            pendingTopics[name] = nil
+            for (connection, slot, _) in pending.publishes {
+                fail(connection, slot, failure.code, failure.text)
             }
         }
     }

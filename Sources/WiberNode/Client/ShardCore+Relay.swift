@@ -76,17 +76,17 @@ extension ShardCore {
             return fail(session, replySlot, .noLeader, unreadableText(slot))
         }
         guard let count = sessions[session]?.subscriptions.count,
-            relays.count(of: session) + count < limits.subscriptionsPerConnection
+            relays.count(of: session) + count < limits.clients.subscriptionsPerConnection
         else {
             let text =
                 "This connection has too many subscriptions and requests in progress. Wait"
                 + " for replies, or UNSUB a topic."
             return fail(session, replySlot, .limit, text)
         }
-        guard sessions.count + relays.count < limits.connections else {
+        guard sessions.count + relays.count < limits.clients.connections else {
             let text =
                 "This node has too many connections to forward the request. Connect to a"
-                + " node that has a replica of the topic, or raise `ulimit -n`."
+                + " node that has a replica of the topic, or raise max_connections and `ulimit -n`."
             return fail(session, replySlot, .limit, text)
         }
         let group = groups[slot]
@@ -110,7 +110,7 @@ extension ShardCore {
     func follow(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
         guard nats.clients[session] == nil else { return }
         guard sessions[session]?.isRelayed != true,
-            sessions.count + relays.count < limits.connections
+            sessions.count + relays.count < limits.clients.connections
         else {
             return emit(.close(session, reason: "the topic is served by another node"))
         }
@@ -212,6 +212,7 @@ extension ShardCore {
         }
         relay.inbox.removeFirst(start)
         if relays[connection] != nil { relays[connection] = relay }
+        if let session = sessions[relay.session] { charge(session) }
     }
 
     private func take(_ line: [UInt8], _ relay: inout Relay, _ connection: ConnectionID) {
@@ -373,7 +374,8 @@ extension ShardCore {
         waitingRelays.removeAll()
         for relay in waiting where sessions[relay.session] != nil {
             // Who waits for an answer has a limit of its own.
-            let isFull = relay.isAnswered && sessions.count + relays.count >= limits.connections
+            let isFull =
+                relay.isAnswered && sessions.count + relays.count >= limits.clients.connections
             let isDue = relay.nextDial <= time.now && !isFull
             if isDue { dial(relay) } else { waitingRelays.append(relay) }
         }

@@ -135,7 +135,7 @@ extension ShardCore {
     /// If not, the request is refused.
     private func admitSubscription(_ connection: ConnectionID, at replySlot: UInt64) -> Bool {
         guard let session = sessions[connection] else { return false }
-        let limit = limits.subscriptionsPerConnection
+        let limit = limits.clients.subscriptionsPerConnection
         guard session.subscriptions.count + waitingSubscriptions.count(of: connection) < limit
         else {
             let text = "A connection can subscribe to at most \(limit) topics. UNSUB one first."

@@ -5,6 +5,9 @@ import WiberWire
 /// Clients: their bytes become requests, and replies go out in the order of the requests.
 extension ShardCore {
     func openSession(_ connection: ConnectionID, _ address: String) {
+        guard sessions.count < limits.clients.connections else {
+            return refuseSession(connection, address)
+        }
         sessions[connection] = Session(connection: connection, address: address, now: time.now)
         sessions[connection]?.infoVersion = nats.infoVersion
         counters.connectionsOpened += 1
@@ -14,9 +17,10 @@ extension ShardCore {
         touch(connection)
     }
 
-    func closeSession(_ connection: ConnectionID) {
+    func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
         guard let session = sessions[connection] else { return }
-        rememberClosed(session)
+        rememberClosed(session, reason)
+        clientMemory.close(session.account)
         natsClosed(connection)
         sessions[connection] = nil
         counters.connectionsClosed += 1
@@ -47,12 +51,13 @@ extension ShardCore {
                 return
             }
         }
+        defer { charge(session) }
         if session.inbox.isEmpty, session.isReading {
             let used = parse(connection, bytes)
             guard used < bytes.count else { return }
             sessions[connection]?.inbox.append(contentsOf: bytes[used...])
         } else {
-            sessions[connection]?.inbox.append(contentsOf: bytes)
+            session.inbox.appendInput(bytes)
             parseInbox(connection)
         }
     }
@@ -79,7 +84,7 @@ extension ShardCore {
         var offset = 0
         loop: while offset < bytes.count {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
-            switch scanner.next(in: rest) {
+            switch scanner.next(in: rest, payloadMax: limits.clients.payloadBytes) {
             case .needMore: break loop
             case .skipped(let consumed): offset += consumed
             case .request(let request, let consumed):
@@ -136,10 +141,7 @@ extension ShardCore {
         2 * (LineLimits.payloadLengthMax + LineLimits.controlLengthMax)
 
     func isCongested(_ session: Session) -> Bool {
-        session.unwritableSince != nil || session.isStalled
-            || session.replies.requestCount >= limits.requestsPerConnection
-            || session.replies.byteCount >= limits.pendingBytesPerConnection
-            || session.out.count >= 4 << 20
+        session.isCongested(limits.clients, clientMemory)
     }
 
     /// Whether a client that was held back, or whose request waited, has its turn.
@@ -244,6 +246,7 @@ extension ShardCore {
                 continue
             }
             session.replies.drain(into: &session.out)
+            if session.replies.requestCount == 0 { session.historyBytes = 0 }
             if !isCongested(session), mayGoOn(session) {
                 if nats.pendingBytes < nats.turnBytes {
                     setReading(connection, true)
@@ -254,6 +257,7 @@ extension ShardCore {
                 }
             }
             flush(connection)
+            charge(session)
         }
     }
 
@@ -285,20 +289,23 @@ extension ShardCore {
 
     /// Clients that do not read, and lines that never end.
     func sweepSessions() {
+        guard nats.nextSweep <= time.now else { return }
+        nats.nextSweep = time.now + limits.clients.sweepInterval
         sweepNATS()
-        guard nextSessionSweep <= time.now else { return }
-        nextSessionSweep = time.now + .seconds(1)
         sweepRelays()
         for connection in sessions.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let session = sessions[connection] else { continue }
-            if let since = session.unwritableSince, time.now.since(since) > limits.slowReader {
+            if session.inbox.isEmpty { session.inbox = [] }  // Frees the spare capacity.
+            if let since = session.unwritableSince,
+                time.now.since(since) > limits.clients.slowReader
+            {
                 counters.slowReaders += 1
                 trace(.warning, "slow reader disconnected", [("client", session.address)])
                 emit(.close(connection, reason: "the client is not reading"))
                 sessions[connection]?.unwritableSince = time.now
             }
             if !session.inbox.isEmpty, session.isReading,
-                time.now.since(session.lastHeard) > limits.halfLine
+                time.now.since(session.lastHeard) > limits.clients.halfLine
             {
                 trace(.info, "incomplete request line timed out", [("client", session.address)])
                 reply(

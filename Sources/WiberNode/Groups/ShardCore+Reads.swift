@@ -218,7 +218,7 @@ extension ShardCore {
 
     func continueHistory(_ id: UInt64) {
         guard var job = histories[id], let group = slotOfGroup[job.group] else { return }
-        while job.left > 0 {
+        while admitHistory(id, job), job.left > 0 {
             if mayBeArchived(job.next, group), job.next < job.end {
                 return askArchive(id, job, group)
             }
@@ -238,7 +238,21 @@ extension ShardCore {
             case .end: job.end = job.next
             }
         }
-        finishHistory(id, job)
+        if histories[id] != nil { finishHistory(id, job) }
+    }
+
+    /// Charges a growing reply to its client, or fails the request if too many are in progress.
+    private func admitHistory(_ id: UInt64, _ job: HistoryJob) -> Bool {
+        guard let session = sessions[job.connection] else { return true }
+        session.historyBytes = job.writer?.byteCount ?? 0
+        charge(session)
+        guard clientMemory.refusesHistory(of: session.historyBytes) else { return true }
+        session.historyBytes = 0
+        charge(session)
+        histories[id] = nil
+        let text = "Too many large replies are in progress. Try again, or ask for fewer messages."
+        fail(job.connection, job.slot, .overloaded, text)
+        return false
     }
 
     private func finishHistory(_ id: UInt64, _ job: HistoryJob) {

@@ -203,6 +203,7 @@ extension ShardCore {
         for _ in 0..<Self.topicsAtOnce {
             guard let topic = wantedTopics.popFirst() else { return }
             namesOfWantedTopics.remove(topic.name)
+            guard refusal(ofAnotherTopic: topic.name) == nil else { continue }
             if meta.group(named: topic.name) == nil { create(topic) }
         }
     }

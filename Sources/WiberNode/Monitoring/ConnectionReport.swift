@@ -98,11 +98,55 @@ struct ConnectionReport {
     }
 }
 
+extension ConnectionReport {
+    /// Describes a text-protocol client.
+    init(_ session: Session, at time: ShardTime) {
+        self.init(
+            id: session.connection,
+            address: session.address,
+            kind: "lines",
+            start: time.wall(at: session.since),
+            lastActivity: time.wall(at: session.lastHeard),
+            uptime: time.now.since(session.since),
+            idle: time.now.since(session.lastHeard),
+            pendingBytes: session.out.count,
+            messagesIn: session.requestCount,
+            subscriptionCount: session.subscriptions.count,
+            isSlow: session.unwritableSince != nil
+        )
+    }
+
+    /// Describes a NATS client.
+    init(_ client: NATSClient, at time: ShardTime) {
+        self.init(
+            id: client.connection,
+            address: client.address,
+            kind: "nats",
+            start: time.wall(at: client.since),
+            lastActivity: time.wall(at: max(client.lastHeard, client.lastSent)),
+            uptime: time.now.since(client.since),
+            idle: time.now.since(max(client.lastHeard, client.lastSent)),
+            roundTrip: client.roundTrip,
+            pendingBytes: client.output.count,
+            messagesIn: client.messagesIn,
+            messagesOut: client.messagesOut,
+            bytesIn: client.bytesIn,
+            bytesOut: client.bytesOut,
+            subscriptionCount: client.subscriptions.count,
+            name: client.options.name,
+            language: client.options.language,
+            version: client.options.version,
+            isSlow: client.unwritableSince != nil
+        )
+    }
+}
+
 /// Why a client's connection ended, in nats-server's words where it has any.
 enum CloseReason: String {
     case clientClosed = "Client Closed"
     case pendingBytes = "Slow Consumer (Pending Bytes)"
     case writeDeadline = "Slow Consumer (Write Deadline)"
+    case clientMemory = "Client Memory Exceeded"
     case stale = "Stale Connection"
     case parseError = "Parse Error"
     case protocolViolation = "Protocol Violation"

@@ -50,43 +50,8 @@ extension ShardCore {
     }
 
     private func report(_ session: Session) -> ConnectionReport {
-        if let client = nats.clients[session.connection] { return report(client) }
-        return ConnectionReport(
-            id: session.connection,
-            address: session.address,
-            kind: "lines",
-            start: wall(of: session.since),
-            lastActivity: wall(of: session.lastHeard),
-            uptime: time.now.since(session.since),
-            idle: time.now.since(session.lastHeard),
-            pendingBytes: session.out.count,
-            messagesIn: session.requestCount,
-            subscriptionCount: session.subscriptions.count,
-            isSlow: isSlow(session)
-        )
-    }
-
-    private func report(_ client: NATSClient) -> ConnectionReport {
-        ConnectionReport(
-            id: client.connection,
-            address: client.address,
-            kind: "nats",
-            start: wall(of: client.since),
-            lastActivity: wall(of: max(client.lastHeard, client.lastSent)),
-            uptime: time.now.since(client.since),
-            idle: time.now.since(max(client.lastHeard, client.lastSent)),
-            roundTrip: client.roundTrip,
-            pendingBytes: client.output.count,
-            messagesIn: client.messagesIn,
-            messagesOut: client.messagesOut,
-            bytesIn: client.bytesIn,
-            bytesOut: client.bytesOut,
-            subscriptionCount: client.subscriptions.count,
-            name: client.options.name,
-            language: client.options.language,
-            version: client.options.version,
-            isSlow: client.unwritableSince != nil
-        )
+        nats.clients[session.connection].map { ConnectionReport($0, at: time) }
+            ?? ConnectionReport(session, at: time)
     }
 
     /// Whether the client is not reading its output.
@@ -95,9 +60,9 @@ extension ShardCore {
     }
 
     /// Remembers a connection that ends now.
-    func rememberClosed(_ session: Session) {
+    func rememberClosed(_ session: Session, _ given: CloseReason?) {
         var report = self.report(session)
-        let reason = nats.clients[session.connection]?.closeReason ?? .clientClosed
+        let reason = given ?? nats.clients[session.connection]?.closeReason ?? .clientClosed
         report.end = (at: time.wall, reason: reason.rawValue)
         report.isSlow = false
         if closedConnections.count >= Self.closedConnectionsMax { closedConnections.popFirst() }
@@ -146,10 +111,7 @@ extension ShardCore {
     }
 
     /// What the wall clock said, if it has not been set since.
-    func wall(of instant: Instant) -> Timestamp {
-        let ago = time.now.since(instant).nanoseconds
-        return Timestamp(time.wall.rawValue > ago ? time.wall.rawValue - ago : 0)
-    }
+    func wall(of instant: Instant) -> Timestamp { time.wall(at: instant) }
 
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 }

@@ -55,7 +55,7 @@ extension ShardCore {
             json.object("http_req_stats") { json in
                 for (path, count) in process.requests { json.field(path, count) }
             }
-            json.field("config_load_time", wall(of: startedAt))
+            json.field("config_load_time", wall(of: limits.reloadedAt ?? startedAt))
         }
         return json.bytes
     }
@@ -64,16 +64,23 @@ extension ShardCore {
         let own = peers.first { $0.id == selfID }?.address
         json.field("host", own?.listen ?? "")
         json.field("port", UInt64(clamping: own?.port ?? 0))
-        json.field("max_connections", process.connectionsMax)
-        json.field("ping_interval", limits.pingInterval.nanoseconds)
-        json.field("ping_max", UInt64(clamping: limits.pingsMax))
+        let connections = UInt64(clamping: limits.clients.connections)
+        json.field("max_connections", min(connections, process.connectionsMax))
+        json.field("ping_interval", limits.clients.pingInterval.nanoseconds)
+        json.field("ping_max", UInt64(clamping: limits.clients.pingsMax))
         json.field("http_host", own?.listen ?? "")
         json.field("http_port", UInt64(clamping: own?.httpPort ?? 0))
         json.field("max_control_line", UInt64(NATSLimits.controlLineMax))
-        json.field("max_payload", UInt64(LineLimits.payloadLengthMax))
-        json.field("max_pending", UInt64(clamping: limits.natsPendingBytes))
-        json.field("max_subscriptions", UInt64(clamping: limits.natsSubscriptionsPerConnection))
-        json.field("write_deadline", limits.slowReader.nanoseconds)
+        json.field("max_payload", UInt64(clamping: limits.clients.payloadBytes))
+        json.field("max_pending", UInt64(clamping: limits.clients.pendingBytes))
+        json.field(
+            "max_subscriptions",
+            UInt64(clamping: limits.clients.natsSubscriptionsPerConnection)
+        )
+        json.field("max_topics", UInt64(clamping: limits.clients.topics ?? 0))
+        json.field("client_memory", UInt64(clamping: clientMemory.limit))
+        json.field("client_memory_used", UInt64(clamping: clientMemory.used))
+        json.field("write_deadline", limits.clients.slowReader.nanoseconds)
         json.field("lame_duck_duration", configuration.lameDuck.duration.nanoseconds)
         json.object("cluster") { json in
             guard presentPeers.count > 1 else { return }

@@ -4,6 +4,7 @@ import WiberWire
 
 /// A connection that speaks NATS.
 final class NATSClient {
+    let session: Session
     let connection: ConnectionID
     let address: String
     let since: Instant
@@ -18,6 +19,8 @@ final class NATSClient {
     var outCapacity = 0
     /// By the client's own names.
     var subscriptions: [[UInt8]: SubscriptionID] = [:]
+    /// An estimate of the memory that they use, in bytes.
+    var subscriptionBytes = 0
     /// Whether the buffer towards the client is full, and since when.
     var unwritableSince: Instant?
     /// The connection ends: nothing more is read or delivered.
@@ -39,6 +42,8 @@ final class NATSClient {
     /// Which INFO it has seen.
     var infoVersion: UInt64 = 0
     var lastHeard: Instant
+    /// When it is pinged first.
+    let firstPing: Instant
     var nextPing: Instant
     /// When something was sent last.
     var lastSent: Instant
@@ -54,13 +59,15 @@ final class NATSClient {
     var bytesIn: UInt64 = 0
     var bytesOut: UInt64 = 0
 
-    init(connection: ConnectionID, address: String, now: Instant) {
-        self.connection = connection
-        self.address = address
+    init(_ session: Session, pingInterval: Instant.Span, now: Instant) {
+        self.session = session
+        connection = session.connection
+        address = session.address
         since = now
         lastHeard = now
         lastSent = now
-        nextPing = now + .seconds(2)
+        firstPing = now + min(.seconds(2), pingInterval)
+        nextPing = firstPing
     }
 
     /// Whether it may get a message that `sender` published.
@@ -68,8 +75,28 @@ final class NATSClient {
         !isClosing && (self !== sender || options.echoes)
     }
 
-    /// When it is pinged first.
-    var firstPing: Instant { since + .seconds(2) }
+    /// Measures the memory that the client uses.
+    func charge(_ memory: ClientMemory, at now: Instant) {
+        var usage = ClientUsage()
+        usage.input = inbox.capacity
+        usage.output = output.ownBytes
+        usage.shared = output.sharedBytes
+        usage.subscriptions = isClosing ? 0 : subscriptionBytes
+        usage.publishes = session.replies.memoryBytes + replyBytes
+        memory.charge(session.account) {
+            $0.update(usage, requestCount: messagesIn, isPaused: isHeld || isStalled, at: now)
+        }
+    }
+
+    /// Replaces the waiting output with the reason for disconnecting the client to free memory.
+    ///
+    /// - Returns: `false` if the client is already closing.
+    func shed() -> Bool {
+        guard !isClosing else { return false }
+        output.removeAll()
+        NATSWriter.error("Client Memory Exceeded: \(session.account.cause)", into: &output.tail)
+        return true
+    }
 
     /// How a log line names it: the client's own name, if it has one.
     var label: String { options.name.isEmpty ? address : "\(options.name) (\(address))" }

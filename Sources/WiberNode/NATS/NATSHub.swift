@@ -40,6 +40,16 @@ struct Interest: Hashable, Comparable {
     let subject: [UInt8]
     let queue: [UInt8]?
 
+    /// An estimate of the memory that a client's subscription uses, in bytes.
+    ///
+    /// A subject with a wildcard also takes a node of the trie for each of its tokens.
+    func memoryBytes(sid: [UInt8]) -> Int {
+        let hasWildcard = subject.contains { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: ">") }
+        let tokens = hasWildcard ? subject.count { $0 == UInt8(ascii: ".") } : 0
+        return 352 + 2 * subject.count + (queue.map { 128 + 2 * $0.count } ?? 0) + sid.count
+            + 128 * tokens
+    }
+
     static func < (one: Interest, other: Interest) -> Bool {
         if one.subject != other.subject {
             return one.subject.lexicographicallyPrecedes(other.subject)
@@ -86,7 +96,7 @@ struct NATSHub {
     /// Whether messages of other nodes wait for the next turn.
     var hasWaiting: Bool { routes.contains { $0.waitingBytes > 0 } }
     /// The payload of the message that is being given out, if it is large and several get it.
-    var sharedPayload: SharedBytes?
+    var sharedPayload: SharedPayload?
     /// Clients with something to send.
     var touched: [NATSClient] = []
     /// Clients that are not read from, because a lane is full, or somebody falls behind.
@@ -214,6 +224,7 @@ struct NATSHub {
         switch target {
         case .client(let client, let sid):
             client.subscriptions[sid] = id
+            client.subscriptionBytes += interest.memoryBytes(sid: sid)
             count(interest, isWanted: true)
         case .node: break
         case .topic: topicCount += 1
@@ -234,6 +245,7 @@ struct NATSHub {
         switch subscription.target {
         case .client(let client, let sid):
             client.subscriptions[sid] = nil
+            client.subscriptionBytes -= interest.memoryBytes(sid: sid)
             count(interest, isWanted: false)
         case .node: break
         case .topic: topicCount -= 1

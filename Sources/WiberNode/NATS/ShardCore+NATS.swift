@@ -10,17 +10,14 @@ extension ShardCore {
         session.inbox = []
         session.isUndecided = false
         session.replies.isUnordered = true
-        let client = NATSClient(
-            connection: session.connection,
-            address: session.address,
-            now: time.now
-        )
+        let client = NATSClient(session, pingInterval: limits.clients.pingInterval, now: time.now)
         client.output.tail = session.out
         session.out = []
         client.infoVersion = session.infoVersion
         nats.clients[client.connection] = client
         nats.touch(client)
         bytes.withUnsafeBytes { receive($0, from: client) }
+        client.charge(clientMemory, at: time.now)
     }
 
     func receive(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
@@ -41,11 +38,11 @@ extension ShardCore {
     /// follows where it lies.
     private func receiveRest(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
         let joined = min(bytes.count, Self.joinedBytes)
-        client.inbox.append(contentsOf: bytes[..<joined])
+        client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[..<joined]))
         performInbox(client)
         let left = client.inbox.count
         if client.isClosing || left > joined || client.isHeld {
-            client.inbox.append(contentsOf: bytes[joined...])
+            client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[joined...]))
             if joined < bytes.count { performInbox(client) }
         } else {
             // All that is left lies in `bytes`.
@@ -69,9 +66,11 @@ extension ShardCore {
     /// Performs whole operations; returns how many bytes are done with.
     private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
         var offset = 0
+        let payloadMax = limits.clients.payloadBytes
         while offset < bytes.count, !client.isClosing, !client.isHeld {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
-            switch NATSScanner.next(in: rest, takesHeaders: client.options.hasHeaders) {
+            let hasHeaders = client.options.hasHeaders
+            switch NATSScanner.next(in: rest, takesHeaders: hasHeaders, payloadMax: payloadMax) {
             case .needMore: return offset
             case .operation(let operation, let consumed):
                 if holdsRequests, case .publish = operation {
@@ -123,7 +122,7 @@ extension ShardCore {
             client.output.tail.appendLiteral("PONG\r\n")
             // The first PING towards it measures the round trip, and comes in any case.
             if client.nextPing != client.firstPing {
-                client.nextPing = time.now + limits.pingInterval
+                client.nextPing = time.now + limits.clients.pingInterval
             }
             // Clients take nothing but this PONG as the first answer.
             client.hasPonged = true
@@ -187,7 +186,7 @@ extension ShardCore {
         let sid = Array(request.sid)
         // A name that is in use: nats-server keeps the old subscription, and says nothing.
         guard client.subscriptions[sid] == nil else { return acknowledge(client) }
-        guard client.subscriptions.count < limits.natsSubscriptionsPerConnection else {
+        guard client.subscriptions.count < limits.clients.natsSubscriptionsPerConnection else {
             return NATSWriter.error("maximum subscriptions exceeded", into: &client.output.tail)
         }
         let interest = Interest(
@@ -227,6 +226,7 @@ extension ShardCore {
         removeSubscriptions(client)
         client.inbox = []
         client.output.drain(to: client.connection, emit)
+        client.charge(clientMemory, at: time.now)
         emit(.close(client.connection, reason: reason.rawValue))
     }
 
@@ -234,6 +234,7 @@ extension ShardCore {
     func natsClosed(_ connection: ConnectionID) {
         guard let client = nats.clients.removeValue(forKey: connection) else { return }
         client.isClosing = true
+        client.output.removeAll()
         removeSubscriptions(client)
     }
 

@@ -114,9 +114,15 @@ extension ShardCore {
         nats.pendingBytes += length + 64
         nats.delivered(subscription, id)
         nats.touch(client)
-        if client.output.count > limits.natsPendingBytes {
+        if client.unwritableSince != nil, let sender,
+            clientMemory.beginsPause(for: client.session.account, at: time.now)
+        {
+            stall(sender)
+        }
+        guard client.output.count > limits.clients.pendingBytes / 4 * 3 else { return true }
+        if limits.clients.isSlow(client) {
             disconnectSlow(client, .pendingBytes)
-        } else if client.output.count > limits.natsPendingBytes / 4 * 3, let sender {
+        } else if let sender, client.unwritableSince != nil || client.output.count > 48 << 20 {
             // For a moment, as nats-server does: who reads, but more slowly, can keep up.
             stall(sender)
             nextSweep = min(nextSweep, time.now + .milliseconds(10))
@@ -146,7 +152,7 @@ extension ShardCore {
         guard message.payload.count >= SharedBytes.least else { return }
         let plain = matches.plain.lazy.filter { self.nats[$0]?.isOfClient == true }.prefix(2)
         guard plain.count + matches.queues.count > 1 else { return }
-        nats.sharedPayload = SharedBytes(message.payload)
+        nats.sharedPayload = SharedPayload(message.payload, memory: clientMemory)
     }
 
     /// A request that nobody hears is answered to the client that made it, if it listens.
@@ -188,15 +194,17 @@ extension ShardCore {
 
     private func flush(_ client: NATSClient) {
         guard !client.isClosing else { return }
+        defer { client.charge(clientMemory, at: time.now) }
         if !client.output.isEmpty, client.unwritableSince == nil {
             client.lastSent = time.now
             counters.clientBytesSent += UInt64(client.output.count)
             let length = client.output.tail.count
             client.outCapacity = min(length + length / 8, 1 << 20)
             client.output.drain(to: client.connection, emit)
-        } else if client.output.count > limits.natsPendingBytes {
+        } else if client.output.count > limits.clients.pendingBytes {
             return disconnectSlow(client, .pendingBytes)
         }
+        client.output.compact()
         let isDone = client.output.isEmpty && client.acknowledgements.isEmpty && !client.isHeld
         if client.hasInputEnded, isDone { close(client, .clientClosed) }
     }
@@ -218,11 +226,10 @@ extension ShardCore {
 
     /// Clients that are gone without a word, and those that do not read.
     func sweepNATS() {
-        guard nats.nextSweep <= time.now else { return }
-        nats.nextSweep = time.now + .seconds(1)
         for connection in nats.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let client = nats.clients[connection], !client.isClosing else { continue }
-            if let since = client.unwritableSince, time.now.since(since) > limits.slowReader {
+            if let since = client.unwritableSince, time.now.since(since) > limits.clients.slowReader
+            {
                 disconnectSlow(client, .writeDeadline)
             } else if client.nextPing <= time.now {
                 ping(client)
@@ -232,12 +239,12 @@ extension ShardCore {
 
     private func ping(_ client: NATSClient) {
         let isFirst = client.nextPing == client.firstPing
-        client.nextPing = time.now + limits.pingInterval
-        if !isFirst, time.now.since(client.lastHeard) < limits.pingInterval {
+        client.nextPing = time.now + limits.clients.pingInterval
+        if !isFirst, time.now.since(client.lastHeard) < limits.clients.pingInterval {
             client.unanswered = 0
             return
         }
-        guard client.unanswered < limits.pingsMax else { return end(client, .stale) }
+        guard client.unanswered < limits.clients.pingsMax else { return end(client, .stale) }
         client.unanswered += 1
         client.output.tail.appendLiteral("PING\r\n")
         client.pingSentAt = time.now

@@ -19,6 +19,7 @@ extension ShardCore {
             info.httpAdvertise = own.advertised.http
         }
         info.urls = clientURLs
+        info.payloadMax = limits.clients.payloadBytes
         info.isLameDuck = lameDuck != nil
         info.autoCreatesTopics = configuration.autoCreateTopics
         return info

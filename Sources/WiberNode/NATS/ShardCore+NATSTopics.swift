@@ -93,9 +93,10 @@ extension ShardCore {
     }
 
     private func hasMuchPending(_ client: NATSClient) -> Bool {
-        client.replyBytes >= limits.pendingBytesPerConnection
-            || client.acknowledgements.count >= limits.requestsPerConnection
-            || sessions[client.connection].map(isCongested) ?? false
+        client.replyBytes >= limits.clients.publishBytesPerConnection
+            || client.acknowledgements.count >= limits.clients.requestsPerConnection
+            || client.replyBytes >= ClientMemory.allowance && clientMemory.throttlesPublishes
+            || isCongested(client.session)
     }
 
     private func acknowledge(_ reply: PublishReply, from first: Int, _ client: NATSClient) {

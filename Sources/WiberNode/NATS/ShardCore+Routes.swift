@@ -221,6 +221,7 @@ extension ShardCore {
     /// Goes on with those that waited, if no lane is full.
     func resumeStalled() {
         guard !nats.stalled.isEmpty || !nats.stalledSessions.isEmpty, haveLanesRoom else { return }
+        guard !clientMemory.pausesPublishers(at: time.now) else { return }
         for connection in nats.stalledSessions {
             sessions[connection]?.isStalled = false
             touch(connection)

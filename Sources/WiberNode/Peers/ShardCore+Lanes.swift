@@ -10,7 +10,12 @@ final class IncomingLane {
     let since: Instant
     /// The node, once its HELLO was accepted.
     var node: NodeID?
-    var reader = FrameReader()
+    var reader = FrameReader(firstFrameMax: IncomingLane.helloMax)
+    /// Whether the connection is closing, so that its remaining bytes are ignored.
+    var isRefused = false
+
+    /// The longest first frame, in bytes, which bounds the memory of an unidentified connection.
+    private static let helloMax = 8 << 10
 
     init(address: String, since: Instant) {
         self.address = address
@@ -182,10 +187,11 @@ extension ShardCore {
     // MARK: Frames
 
     func receiveOnIncomingLane(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) {
-        guard let lane = incoming[connection] else { return }
+        guard let lane = incoming[connection], !lane.isRefused else { return }
         var frames: [Frame] = []
         _ = lane.reader.read(bytes, into: &frames)
         let damage = lane.reader.damage
+        defer { lane.isRefused = damage != nil || lane.node == nil && !frames.isEmpty }
         let foreignVersion = lane.reader.foreignVersion
         for frame in frames {
             if case .beat = frame {} else { hasNews = true }

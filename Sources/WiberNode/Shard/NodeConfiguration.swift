@@ -149,10 +149,10 @@ public struct NodeConfiguration: Sendable {
 
 /// The limits of a shard; each has a metric.
 public struct NodeLimits: Sendable {
-    /// Requests of one connection that wait for their reply.
-    public var requestsPerConnection = 65_536
-    /// Bytes of publishes of one connection that wait for their reply.
-    public var pendingBytesPerConnection = 8 << 20
+    /// The limits on clients.
+    public var clients = ClientLimits()
+    /// When ``clients`` was last reloaded; `nil` if it never was.
+    var reloadedAt: Instant?
     /// Bytes that wait for a topic's leader.
     public var outboxBytes = 32 << 20
     /// The most of a group's bytes that a node forwards without an answer; the last batch may go over it.
@@ -164,10 +164,6 @@ public struct NodeLimits: Sendable {
     public var leaderWait = Instant.Span.seconds(2)
     /// How long the leader's answer may take before the outcome is unknown.
     public var answerWait = Instant.Span.seconds(10)
-    /// How long a client may not read before it is disconnected.
-    public var slowReader = Instant.Span.seconds(10)
-    /// How long a begun line may stay unfinished.
-    public var halfLine = Instant.Span.seconds(60)
     /// Bytes of `MSG` lines to one connection a turn.
     public var deliveryBytesPerTurn = 256 << 10
     /// Bytes that all event-time subscriptions hold together.
@@ -178,18 +174,6 @@ public struct NodeLimits: Sendable {
     public var historyBytes = 8 << 20
     /// Messages of one HISTORY reply.
     public var historyMessages: UInt64 = 1_000
-    /// Connections of clients, and those to other nodes that answer for them, together.
-    public var connections = 65_536
-    /// Subscriptions of one connection.
-    public var subscriptionsPerConnection = 1_024
-    /// Subscriptions of one connection that speaks NATS.
-    public var natsSubscriptionsPerConnection = 2_000_000
-    /// Bytes that wait for a client that speaks NATS, before it is disconnected.
-    public var natsPendingBytes = 64 << 20
-    /// The time between two PINGs to a silent client that speaks NATS.
-    public var pingInterval = Instant.Span.seconds(120)
-    /// How many PINGs may stay without an answer.
-    public var pingsMax = 2
     /// Topics that wait for their creation.
     public var pendingTopics = 1_024
     /// From when on a flush of the log is worth a line.

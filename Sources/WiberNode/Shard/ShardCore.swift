@@ -13,7 +13,7 @@ import WiberWire
 /// jobs handed out.
 public final class ShardCore {
     let configuration: NodeConfiguration
-    let limits: NodeLimits
+    var limits: NodeLimits
     let digester: Digester
     /// This node's number; it changes once, when a new node joins a cluster.
     var selfID: NodeID
@@ -53,6 +53,7 @@ public final class ShardCore {
     /// Clients that are gone, the latest ``closedConnectionsMax`` of them.
     var closedConnections = RingBuffer<ConnectionReport>()
     var sessions: [ConnectionID: Session] = [:]
+    let clientMemory: ClientMemory
     /// Clients that speak NATS.
     var nats: NATSHub
     /// Requests that a replica on another node answers, by the connection to it.
@@ -153,7 +154,6 @@ public final class ShardCore {
     var awakeUntil: ContiguousArray<Instant> = []
     /// When consensus of each group wants to be stepped, by slot; ``Instant/distantFuture`` without one.
     var raftDeadlines: ContiguousArray<Instant> = []
-    var nextSessionSweep = Instant.zero
     /// Not later than the earliest deadline of any group.
     var nextRaftDeadline = Instant.zero
     var dirtyGroups: [Int] = []
@@ -210,6 +210,7 @@ public final class ShardCore {
         startupReader = reader
         self.configuration = configuration
         self.limits = limits
+        clientMemory = ClientMemory(limit: limits.clients.memoryBytes)
         self.store = store
         self.digester = digester
         self.time = time
@@ -251,6 +252,9 @@ public final class ShardCore {
         case .closed(let connection, let wasReset): closed(connection, wasReset: wasReset)
         case .inputEnded(let connection): inputEnded(connection)
         case .writable(let connection, let isWritable): writable(connection, isWritable)
+        case .backlog(let connection, let backlog):
+            clientMemory.charge(backlog, to: sessions[connection], at: time.now)
+        case .limitsReloaded(let limits): reload(limits)
         case .tick: break
         case .logCompleted(let job):
             diskWorked(.log)
@@ -290,6 +294,7 @@ public final class ShardCore {
         if let client = nats.clients[connection] {
             counters.clientBytesReceived += UInt64(bytes.count)
             receive(bytes, from: client)
+            client.charge(clientMemory, at: time.now)
         } else if sessions[connection] != nil {
             receiveFromClient(connection, bytes)
         } else if incoming[connection] != nil {
@@ -306,7 +311,9 @@ public final class ShardCore {
     public var awaitsTurn: Bool { hasNews || !pendingEffects.isEmpty || hasUnfinishedTurn }
 
     /// Whether so much waits for clients that the turn should end before more is taken in.
-    public var hasMuchToSend: Bool { nats.pendingBytes >= Self.muchToSend }
+    public var hasMuchToSend: Bool {
+        nats.pendingBytes >= Self.muchToSend || clientMemory.isExceeded
+    }
 
     private static let muchToSend = 256 << 10
 
@@ -328,6 +335,8 @@ public final class ShardCore {
         // Who fills each turn holds up no other one.
         if touchedSessions.count > 1 { touchedSessions.append(touchedSessions.removeFirst()) }
         flushNATS()
+        shedClients()
+        clientMemory.deliveredBytes = 0
         flushRoutes()
         handOutJobs()
         flushPeers()

@@ -25,6 +25,12 @@ public struct ShardTime: Sendable {
         self.now = now
         self.wall = wall
     }
+
+    /// The system clock's time at an earlier instant, unless the clock has been set since.
+    func wall(at instant: Instant) -> Timestamp {
+        let ago = now.since(instant).nanoseconds
+        return Timestamp(wall.rawValue > ago ? wall.rawValue - ago : 0)
+    }
 }
 
 /// What happens to a shard.
@@ -45,6 +51,10 @@ public enum ShardEvent: Sendable {
     case inputEnded(ConnectionID)
     /// The buffer towards a connection is below (`true`) or above its limit.
     case writable(ConnectionID, Bool)
+    /// The output that waits in the host for a client has changed.
+    indirect case backlog(ConnectionID, WriteBacklog)
+    /// The configuration file was read again.
+    indirect case limitsReloaded(ClientLimits)
     /// `nextDeadline` has passed.
     case tick
     /// A `.runLog` is done.
@@ -100,6 +110,8 @@ public enum ShardEffect: Sendable {
     case writeShared(ConnectionID, SharedBytes)
     /// Close a connection once what was written is out.
     case close(ConnectionID, reason: String)
+    /// Close a connection at once after a `.close`, and discard its unwritten output.
+    case abort(ConnectionID)
     /// Connect to another node.
     case dial(ConnectionID, host: String, port: Int)
     /// Stop or go on reading from a connection.

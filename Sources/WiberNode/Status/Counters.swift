@@ -3,6 +3,7 @@ struct Counters {
     var turns: UInt64 = 0
     var connectionsOpened: UInt64 = 0
     var connectionsClosed: UInt64 = 0
+    var connectionsRefused: UInt64 = 0
     var clientBytesReceived: UInt64 = 0
     var clientBytesSent: UInt64 = 0
     var requests: UInt64 = 0

@@ -253,7 +253,7 @@ extension ShardCore {
     /// The highest of the queues that have a limit, in bytes or items, with its limit.
     package var queueOverLimit: String? {
         for session in sessions.values
-        where session.replies.requestCount > limits.requestsPerConnection + 1 {
+        where session.replies.requestCount > limits.clients.requestsPerConnection + 1 {
             return "a connection has \(session.replies.requestCount) requests waiting"
         }
         for group in groups where group.outboxBytes > limits.outboxBytesMax {

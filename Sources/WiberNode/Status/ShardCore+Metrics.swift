@@ -9,7 +9,8 @@ import WiberTopic
 extension ShardCore {
     /// All figures of this shard, in a fixed order.
     public func metrics() -> [Metric] {
-        clientMetrics() + natsMetrics() + publishMetrics() + removalMetrics() + clusterMetrics()
+        counters.clientMetrics(connections: sessions.count) + clientMemory.metrics
+            + natsMetrics() + publishMetrics() + removalMetrics() + clusterMetrics()
             + levelMetrics() + timeStatus.metrics + clock.metrics
             + backupMetrics() + archiveMetrics() + queueMetrics()
             + topicMetrics() + healthMetrics() + counters.latencies.metrics
@@ -27,44 +28,6 @@ extension ShardCore {
         _ labels: [(String, String)] = []
     ) -> Metric {
         Metric(name: name, help: help, kind: .gauge, labels: labels, value: Double(value))
-    }
-
-    private func clientMetrics() -> [Metric] {
-        [
-            gauge("wiber_client_connections", "Open client connections.", sessions.count),
-            counter(
-                "wiber_client_connections_total",
-                "Client connections accepted.",
-                counters.connectionsOpened
-            ),
-            counter(
-                "wiber_client_bytes_received_total",
-                "Bytes received from clients.",
-                counters.clientBytesReceived
-            ),
-            counter(
-                "wiber_client_bytes_sent_total",
-                "Bytes sent to clients.",
-                counters.clientBytesSent
-            ),
-            counter("wiber_requests_total", "Client requests received.", counters.requests),
-            counter("wiber_bad_requests_total", "Malformed request lines.", counters.badRequests),
-            counter(
-                "wiber_slow_consumers_total",
-                "Clients disconnected for reading too slowly.",
-                counters.slowReaders
-            ),
-            counter(
-                "wiber_stale_connections_total",
-                "Clients disconnected for not answering PING.",
-                counters.staleConnections
-            ),
-            counter(
-                "wiber_reading_pauses_total",
-                "Times that reading from a client was paused for backpressure.",
-                counters.readingPauses
-            ),
-        ]
     }
 
     private func natsMetrics() -> [Metric] {

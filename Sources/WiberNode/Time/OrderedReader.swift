@@ -20,6 +20,9 @@ final class OrderedReader {
 
     deinit { memory.byteCount -= delivery.byteCount }
 
+    /// The memory for messages that are held back, in bytes.
+    var byteCount: Int { delivery.byteCount }
+
     /// Lends the subscription's state for a batch of messages.
     func update<Result>(_ body: (inout OrderedDelivery) -> Result) -> Result {
         let (bytes, late) = (delivery.byteCount, delivery.lateCount)

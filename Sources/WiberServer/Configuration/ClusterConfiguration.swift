@@ -22,6 +22,10 @@ public struct ClusterConfiguration: Sendable {
     public var diskQuota: UInt64?
     /// What each node may remember.
     public var memory = MemoryLimits()
+    /// The limits on each node's clients.
+    public var limits = ClientLimits()
+    /// A hash of each top-level setting that a reload cannot change, comparable within one process.
+    public var startupSettings: [String: Int] = [:]
     /// Where what limits let go stays readable, for all nodes; `nil`: nowhere.
     public var archiveDirectory: String?
     /// What nodes have and where they are, by id.

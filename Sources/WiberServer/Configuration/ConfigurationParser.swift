@@ -19,7 +19,8 @@ struct ConfigurationParser {
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "http", "topics",
         ]
-        guard let fields = reader.fields(root, "the configuration", known: known) else {
+        let keys = known + Self.clientLimitKeys
+        guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
         }
         if let name = reader.text(fields["cluster"], "cluster") { configuration.cluster = name }
@@ -47,6 +48,8 @@ struct ConfigurationParser {
         let count = fields["nodes"]?.sequence?.count ?? 0
         let nodeCount = count == 0 ? 15 : min(count, 15)
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
+        configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
+        if reader.errors.isEmpty { configuration.startupSettings = Self.startupSettings(fields) }
         configuration.warnings = reader.warnings.map {
             "\(path):\($0.line):\($0.column): warning: \($0.text)"
         }

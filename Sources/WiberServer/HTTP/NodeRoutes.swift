@@ -31,6 +31,7 @@ struct NodeRoutes: Sendable {
             }
         )
         router.add(middleware: ErrorsAsJSON())
+        router.add(middleware: BodyBudget(host: host))
         ConsoleRoutes(mode: .node, access: settings.console, version: version).add(to: router)
         MonitoringRoutes(host: host, requests: RequestCounts()).add(to: router)
         AdminRoutes(host: host).add(to: router)

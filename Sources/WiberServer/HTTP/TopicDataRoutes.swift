@@ -81,9 +81,11 @@ struct TopicDataRoutes: Sendable {
 
     private func publish(_ body: Data, to topic: String) async throws -> Response {
         let (message, payload, headers): (Publish, [UInt8], [NATSHeaderField])
+        let limit = try await host.inspect { $0.clientLimits.payloadBytes }
         do {
             message = try AdminRoutes.decode(Publish.self, body, Self.example)
-            (payload, headers) = (try Self.payload(of: message), try Self.headers(of: message))
+            payload = try Self.payload(of: message, limit: limit)
+            headers = try Self.headers(of: message)
         } catch {
             return .error(.badRequest, "\(error)")
         }
@@ -115,7 +117,7 @@ struct TopicDataRoutes: Sendable {
         }
     }
 
-    private static func payload(of message: Publish) throws(Invalid) -> [UInt8] {
+    private static func payload(of message: Publish, limit: Int) throws(Invalid) -> [UInt8] {
         let forms = [message.data.map { Array($0.utf8) }, message.dataBase64.map { Array($0) }]
         guard let payload = forms[0] ?? forms[1], forms.contains(nil) else {
             throw Invalid(description: "Give either data or data_base64. Example: \(example)")
@@ -124,8 +126,12 @@ struct TopicDataRoutes: Sendable {
         let size = headers.reduce(payload.count) { sum, header in
             header.value.reduce(sum) { $0 + header.key.utf8.count + $1.utf8.count + 16 }
         }
-        guard size <= LineLimits.payloadLengthMax else {
-            throw Invalid(description: "The message exceeds 1 MiB. Split it into smaller messages.")
+        guard size <= limit else {
+            throw Invalid(
+                description:
+                    "The message exceeds max_payload (\(limit) bytes). Split it into smaller"
+                    + " messages."
+            )
         }
         return payload
     }
@@ -162,6 +168,7 @@ struct TopicDataRoutes: Sendable {
 
     private static func status(of error: ClientError) -> HTTPResponse.Status {
         guard case .refused = error else { return .gatewayTimeout }
+        if error.isServerFull { return .tooManyRequests }
         return switch error.code {
         case "NO_TOPIC": .notFound
         case "OVERLOADED", "LIMIT": .tooManyRequests

@@ -22,6 +22,8 @@ public final class ClusterLauncher: Sendable {
 
     private enum Event: Sendable {
         case signal
+        case terminalClosed
+        case maintenance(signal: Int32)
         case ended(node: String, status: Int32, wasSignal: Bool)
         case startAgain(node: String)
         case startAsked(node: String)
@@ -38,6 +40,7 @@ public final class ClusterLauncher: Sendable {
     /// Nodes that were stopped from the console, which `restarts` leaves alone.
     private let stoppedOnPurpose = Mutex<Set<String>>([])
     private let logs: [String: RecentLines]
+    private let hangup = Hangup()
     private let spawner = SpawnThread()
     private let events = AsyncStream<Event>.makeStream()
     private let say: @Sendable (String) -> Void
@@ -82,9 +85,9 @@ public final class ClusterLauncher: Sendable {
             environment: ProcessInfo.processInfo.environment
         )
         defer { withExtendedLifetime(record) {} }
-        let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint])
+        let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint, .sighup, .sigusr1])
         let tasks = [
-            Task { for await _ in signals { events.continuation.yield(.signal) } },
+            Task { await forward(signals) },
             Task { await look() },
         ]
         defer { for task in tasks { task.cancel() } }
@@ -94,6 +97,32 @@ public final class ClusterLauncher: Sendable {
         await server.stop()
         say("All nodes have stopped.")
         return isStopping ? 0 : 1
+    }
+
+    /// Turns signals into events.
+    ///
+    /// A closed terminal stops the cluster, because nobody could press Ctrl-C any more.
+    private func forward(_ signals: UnixSignalsSequence) async {
+        for await signal in signals {
+            if signal == .sighup, hangup.isTerminalClosed {
+                hangup.detach()
+                events.continuation.yield(.terminalClosed)
+            } else if signal == .sighup || signal == .sigusr1 {
+                events.continuation.yield(.maintenance(signal: signal.rawValue))
+            } else {
+                events.continuation.yield(.signal)
+            }
+        }
+    }
+
+    /// Passes SIGHUP or SIGUSR1 on to the nodes.
+    private func passOn(_ signal: Int32) {
+        // A node that has not locked its directory yet might not handle the signal yet either.
+        for node in configuration.nodes {
+            RunningProcess(nodeDirectory: "\(dataDirectory)/\(node.name)")?.send(signal)
+        }
+        let task = signal == SIGHUP ? "reload \(configurationPath)" : "reopen their log files"
+        say("Asked the nodes to \(task). Their logs show the result.")
     }
 
     /// Returns the console's address; `nil` if it is disabled.
@@ -131,7 +160,9 @@ public final class ClusterLauncher: Sendable {
         var failed: Set<String> = []
         for await event in events.stream {
             switch event {
-            case .signal:
+            case .maintenance(let signal): if !isStopping { passOn(signal) }
+            case .terminalClosed where isStopping: break
+            case .signal, .terminalClosed:
                 if isStopping { kill() } else { stop() }
                 isStopping = true
                 starting.removeAll()

@@ -39,6 +39,20 @@ struct LogFile: ~Copyable {
         if size >= sizeMax { rotate() }
     }
 
+    /// Continues in the file that now has the path, or in a new one.
+    ///
+    /// - Returns: why the old file stays in use, or `nil`.
+    mutating func reopen() -> LogFileError? {
+        let next = Self.open(path)
+        guard next >= 0 else {
+            return LogFileError(path: path, code: errno)
+        }
+        Glibc.close(descriptor)
+        descriptor = next
+        size = max(0, Int(lseek(descriptor, 0, SEEK_END)))
+        return nil
+    }
+
     private mutating func rotate() {
         for number in stride(from: Self.filesMax - 1, to: 0, by: -1) {
             rename(number == 1 ? path : "\(path).\(number - 1)", "\(path).\(number)")

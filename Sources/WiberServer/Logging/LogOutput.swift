@@ -59,6 +59,9 @@ final class LogOutput: Sendable {
         return isFirstDropped
     }
 
+    /// Runs `body` on the writing thread, after the lines so far.
+    func afterPending(_ body: @escaping @Sendable () -> Void) { queue.async(execute: body) }
+
     /// Waits until everything so far is written, for at most a second.
     func flush() {
         let isDone = DispatchSemaphore(value: 0)

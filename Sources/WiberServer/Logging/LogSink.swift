@@ -10,6 +10,7 @@ final class LogSink: Sendable {
     private let errors: LogOutput
     private let file: LogOutput
     private let format: LogFormat
+    private let opened: OpenLogFile
     /// The latest lines, for the console.
     let recent = RecentLines()
 
@@ -23,6 +24,7 @@ final class LogSink: Sendable {
         let notice: @Sendable (UInt64) -> String = { count in
             Self.warning("log lines were dropped here", [("lines", "\(count)")], format)
         }
+        self.opened = opened
         self.format = format
         file = LogOutput(label: "log to console.log", notice: notice) { opened.write($0) }
         errors = LogOutput(label: "log to standard error", notice: notice) {
@@ -57,6 +59,11 @@ final class LogSink: Sendable {
     /// Writes a line to the file only: somebody else tells standard error.
     func writeToFile(_ line: String) { file.add(line) }
 
+    /// Opens the file again without waiting, and tells `done` of the failure, if any.
+    func reopenFile(_ done: @escaping @Sendable (LogFileError?) -> Void) {
+        file.afterPending { [opened] in done(opened.reopen()) }
+    }
+
     /// Waits until everything so far is written, for at most a second each.
     func flush() {
         errors.flush()
@@ -86,6 +93,11 @@ private final class OpenLogFile: Sendable {
             }
             file?.write(bytes)
         }
+    }
+
+    /// - Returns: why the old file stays in use, or `nil`.
+    func reopen() -> LogFileError? {
+        file.withLock { $0?.reopen() }
     }
 
     private static func open(in directory: String) throws(LogFileError) -> sending LogFile? {

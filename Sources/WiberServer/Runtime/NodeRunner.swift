@@ -27,6 +27,10 @@ public struct NodeRunner: Sendable {
     public var clockOffset: ClockOffset?
     /// The allowed host names and the console's access level.
     public var http: HTTPSettings
+    /// The limits on clients, until SIGHUP reloads them.
+    public var limits = ClientLimits()
+    /// The settings of the configuration file that a reload compares.
+    public var startupSettings: [String: Int] = [:]
 
     /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -58,25 +62,37 @@ public struct NodeRunner: Sendable {
 
     /// Opens the data, listens, and serves until SIGTERM or SIGINT, or SIGUSR2 for lame duck mode.
     ///
+    /// SIGHUP reloads the limits, and SIGUSR1 reopens the log file.
+    ///
     /// - Throws: an error whose description is one line that says what to do.
     public func run() async throws {
         // A terminal or pipe that goes away must not take the node with it.
         signal(SIGPIPE, SIG_IGN)
         let stops = AsyncStream<StopRequest>.makeStream()
-        let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint, .sigusr2])
+        let maintenance = AsyncStream<MaintenanceRequest>.makeStream()
+        let signals = await UnixSignalsSequence(
+            trapping: [.sigterm, .sigint, .sigusr2, .sighup, .sigusr1]
+        )
         let waiting = Task {
             for await signal in signals {
-                if signal != .sigusr2 { ExitDeadline.set(seconds: Self.exitSeconds) }
-                stops.continuation.yield(signal == .sigusr2 ? .lameDuck : .now)
+                if signal == .sighup || signal == .sigusr1 {
+                    maintenance.continuation.yield(signal == .sighup ? .reload : .reopenLog)
+                } else {
+                    if signal != .sigusr2 { ExitDeadline.set(seconds: Self.exitSeconds) }
+                    stops.continuation.yield(signal == .sigusr2 ? .lameDuck : .now)
+                }
             }
         }
         defer { waiting.cancel() }
-        try await run(until: stops.stream)
+        try await run(until: stops.stream, maintenance: maintenance.stream)
     }
 
     /// Serves until `stops` has an element; `ready` is told the ports.
+    ///
+    /// Requests in `maintenance` wait until the data has been recovered.
     func run(
         until stops: AsyncStream<StopRequest>,
+        maintenance: AsyncStream<MaintenanceRequest> = AsyncStream { $0.finish() },
         ready: @escaping @Sendable (NodePorts) -> Void = { _ in }
     ) async throws {
         let data = try DataDirectory(path: directory)
@@ -94,7 +110,7 @@ public struct NodeRunner: Sendable {
         do {
             let events = AsyncStream<NodeEvent>.makeStream()
             let clientsMax = FileLimit.raise().clients
-            if clientsMax < ShardHost.connectionsMax {
+            if clientsMax < limits.connections {
                 logger.info(
                     "client connections limited by `ulimit -n`",
                     metadata: ["most": "\(clientsMax)"]
@@ -109,6 +125,15 @@ public struct NodeRunner: Sendable {
                 settings: http,
                 version: configuration.version
             )
+            let reloader = Reloader(
+                path: configurationPath,
+                startupSettings: startupSettings,
+                host: node.host,
+                sink: sink,
+                logger: logger
+            )
+            let reloading = Task { await reloader.serve(maintenance, limits: limits) }
+            defer { reloading.cancel() }
             try await node.run(until: stops, events, ready)
         } catch {
             // Standard error hears of it from the command.
@@ -202,7 +227,8 @@ public struct NodeRunner: Sendable {
         report(recovery, logger)
         var random = SystemRandomNumberGenerator()
         var limits = NodeLimits()
-        limits.connections = clientsMax
+        limits.clients = self.limits
+        limits.clients.connections = min(self.limits.connections, clientsMax)
         return ShardCore(
             configuration: configuration,
             limits: limits,

@@ -74,6 +74,7 @@ extension World {
         case .close(let connection, let reason):
             trace.note(.close, place, connection.rawValue, UInt64(reason.utf8.count), now)
             close(place, connection)
+        case .abort: break  // The simulated host has no backlog to discard.
         case .dial(let connection, _, let port):
             trace.note(.dial, place, connection.rawValue, UInt64(port), now)
             dial(place, connection, port)

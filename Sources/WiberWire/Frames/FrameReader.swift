@@ -12,8 +12,14 @@ public struct FrameReader: Sendable {
     /// The highest logical clocks in the frames that the last ``read(_:into:)`` completed.
     public private(set) var stamp = LogicalTime.zero
 
+    /// The longest body that the next frame may have, in bytes.
+    private var lengthMax = FrameHeader.lengthMax
+
     /// At the start of a lane.
     public init() {}
+
+    /// Creates a reader that refuses a first frame whose body exceeds `firstFrameMax` bytes.
+    public init(firstFrameMax: Int) { lengthMax = firstFrameMax }
 
     /// The version of the frame at which the lane was given up, if that was the reason.
     public var foreignVersion: UInt8? {
@@ -47,15 +53,17 @@ public struct FrameReader: Sendable {
         into frames: inout [Frame],
         _ stamp: inout LogicalTime
     ) throws(CodecError) {
+        let (firstMax, count) = (lengthMax, frames.count)
+        defer { if frames.count > count { lengthMax = FrameHeader.lengthMax } }
         if rest.isEmpty {
-            let used = try Self.parse(bytes, version, into: &frames, &stamp)
+            let used = try Self.parse(bytes, version, firstMax, into: &frames, &stamp)
             rest.append(contentsOf: bytes[used...])
             return
         }
         rest.append(contentsOf: bytes)
         let version = version
         let used = try rest.withUnsafeBufferPointer { bytes throws(CodecError) in
-            try Self.parse(UnsafeRawBufferPointer(bytes), version, into: &frames, &stamp)
+            try Self.parse(UnsafeRawBufferPointer(bytes), version, firstMax, into: &frames, &stamp)
         }
         if used == rest.count {
             rest.removeAll(keepingCapacity: rest.capacity <= 256 << 10)
@@ -68,6 +76,7 @@ public struct FrameReader: Sendable {
     private static func parse(
         _ bytes: UnsafeRawBufferPointer,
         _ version: UInt8,
+        _ firstMax: Int,
         into frames: inout [Frame],
         _ stamp: inout LogicalTime
     ) throws(CodecError) -> Int {
@@ -75,6 +84,9 @@ public struct FrameReader: Sendable {
         while bytes.count - offset >= FrameHeader.size {
             let start = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             let header = try FrameHeader.decode(start, agreed: version)
+            guard offset > 0 || header.length <= firstMax else {
+                throw .invalid(field: "length", value: UInt64(header.length))
+            }
             let length = FrameHeader.size + Int(header.length)
             guard start.count >= length else { break }
             let body = UnsafeRawBufferPointer(rebasing: start[FrameHeader.size..<length])

@@ -4,9 +4,13 @@ import WiberTime
 /// Takes one line apart; nothing is copied.
 struct LineParser {
     private let line: UnsafeRawBufferPointer
+    private let payloadMax: Int
     private var offset = 0
 
-    init(_ line: UnsafeRawBufferPointer) { self.line = line }
+    init(_ line: UnsafeRawBufferPointer, payloadMax: Int = LineLimits.payloadLengthMax) {
+        self.line = line
+        self.payloadMax = payloadMax
+    }
 
     mutating func parse() throws(LineError) -> LineRequest {
         let command = word()
@@ -88,10 +92,11 @@ struct LineParser {
             throw LineError(code: .tooLong, text: "The command and its arguments exceed 4 KiB.")
         }
         request.payload = UnsafeRawBufferPointer(rebasing: line[offset...])
-        guard request.payload.count <= LineLimits.payloadLengthMax else {
+        guard request.payload.count <= payloadMax else {
             throw LineError(
                 code: .tooLong,
-                text: "The message exceeds 1 MiB. Split it into smaller messages."
+                text: "The message exceeds max_payload (\(payloadMax) bytes). Split it into"
+                    + " smaller messages."
             )
         }
         return .publish(request)

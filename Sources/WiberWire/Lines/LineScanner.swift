@@ -29,14 +29,18 @@ public struct LineScanner: Sendable {
     /// Looks at the next line in `bytes`, which begins where the last step ended.
     ///
     /// A step is one line, so that a caller who does not consume a request finds it again.
-    public mutating func next(in bytes: UnsafeRawBufferPointer) -> LineStep {
+    /// `payloadMax` is the longest message, in bytes.
+    public mutating func next(
+        in bytes: UnsafeRawBufferPointer,
+        payloadMax: Int = LineLimits.payloadLengthMax
+    ) -> LineStep {
         let end = ByteSearch.firstIndex(
             of: UInt8(ascii: "\n"),
             in: bytes,
             from: min(scanned, bytes.count)
         )
         scanned = 0
-        guard let end else { return unended(bytes) }
+        guard let end else { return unended(bytes, payloadMax) }
         if isSkipping {
             isSkipping = false
             return .skipped(consumed: end + 1)
@@ -44,10 +48,10 @@ public struct LineScanner: Sendable {
         let hasReturn = end > 0 && bytes[end - 1] == UInt8(ascii: "\r")
         let line = UnsafeRawBufferPointer(rebasing: bytes[..<(hasReturn ? end - 1 : end)])
         if line.isEmpty { return .skipped(consumed: end + 1) }
-        guard line.count <= LineLimits.lineLengthMax else {
-            return .invalid(Self.tooLong, consumed: end + 1)
+        guard line.count <= payloadMax + LineLimits.controlLengthMax else {
+            return .invalid(Self.tooLong(payloadMax), consumed: end + 1)
         }
-        var parser = LineParser(line)
+        var parser = LineParser(line, payloadMax: payloadMax)
         do {
             return .request(try parser.parse(), consumed: end + 1)
         } catch {
@@ -57,21 +61,23 @@ public struct LineScanner: Sendable {
 
     /// Waits for the line's end, unless the line is too long already, whatever comes: its last byte
     /// may be a carriage return that does not count.
-    private mutating func unended(_ bytes: UnsafeRawBufferPointer) -> LineStep {
+    private mutating func unended(_ bytes: UnsafeRawBufferPointer, _ payloadMax: Int) -> LineStep {
         if isSkipping, !bytes.isEmpty { return .skipped(consumed: bytes.count) }
-        guard bytes.count > LineLimits.lineLengthMax + 1 else {
+        guard bytes.count > payloadMax + LineLimits.controlLengthMax + 1 else {
             scanned = bytes.count
             return .needMore
         }
         isSkipping = true
-        return .invalid(Self.tooLong, consumed: bytes.count)
+        return .invalid(Self.tooLong(payloadMax), consumed: bytes.count)
     }
 
-    private static let tooLong = LineError(
-        code: .tooLong,
-        text:
-            "The line is too long. The limits are 1 MiB for the message and 4 KiB for the command."
-    )
+    private static func tooLong(_ payloadMax: Int) -> LineError {
+        LineError(
+            code: .tooLong,
+            text: "The line is too long. The limits are \(payloadMax) bytes for the message"
+                + " (max_payload) and 4 KiB for the command."
+        )
+    }
 }
 
 /// Looks for a byte eight at a time.

@@ -59,7 +59,7 @@ public enum NATSFailure: Error, Hashable, Sendable {
     case unknownOperation
     /// A line that is too long.
     case controlLine
-    /// More than ``LineLimits/payloadLengthMax`` bytes.
+    /// A message over `max_payload`.
     case payload
     /// CONNECT asks for a protocol that nobody speaks.
     case clientProtocol

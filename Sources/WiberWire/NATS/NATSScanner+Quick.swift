@@ -3,10 +3,11 @@ import WiberBase
 /// Publishes as clients write them, which is most of what comes.
 extension NATSScanner {
     /// A publish whose line has capital letters, single spaces and CR LF; `nil` if it has not, or
-    /// does not end in `bytes`: then ``next(in:takesHeaders:)`` looks at it in full.
+    /// does not end in `bytes`: then ``next(in:takesHeaders:payloadMax:)`` looks at it in full.
     static func quickPublish(
         in bytes: UnsafeRawBufferPointer,
-        takesHeaders: Bool
+        takesHeaders: Bool,
+        payloadMax: Int
     ) -> NATSStep? {
         guard bytes.count > 5 else { return nil }
         let hasHeaders: Bool
@@ -43,6 +44,7 @@ extension NATSScanner {
             reply: reply.map { UnsafeRawBufferPointer(rebasing: bytes[$0]) },
             headers: headers,
             total: total,
+            payloadMax: payloadMax,
             bytes,
             after: end
         )

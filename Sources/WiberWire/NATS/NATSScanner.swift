@@ -32,13 +32,17 @@ public enum NATSScanner {
 
     /// Looks at the next operation in `bytes`, which begins where the last step ended.
     ///
-    /// A client that said that it `takesHeaders` may send them, nobody else.
+    /// A client that said that it `takesHeaders` may send them, nobody else. A publish of more than
+    /// `payloadMax` bytes fails as soon as its line is complete.
     public static func next(
         in bytes: UnsafeRawBufferPointer,
-        takesHeaders: Bool
+        takesHeaders: Bool,
+        payloadMax: Int = LineLimits.payloadLengthMax
     ) -> NATSStep {
         guard !bytes.isEmpty else { return .needMore }
-        if let step = quickPublish(in: bytes, takesHeaders: takesHeaders) { return step }
+        if let step = quickPublish(in: bytes, takesHeaders: takesHeaders, payloadMax: payloadMax) {
+            return step
+        }
         let verb: Verb
         switch Verb.find(bytes) {
         case .found(let found): verb = found
@@ -73,12 +77,13 @@ public enum NATSScanner {
             !verb.hasWords
                 || ByteSearch.firstIndex(of: UInt8(ascii: "\r"), in: line, from: 0) == nil
         else { return .failed(.silent) }
-        return parse(verb, line, bytes, after: end + 1)
+        return parse(verb, line, payloadMax, bytes, after: end + 1)
     }
 
     private static func parse(
         _ verb: Verb,
         _ line: UnsafeRawBufferPointer,
+        _ payloadMax: Int,
         _ bytes: UnsafeRawBufferPointer,
         after end: Int
     ) -> NATSStep {
@@ -109,9 +114,10 @@ public enum NATSScanner {
             guard arguments.count == 1 || arguments.count == 2 else { return .failed(.silent) }
             let max = arguments.count == 2 ? number(arguments[1]) ?? 0 : 0
             return .operation(.unsubscribe(sid: arguments[0], max: max), consumed: end)
-        case .publish: return publish(Arguments(line), hasHeaders: false, bytes, after: end)
+        case .publish:
+            return publish(Arguments(line), hasHeaders: false, payloadMax, bytes, after: end)
         case .publishWithHeaders:
-            return publish(Arguments(line), hasHeaders: true, bytes, after: end)
+            return publish(Arguments(line), hasHeaders: true, payloadMax, bytes, after: end)
         }
     }
 
@@ -130,6 +136,7 @@ public enum NATSScanner {
     private static func publish(
         _ arguments: Arguments,
         hasHeaders: Bool,
+        _ payloadMax: Int,
         _ bytes: UnsafeRawBufferPointer,
         after end: Int
     ) -> NATSStep {
@@ -144,6 +151,7 @@ public enum NATSScanner {
             reply: arguments.count == sizes + 2 ? arguments[1] : nil,
             headers: headers,
             total: total,
+            payloadMax: payloadMax,
             bytes,
             after: end
         )
@@ -155,11 +163,12 @@ public enum NATSScanner {
         reply: UnsafeRawBufferPointer?,
         headers: UInt64,
         total: UInt64,
+        payloadMax: Int,
         _ bytes: UnsafeRawBufferPointer,
         after end: Int
     ) -> NATSStep {
         guard headers <= total else { return .failed(.silent) }
-        guard total <= LineLimits.payloadLengthMax else { return .failed(.payload) }
+        guard total <= payloadMax else { return .failed(.payload) }
         let length = Int(total)
         if bytes.count > end + length {
             guard bytes[end + length] == UInt8(ascii: "\r") else {

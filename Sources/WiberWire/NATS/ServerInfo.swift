@@ -29,6 +29,8 @@ public struct ServerInfo: Sendable {
     public var listenPort = 0
     /// `host:port` of every node; none, if there is only this one.
     public var urls: [String] = []
+    /// The longest message that the node accepts, in bytes.
+    public var payloadMax = LineLimits.payloadLengthMax
     /// Whether clients should go elsewhere.
     public var isLameDuck = false
     /// Whether a publish to a topic name creates the topic if it is missing.
@@ -57,7 +59,7 @@ public struct ServerInfo: Sendable {
                 json.field("listen_port", UInt64(clamping: listenPort))
             }
             json.field("headers", true)
-            json.field("max_payload", UInt64(LineLimits.payloadLengthMax))
+            json.field("max_payload", UInt64(clamping: payloadMax))
             json.field("jetstream", false)
             json.field("auto_create_topics", autoCreatesTopics)
             json.field("client_id", clientID)

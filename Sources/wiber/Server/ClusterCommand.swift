@@ -24,6 +24,9 @@ struct ClusterCommand: AsyncParsableCommand {
 
                 The command also serves the web console, with buttons to stop and start each node.
 
+                SIGHUP and SIGUSR1 are passed on to the nodes, which reload their limits or reopen \
+                their log files. Closing the terminal stops the cluster.
+
                 Examples:
                   wiber cluster up
                   wiber cluster up --nodes 5

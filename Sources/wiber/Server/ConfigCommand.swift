@@ -16,7 +16,7 @@ struct ConfigCommand: ParsableCommand {
             abstract: "List all errors in a configuration file.",
             discussion: """
                 Each error has its line and column. The command exits with status 1 if there is an \
-                error.
+                error. For a valid file, it prints the limits on clients, including the defaults.
 
                 Examples:
                   wiber config check cluster.yaml
@@ -44,10 +44,13 @@ struct ConfigCommand: ParsableCommand {
                     let nodes = Plural.of(cluster.nodes.count, "node")
                     let topics = Plural.of(cluster.topics.count, "topic")
                     Terminal.say("\(path) is valid: \(nodes), \(topics).")
+                    let limits = cluster.limits.settings.map { "\($0.key) \($0.value)" }
+                    Terminal.say("Limits: \(limits.joined(separator: ", ")).")
                 case .json:
                     Terminal.printJSON([
                         "good": true, "nodes": cluster.nodes.map(\.name),
                         "topics": cluster.topics.map(\.name), "warnings": cluster.warnings,
+                        "limits": Self.json(cluster.limits),
                     ])
                 }
             } catch {
@@ -61,6 +64,16 @@ struct ConfigCommand: ParsableCommand {
                 }
                 throw ExitCode(1)
             }
+        }
+
+        /// The limits in the units of `/varz`: bytes, nanoseconds, and 0 for no limit.
+        private static func json(_ limits: ClientLimits) -> [String: Int] {
+            [
+                "client_memory": limits.memoryBytes, "max_payload": limits.payloadBytes,
+                "max_connections": limits.connections, "max_pending": limits.pendingBytes,
+                "ping_interval": Int(clamping: limits.pingInterval.nanoseconds),
+                "max_topics": limits.topics ?? 0,
+            ]
         }
     }
 }

@@ -14,7 +14,8 @@ struct Serve: AsyncParsableCommand {
             port 8222, and stores its data in ./wiber-data.
 
             On SIGTERM or Ctrl-C, the node transfers its leadership and stops. On SIGUSR2, it \
-            first enters lame duck mode and asks its clients to reconnect elsewhere.
+            first enters lame duck mode and asks its clients to reconnect elsewhere. SIGHUP \
+            reloads the limits from the configuration file, and SIGUSR1 reopens the log file.
 
             For demos and tests, the environment variable WIBER_CLOCK_OFFSET shifts the node's \
             clock by a signed duration, such as +2s or -300ms.
@@ -57,7 +58,7 @@ struct Serve: AsyncParsableCommand {
         let directory = folder + "/" + name
         do {
             let configuration = try cluster.node(name, onlyJoins: join)
-            try await NodeRunner(
+            var runner = NodeRunner(
                 configuration: configuration,
                 directory: directory,
                 archive: cluster.archiveDirectory,
@@ -66,7 +67,10 @@ struct Serve: AsyncParsableCommand {
                 warnings: cluster.warnings,
                 clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment),
                 http: cluster.http
-            ).run()
+            )
+            runner.limits = cluster.limits
+            runner.startupSettings = cluster.startupSettings
+            try await runner.run()
         } catch {
             ExitDeadline.set(seconds: 2)
             Terminal.complain("wiber: \(error)")

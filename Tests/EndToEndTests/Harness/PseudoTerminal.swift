@@ -13,7 +13,7 @@ final class PseudoTerminal {
         var controller: Int32 = 0
         var device: Int32 = 0
         guard openpty(&controller, &device, nil, nil, nil) == 0, let name = ttyname(device),
-            fcntl(controller, F_SETFL, O_NONBLOCK) == 0
+            fcntl(controller, F_SETFL, O_NONBLOCK) == 0, fcntl(controller, F_SETFD, FD_CLOEXEC) == 0
         else { throw SystemError(call: "openpty") }
         let path = URL(filePath: String(cString: name))
         self.controller = controller
@@ -44,6 +44,15 @@ final class PseudoTerminal {
             }
             return true
         }
+    }
+
+    /// Closes the terminal, and sends the SIGHUP that a shell would pass on.
+    func hangUp() {
+        // The descriptor stays valid for `deinit`.
+        let null = open("/dev/null", O_RDWR | O_CLOEXEC)
+        dup2(null, controller)
+        close(null)
+        process.signal(SIGHUP)
     }
 
     func type(_ text: String) throws {

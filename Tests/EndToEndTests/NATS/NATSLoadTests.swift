@@ -26,7 +26,8 @@ extension EndToEnd {
 
         @Test func `idle connections and subscriptions cost little memory and no speed`() throws {
             let isFull = Settings.isBench
-            let cluster = try Cluster.started(nodes: 1)
+            // A million subscriptions need more than the default.
+            let cluster = try Cluster.started(nodes: 1, more: "client_memory: 512MiB\n")
             let node = cluster.nodes[0]
             let count = isFull ? 10_000 : 1_000
             let messages = isFull ? 5_000_000 : 100_000

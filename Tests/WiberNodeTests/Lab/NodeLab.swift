@@ -326,6 +326,7 @@ final class NodeLab {
         case .close(let connection, let reason):
             note(place, "close \(connection) \(reason)")
             close(place, connection)
+        case .abort(let connection): note(place, "abort \(connection)")
         case .dial(let connection, _, let port): dial(place, connection, port)
         case .adminDone(_, let outcome): machine.outcomes.append(outcome)
         case .setReading(let connection, let isReading):

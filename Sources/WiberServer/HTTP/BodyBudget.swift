@@ -1,0 +1,42 @@
+import HTTPTypes
+import Hummingbird
+import WiberNIO
+import WiberNode
+
+/// Counts large request bodies against `client_memory`, and refuses them when it is used up.
+struct BodyBudget: RouterMiddleware {
+    typealias Context = BasicRequestContext
+
+    /// Bodies up to this size are always accepted; the limit on connections bounds their total.
+    private static let smallSize = 64 << 10
+    /// The size that a body of unknown length is assumed to have; no route reads more.
+    private static let sizeMax = 8 << 20
+
+    let host: ShardHost
+
+    func handle(
+        _ request: Request,
+        context: BasicRequestContext,
+        next: (Request, BasicRequestContext) async throws -> Response
+    ) async throws -> Response {
+        let announced = request.headers[.contentLength].flatMap { Int($0) } ?? 0
+        let isChunked = request.headers[.transferEncoding] != nil
+        let size = isChunked ? Self.sizeMax : min(announced, Self.sizeMax)
+        guard size > Self.smallSize else { return try await next(request, context) }
+        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else {
+            return .error(
+                .tooManyRequests,
+                "Too many large requests are in progress. Try again in a moment, or raise"
+                    + " client_memory."
+            )
+        }
+        let result: Result<Response, any Error>
+        do {
+            result = .success(try await next(request, context))
+        } catch {
+            result = .failure(error)
+        }
+        try await host.inspect { $0.releaseHTTPBody(size) }
+        return try result.get()
+    }
+}

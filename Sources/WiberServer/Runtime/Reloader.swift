@@ -1,0 +1,73 @@
+import Logging
+import WiberNIO
+import WiberNode
+
+/// A request that a running node handles without stopping.
+enum MaintenanceRequest: Sendable {
+    /// SIGHUP: read the limits from the configuration file again.
+    case reload
+    /// SIGUSR1: open the log file again, after another program has renamed it.
+    case reopenLog
+}
+
+/// Handles a node's maintenance requests.
+struct Reloader: Sendable {
+    /// The configuration file; `nil` if the node has none.
+    let path: String?
+    /// The settings with which the node started (``ClusterConfiguration/startupSettings``).
+    let startupSettings: [String: Int]
+    let host: ShardHost
+    let sink: LogSink
+    let logger: Logger
+
+    /// Handles requests until the task is cancelled; `limits` are those in force at first.
+    func serve(_ requests: AsyncStream<MaintenanceRequest>, limits: ClientLimits) async {
+        var limits = limits
+        for await request in requests {
+            switch request {
+            case .reload: limits = reload(replacing: limits)
+            case .reopenLog: reopenLog()
+            }
+        }
+    }
+
+    /// Returns the limits that are in force afterwards.
+    private func reload(replacing old: ClientLimits) -> ClientLimits {
+        guard let path else {
+            logger.info("nothing to reload: the node was started without --config")
+            return old
+        }
+        let file: ClusterConfiguration
+        do {
+            file = try ClusterConfiguration.read(path)
+        } catch {
+            let problems = error.description.split(separator: "\n").prefix(10)
+            logger.error(
+                "configuration not reloaded: the file is invalid, and the old settings stay in force",
+                metadata: ["what": "\(problems.joined(separator: " "))"]
+            )
+            return old
+        }
+        host.reload(file.limits)
+        let changes = zip(old.settings, file.limits.settings).filter { $0.value != $1.value }
+            .map { "\($1.key): \($0.value) to \($1.value)" }
+        let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
+        logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])
+        let ignored = Set(startupSettings.keys).union(file.startupSettings.keys)
+            .filter { startupSettings[$0] != file.startupSettings[$0] }
+        if !ignored.isEmpty {
+            logger.warning(
+                "changed settings need a restart to take effect",
+                metadata: ["settings": "\(ignored.sorted().joined(separator: ", "))"]
+            )
+        }
+        return file.limits
+    }
+
+    private func reopenLog() {
+        sink.reopenFile { [logger] failure in
+            guard let failure else { return logger.info("log file reopened") }
+            logger.error("log file not reopened", metadata: ["why": "\(failure)"])
+        }
+    }
+}

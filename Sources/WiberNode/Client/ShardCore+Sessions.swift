@@ -6,7 +6,7 @@ import WiberWire
 extension ShardCore {
     func openSession(_ connection: ConnectionID, _ address: String) {
         guard sessions.count < limits.clients.connections else {
-            return refuseSession(connection, address)
+            return refuseSession(connection)
         }
         sessions[connection] = Session(connection: connection, address: address, now: time.now)
         sessions[connection]?.infoVersion = nats.infoVersion

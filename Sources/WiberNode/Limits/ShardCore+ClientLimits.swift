@@ -27,11 +27,8 @@ extension ShardCore {
     }
 
     /// Tells a client beyond `max_connections` why it is closed, in nats-server's words.
-    func refuseSession(_ connection: ConnectionID, _ address: String) {
-        var bytes: [UInt8] = []
-        info(connection, address).write(into: &bytes)
-        NATSWriter.error("maximum connections exceeded", into: &bytes)
-        emit(.write(connection, bytes))
+    func refuseSession(_ connection: ConnectionID) {
+        emit(.write(connection, refusalOfClient()))
         emit(.close(connection, reason: "max_connections is reached"))
         counters.connectionsRefused += 1
         // Powers of two keep a flood out of the log.

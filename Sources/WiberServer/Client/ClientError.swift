@@ -32,14 +32,6 @@ public enum ClientError: Error, CustomStringConvertible {
     /// The code of an `ERR` line, such as `NO_TOPIC`.
     public var code: String? { errorLine?.code }
 
-    /// Whether the server refused the connection because it has too many.
-    var isServerFull: Bool {
-        if case .refused(let line) = self { line.hasPrefix(Self.serverFull) } else { false }
-    }
-
-    /// The line with which a full server refuses a client of either protocol.
-    static let serverFull = "-ERR 'maximum connections exceeded"
-
     private var errorLine: (code: String, text: String)? {
         guard case .refused(let line) = self else { return nil }
         let words = line.split(separator: " ", maxSplits: 2)
@@ -65,9 +57,6 @@ public enum ClientError: Error, CustomStringConvertible {
         case .timeout(let address, let seconds):
             "No reply from \(address) within \(seconds) s. Check the nodes with "
                 + "`wiber cluster status`."
-        case .refused where isServerFull:
-            "The server refused the connection: maximum connections exceeded. Use another node, "
-                + "or raise max_connections and `ulimit -n`."
         case .refused(let line): errorLine.map { "\($0.text) (\($0.code))" } ?? line
         case .unavailable(let text): text
         case .unexpected(let line): "Unexpected reply from the server: '\(line.prefix(200))'."

@@ -142,8 +142,8 @@ public final class Connection {
         let text = String(decoding: buffer[offset...] + chunk[..<max(0, count)], as: UTF8.self)
         guard text.firstRange(of: "-ERR 'maximum connections exceeded'") != nil else { return }
         throw ClientError.refused(
-            "The server at \(address) has reached its connection limit. Close other connections,"
-                + " or choose another server with --server."
+            "ERR LIMIT The server at \(address) has reached its connection limit. Close other"
+                + " connections, raise max_connections, or choose another server with --server."
         )
     }
 

@@ -43,7 +43,6 @@ public final class LineClient {
             // Of subscriptions, whose end is an INFO.
             if line.hasPrefix("MSG ") || line.hasPrefix("INFO ") { continue }
             if line.hasPrefix("ERR ") { throw ClientError.refused(line) }
-            if line.hasPrefix(ClientError.serverFull) { throw ClientError.refused(line) }
             if line.hasPrefix("-ERR"), !isWiber {
                 throw ClientError.notWiber(address: "\(connection.address)")
             }
@@ -65,7 +64,6 @@ public final class LineClient {
                 if line.starts(with: Self.message) { return nil }
                 let text = String(decoding: line, as: UTF8.self)
                 if text.hasPrefix("ERR ") { throw ClientError.refused(text) }
-                if text.hasPrefix(ClientError.serverFull) { throw ClientError.refused(text) }
                 throw ClientError.unexpected(text)
             }
             if let sequence { return sequence }

@@ -168,7 +168,6 @@ struct TopicDataRoutes: Sendable {
 
     private static func status(of error: ClientError) -> HTTPResponse.Status {
         guard case .refused = error else { return .gatewayTimeout }
-        if error.isServerFull { return .tooManyRequests }
         return switch error.code {
         case "NO_TOPIC": .notFound
         case "OVERLOADED", "LIMIT": .tooManyRequests

@@ -48,7 +48,7 @@ struct ClientLimitsTests {
         #expect(stuck.allSatisfy { $0.isClosed })
         #expect(stuck[0].replies == ["-ERR 'Client Memory Exceeded: unread output'"])
         #expect(healthy.messages.count == 30 && !healthy.isClosed && !publisher.isClosed)
-        #expect(used(lab) == 0)
+        #expect(used(lab) < 1_000)  // One subscription remains.
     }
 
     @Test func `old half-sent messages go before a larger one that is still arriving`() {

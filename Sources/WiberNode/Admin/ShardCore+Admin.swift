@@ -96,7 +96,7 @@ extension ShardCore {
     }
 
     /// Whether a node runs and can be reached, as far as this one sees.
-    private func isConnected(_ node: NodeID) -> Bool {
+    func isConnected(_ node: NodeID) -> Bool {
         guard let place = place(of: node) else { return true }
         return peers[place].health == .alive && peers[place].openLane != nil
     }

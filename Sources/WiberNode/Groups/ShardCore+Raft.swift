@@ -319,7 +319,7 @@ extension ShardCore {
             failForwards(of: group.id, exceptTo: leader)
             askAgain(slot)
         }
-        if groups[slot].id == .meta, change.role == .leader { formationProposed = false }
+        if groups[slot].id == .meta, change.role == .leader { bootstrap.isProposed = false }
         markDirty(slot)
     }
 }

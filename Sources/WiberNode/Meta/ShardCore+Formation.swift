@@ -54,12 +54,20 @@ extension ShardCore {
 
     private var hasMetFormed: Bool { peers.contains { $0.isPresent && $0.formation == .committed } }
 
-    /// Whether this node may try to lead: not if there is a cluster, and this node's log does not
-    /// name its store.
+    var formationObstacles: Bootstrap.Obstacles {
+        Bootstrap.obstacles(
+            among: peers.filter { $0.isPresent && $0.id != selfID },
+            isLogEmpty: groups[ShardCore.metaSlot].lastEntry.index == .zero,
+            isForced: configuration.forcesBootstrap,
+            at: time.now
+        )
+    }
+
+    /// Whether this node may try to lead: its log names its store, or it may found a cluster.
     var mayCampaign: Bool {
         guard store.superblock.clusterID == .zero else { return true }
         let state = metaInLog
-        guard state.isFormed else { return !hasMetFormed }
+        guard state.isFormed else { return formationObstacles.isEmpty }
         return state.node(selfID)?.storeID == store.superblock.storeID
     }
 
@@ -73,7 +81,8 @@ extension ShardCore {
     /// the log names.
     func countsVote(of node: NodeID) -> Bool {
         let state = metaInLog
-        guard state.isFormed, !Mutant.unformedVotes.isOn else { return true }
+        guard state.isFormed else { return mayCampaign }
+        guard !Mutant.unformedVotes.isOn else { return true }
         guard let place = place(of: node), let record = state.node(node) else { return false }
         return record.storeID != .zero && record.storeID == peers[place].storeID
     }

@@ -78,8 +78,8 @@ extension ShardCore {
 
     /// The first leader of an unformed cluster makes it one.
     private func proposeFormation() {
-        guard decidesMeta, !meta.isFormed, !formationProposed else { return }
-        formationProposed = true
+        guard decidesMeta, !meta.isFormed, !bootstrap.isProposed else { return }
+        bootstrap.isProposed = true
         let nodes = peers.prefix(configuration.nodes.count).map { peer in
             var record = NodeRecord(peer.address)
             record.id = peer.id

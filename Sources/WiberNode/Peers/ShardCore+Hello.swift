@@ -42,6 +42,7 @@ extension ShardCore {
             emit(.close(old, reason: "the node reconnected"))
         }
         foreignGreeters.remove(hello.node)
+        bootstrap.greeted(by: peers[place].id, hasOwnStore: true)
         peers[place].incoming = connection
         if peers[place].incarnation != hello.incarnation {
             peers[place].incarnation = hello.incarnation
@@ -190,12 +191,14 @@ extension ShardCore {
             bound != hello.store,
             !Mutant.otherStoreAccepted.isOn
         {
-            return (
-                .otherStore,
-                "Node \(hello.node) is registered with a different data directory (store"
-                    + " \(bound)). Restore that directory, or replace the node with `wiber cluster"
-                    + " replace-node \(hello.node)`."
+            bootstrap.greeted(by: id, hasOwnStore: false)
+            let text = bootstrap.refusal(
+                of: hello.node,
+                registeredStore: bound,
+                voters: groups[ShardCore.metaSlot].raft?.configuration,
+                isConnected: isConnected
             )
+            return (.otherStore, text)
         }
         return nil
     }
@@ -301,6 +304,7 @@ extension ShardCore {
         switch refusal {
         case .removed: emit(.fatal(text))  // It is committed, and for ever.
         case .otherStore, .otherCluster:
+            joinRefusal = text
             // One node with foreign data, or that lags behind, must not stop the others: a majority
             // decides, or whoever there is. One that has yet to come has the foreign data itself.
             guard meta.node(peers[place].id)?.storeID != .zero else { return }

@@ -81,6 +81,10 @@ public struct NodeConfiguration: Sendable {
     public var nodes: [NodeAddress]
     /// Whether it only joins a cluster that there is, and never helps to form one.
     public var onlyJoins = false
+    /// Whether it may form a new cluster while some of the configured nodes are missing.
+    public var forcesBootstrap = false
+    /// Why nodes on other machines cannot connect to this one; `nil` if no cause is known.
+    public var listenProblem: String?
     /// The topics to create if they are missing.
     public var topics: [TopicConfiguration]
     /// Whether PUB and SUB create a missing topic.

@@ -180,7 +180,7 @@ public final class ShardCore {
     var shutdown: ShutdownState?
     /// `nil` unless the node is to stop without haste.
     var lameDuck: LameDuckState?
-    var formationProposed = false
+    var bootstrap = Bootstrap()
     /// When this node may tell its tags again.
     var nextTagWord = Instant.zero
     /// Topics of which it was said that no nodes will do for them.

@@ -21,13 +21,13 @@ extension ShardCore {
         guard joining == nil else { return "this node is joining the cluster" }
         guard store.superblock.clusterID != .zero else {
             if let joinRefusal { return joinRefusal }
-            if configuration.onlyJoins { return "no cluster to join has been found yet" }
-            return "the cluster is not formed yet: a majority of its nodes must be up"
+            if configuration.onlyJoins { return explained("no cluster to join has been found yet") }
+            return explained(Bootstrap.reason(formationObstacles))
         }
         if let divergence = store.divergences.first { return "\(divergence)" }
         if let reason = recoveryReadiness { return reason }
         guard groups[ShardCore.metaSlot].leader != nil else {
-            return "the meta group has no leader"
+            return explained("the meta group has no leader")
         }
         guard meta.node(selfID) != nil else {
             return "this node is joining the cluster and waiting for the meta log"
@@ -37,6 +37,11 @@ extension ShardCore {
         }
         let waiting = groups.first { $0.raft != nil && $0.leader == nil }
         return waiting.map { "topic \($0.configuration.name) has no leader" }
+    }
+
+    private func explained(_ reason: String) -> String {
+        let others = presentPeers.filter { $0.id != selfID }
+        return ([reason] + others.connectionProblems(configuration)).joined(separator: ". ")
     }
 
     /// The JSON of `/api/cluster`.

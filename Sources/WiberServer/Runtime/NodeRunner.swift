@@ -116,9 +116,10 @@ public struct NodeRunner: Sendable {
                     metadata: ["most": "\(clientsMax)"]
                 )
             }
-            let core = try openShard(data.disk, logger, clientsMax)
+            let (address, configuration) = resolveListenAddress(logger)
+            let core = try openShard(configuration, data.disk, logger, clientsMax)
             let node = RunningNode(
-                address: own,
+                address: address,
                 host: makeHost(core, sink, logger, data, events.continuation, clientsMax),
                 sink: sink,
                 logger: logger,
@@ -154,12 +155,31 @@ public struct NodeRunner: Sendable {
         for warning in warnings {
             logger.warning("check the configuration", metadata: ["what": "\(warning)"])
         }
+        if configuration.forcesBootstrap {
+            logger.warning(
+                "remove --force-bootstrap after the first start: it can form a second cluster"
+            )
+        }
         if let clockOffset {
             logger.warning(
                 "the clock is shifted by WIBER_CLOCK_OFFSET, which is only for demos and tests",
                 metadata: ["offset": "\(clockOffset.text)"]
             )
         }
+    }
+
+    /// This node's address with an IP address to bind, and the configuration with any problem of it.
+    private func resolveListenAddress(_ logger: Logger) -> (NodeAddress, NodeConfiguration) {
+        var address = own
+        let bound = BindAddress(resolving: address.listen)
+        address.listen = bound.ip
+        var checked = configuration
+        let peers = checked.nodes.filter { $0.name != address.name }
+        checked.listenProblem = bound.problem(forPeers: peers.map(\.host))
+        if let problem = checked.listenProblem {
+            logger.warning("other machines cannot reach this node", metadata: ["why": "\(problem)"])
+        }
+        return (address, checked)
     }
 
     private var clock: SystemClock { SystemClock(offsetNanoseconds: clockOffset?.nanoseconds ?? 0) }
@@ -217,6 +237,7 @@ public struct NodeRunner: Sendable {
     // MARK: The data directory
 
     private func openShard(
+        _ configuration: NodeConfiguration,
         _ disk: PosixDisk,
         _ logger: Logger,
         _ clientsMax: Int

@@ -94,6 +94,10 @@ struct RunningNode: Sendable {
             at: ListenAddress(host: address.listen, port: address.httpPort, purpose: .http)
         )
         logger.info("Listening for client connections on \(address.listen):\(ports.client)")
+        if let peer = ports.peer {
+            logger.info("Listening for peer connections on \(address.listen):\(peer)")
+        }
+        logger.info("Listening for HTTP connections on \(address.listen):\(httpPort)")
         logger.info(
             "Server is ready",
             metadata: ["node": "\(address.name)", "http_port": "\(httpPort)"]

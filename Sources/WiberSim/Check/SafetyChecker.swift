@@ -61,6 +61,17 @@ final class SafetyChecker {
 
     func id(named topic: String) -> GroupID? { groups.first { $0.value.name == topic }?.key }
 
+    /// Without `--force-bootstrap`, the `form` entry names the store of every founder.
+    private func checkFounders(of core: ShardCore, _ settings: Settings) {
+        guard !settings.forcesBootstrap, let stores = core.storesInLog else { return }
+        let absent = stores.filter { $0.key.rawValue <= settings.nodes && $0.value == .zero }
+        require(
+            absent.isEmpty,
+            "formation",
+            "the cluster formed without the founders \(absent.keys.sorted())"
+        )
+    }
+
     // MARK: After a turn
 
     func look(at place: Int, _ world: World) {
@@ -68,6 +79,7 @@ final class SafetyChecker {
         let machine = world.machines[place]
         guard let core = machine.core else { return }
         if core.isFormed {
+            if !machine.hasFormed { checkFounders(of: core, world.settings) }
             machine.hasFormed = true
             machine.id = core.nodeNumber
         }

@@ -24,7 +24,9 @@ extension World {
         let isFormed = machines.contains { $0.core?.isFormed == true }
         return places.contains { candidate in
             guard let core = machines[candidate].core, let own = core.view(0) else { return false }
-            guard let stores = core.storesInLog else { return !isFormed }
+            guard let stores = core.storesInLog else {
+                return !isFormed && settings.mayForm(among: places.count, machines)
+            }
             let voters = places.filter { place in
                 guard let core = machines[place].core, let view = core.view(0) else { return false }
                 return stores[machines[place].id] == core.storeID
@@ -34,5 +36,12 @@ extension World {
             return voters.contains(candidate)
                 && own.configuration.isQuorum { ids.contains($0.node) }
         }
+    }
+}
+
+extension Settings {
+    /// Whether `present` founders without a `form` entry are certain to form a cluster.
+    fileprivate func mayForm(among present: Int, _ machines: [Machine]) -> Bool {
+        forcesBootstrap || present >= nodes && machines.allSatisfy { $0.core?.storesInLog == nil }
     }
 }

@@ -44,6 +44,8 @@ struct Settings {
     var spares = 0
     /// Whether those only join, and never form a cluster with one another.
     var sparesOnlyJoin = false
+    /// Whether the founders run with `--force-bootstrap`, so that a majority of them is enough.
+    var forcesBootstrap = false
     /// Whether machines run releases that know different feature levels.
     var levelsVary = false
     var scenario = Scenario.swarm
@@ -124,6 +126,7 @@ struct Settings {
         // Drawn from the seed alone, so that everything else is as it was before there was compression.
         compresses = seed.isMultiple(of: 2)
         archives = seed % 3 == 1
+        forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         isFollowed = seed.isMultiple(of: 8)
         // For these the scrubber comes while the run lasts.
         if seed % 13 == 7 {
@@ -204,6 +207,7 @@ struct Settings {
             topics: topicConfigurations
         )
         configuration.onlyJoins = machine.place >= nodes && sparesOnlyJoin
+        configuration.forcesBootstrap = forcesBootstrap && machine.place < nodes
         configuration.tags = tags(of: machine)
         configuration.levels = machine.levels
         configuration.clock.driftMax = clock.driftMax

@@ -5,8 +5,10 @@ import WiberRaft
 
 /// Disks that are lost while a cluster forms (docs/invariants.md, "Cluster formation").
 extension World {
-    /// Whether a lost disk leaves the formation of the cluster to others: nodes that have never met a
-    /// member, and do not have the entry, can only form another one (`docs/decisions/0006`).
+    /// Whether a majority still has the `form` entry after this disk is lost.
+    ///
+    /// Otherwise the cluster has lost its majority, and forced founders can form a second one
+    /// (`docs/decisions/0006`).
     func mayWipe(_ machine: Machine) -> Bool {
         func end(_ machine: Machine) -> LogIndex { machine.durable[.meta]?.through ?? .zero }
         // Until the entry is committed, the longest log is the one that may have it.

@@ -148,14 +148,15 @@ extension World {
     func gaveUp(_ place: Int, _ reason: String) {
         let machine = machines[place]
         trace.record("gave up", node: machine.name, [("why", reason)], now)
-        if machine.id == .zero, reason.contains("replace-node") {
+        let isOtherStore = reason.contains("registered with a different data directory")
+        if machine.id == .zero, isOtherStore {
             return kill(place)  // It met nodes that do not know yet that it is welcome.
         }
-        if settings.spares > 0, !isBound(machine), reason.contains("replace-node") {
+        if settings.spares > 0, !isBound(machine), isOtherStore {
             machine.isGone = true  // Another machine of the name came first.
             return kill(place)
         }
-        if hasLeft(machine), reason.contains("was removed") || reason.contains("replace-node") {
+        if hasLeft(machine), reason.contains("was removed") || isOtherStore {
             machine.isGone = true
             return kill(place)
         }

@@ -13,6 +13,9 @@ struct Serve: AsyncParsableCommand {
             Without --config, a single node listens on 127.0.0.1, with client port 4222 and HTTP \
             port 8222, and stores its data in ./wiber-data.
 
+            A new cluster forms when all configured nodes are up with empty data directories. \
+            After that, it needs only a majority.
+
             On SIGTERM or Ctrl-C, the node transfers its leadership and stops. On SIGUSR2, it \
             first enters lame duck mode and asks its clients to reconnect elsewhere. SIGHUP \
             reloads the limits from the configuration file, and SIGUSR1 reopens the log file.
@@ -44,8 +47,22 @@ struct Serve: AsyncParsableCommand {
         String?
     @Option(help: "The client port, if there is no --config. (default: 4222)") var port: Int?
     @Flag(help: "Join an existing cluster, and never form a new one.") var join = false
+    @Flag(
+        help: """
+            Form a new cluster as soon as a majority of its nodes is up. Use it only for the first \
+            start, and only if the missing nodes have never held data.
+            """
+    ) var forceBootstrap = false
     @Option(help: "The format of log lines.") var logFormat: OutputFormat = .text
     @Option(help: .hidden) var parent: Int32?
+
+    func validate() throws {
+        if join, forceBootstrap {
+            throw ValidationError(
+                "Pass --join or --force-bootstrap, not both. A joining node never forms a cluster."
+            )
+        }
+    }
 
     func run() async throws {
         if let parent {
@@ -57,7 +74,8 @@ struct Serve: AsyncParsableCommand {
         try check(folder)
         let directory = folder + "/" + name
         do {
-            let configuration = try cluster.node(name, onlyJoins: join)
+            var configuration = try cluster.node(name, onlyJoins: join)
+            configuration.forcesBootstrap = forceBootstrap
             var runner = NodeRunner(
                 configuration: configuration,
                 directory: directory,

@@ -14,6 +14,8 @@ final class Node {
     var launcher: [String] = []
     /// Whether it only joins a cluster that there is.
     var joins = false
+    /// Whether it may form a cluster while other nodes are missing.
+    var forcesBootstrap = false
     private let folder: URL
     private let configuration: URL
     private(set) var process: ChildProcess?
@@ -52,7 +54,7 @@ final class Node {
             site.launcher + launcher + [
                 try Settings.binary(), "serve", "--config", configuration.path, "--node", id,
                 "--data", root.path,
-            ] + (joins ? ["--join"] : []),
+            ] + (joins ? ["--join"] : []) + (forcesBootstrap ? ["--force-bootstrap"] : []),
             folder: folder,
             output: folder.appending(path: "\(id).stdout"),
             errors: errors

@@ -196,6 +196,7 @@ final class NodeLab {
             autoCreateTopics: options.autoCreateTopics,
             version: machines[place].release.name
         )
+        configuration.forcesBootstrap = machines[place].forcesBootstrap
         configuration.tags = machines[place].tags
         configuration.diskQuota = options.diskQuota
         configuration.memory = options.memory
@@ -446,6 +447,7 @@ final class Machine {
     var listed: Int?
     /// What its configuration says that it has.
     var tags: [String] = []
+    var forcesBootstrap = false
     var release = Release.new
     var disk = MemoryDisk()
     var core: ShardCore?

@@ -93,29 +93,28 @@ extension ShardHost {
 
     func dial(_ connection: ConnectionID, _ host: String, _ port: Int) {
         dialing.insert(connection)
-        let limit = loop.scheduleTask(in: Self.lookUpTime) {
-            self.dialFailed(connection, "DNS lookup of \(host) timed out after 3 s")
-        }
-        lookUp(host, port) { found in
-            limit.cancel()
+        names.resolve(host) { found in
             switch found {
-            case .success(let addresses): self.connect(connection, addresses[...])
+            case .success(let addresses): self.connect(connection, addresses[...], port)
             case .failure(let failure): self.dialFailed(connection, failure.reason)
             }
         }
     }
 
-    /// How long a name may take to be found.
-    private static let lookUpTime = TimeAmount.seconds(3)
-
     /// Tries one address after the other.
-    private func connect(_ connection: ConnectionID, _ addresses: ArraySlice<SocketAddress>) {
-        guard dialing.contains(connection), let address = addresses.first else { return }
-        bootstrap(connection).connect(to: address).whenFailure { error in
-            guard addresses.count == 1 else {
-                return self.connect(connection, addresses.dropFirst())
+    private func connect(_ id: ConnectionID, _ addresses: ArraySlice<SocketAddress>, _ port: Int) {
+        guard dialing.contains(id), var first = addresses.first else { return }
+        first.port = port
+        let (address, start, limit) = (first, loop.now, connectTimeouts.limit(for: first))
+        bootstrap(id, within: limit).connect(to: address).whenComplete { result in
+            guard case .failure(let error) = result else {
+                return self.connectTimeouts.connected(to: address, after: self.loop.now - start)
             }
-            self.dialFailed(connection, Self.reason(error))
+            if case .connectTimeout? = error as? ChannelError {
+                self.connectTimeouts.timedOut(address, after: limit)
+            }
+            guard addresses.count == 1 else { return self.connect(id, addresses.dropFirst(), port) }
+            self.dialFailed(id, Self.reason(error))
         }
     }
 
@@ -124,13 +123,15 @@ extension ShardHost {
         handle(.dialFailed(connection, reason: reason))
     }
 
-    private func bootstrap(_ connection: ConnectionID) -> ClientBootstrap {
-        ClientBootstrap(group: loop)
-            .connectTimeout(.seconds(1))
+    private func bootstrap(_ connection: ConnectionID, within limit: TimeAmount) -> ClientBootstrap
+    {
+        let silence = CInt(clamping: max(5_000, 2 * limit.nanoseconds / 1_000_000))
+        return ClientBootstrap(group: loop)
+            .connectTimeout(limit)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             // What the other node's machine does not confirm for so long is not coming: without
             // this, the kernel tries again ever more rarely, long after a partition has healed.
-            .channelOption(Self.tcp(TCP_USER_TIMEOUT), value: 5_000)
+            .channelOption(Self.tcp(TCP_USER_TIMEOUT), value: silence)
             // A relayed subscription only listens: it must find out that the other machine is gone.
             .channelOption(.socketOption(.so_keepalive), value: 1)
             .channelOption(Self.tcp(TCP_KEEPIDLE), value: 2)
@@ -149,9 +150,7 @@ extension ShardHost {
     /// An error of the network in a few words.
     private static func reason(_ error: any Error) -> String {
         if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
-        if case .connectTimeout? = error as? ChannelError {
-            return "connection timed out after 1 s"
-        }
+        if case .connectTimeout? = error as? ChannelError { return "connection timed out" }
         return "\(error)"
     }
 

@@ -72,10 +72,8 @@ public final class ShardHost: @unchecked Sendable {
     var connections: [ConnectionID: ConnectionHandler] = [:]
     /// Connections that the shard wants and that are not open yet.
     var dialing: Set<ConnectionID> = []
-    /// How many threads look for the addresses of a host.
-    var lookUps: [String: Int] = [:]
-    /// Who hears what the next of these threads finds, as there are enough.
-    var lateLookUps: [String: [@Sendable (LookUp) -> Void]] = [:]
+    let names: NameResolver
+    let connectTimeouts: ConnectTimeouts
     var clientCount = 0
     var peerCount = 0
     let refusals = Refusals()
@@ -112,6 +110,8 @@ public final class ShardHost: @unchecked Sendable {
         callbacks: Callbacks
     ) {
         loop = group.any()
+        names = NameResolver(loop: loop)
+        connectTimeouts = ConnectTimeouts(loop: loop)
         self.core = core
         self.disk = disk
         self.archive = archive.map { ArchiveThreads($0) }

@@ -199,7 +199,7 @@ extension ShardCore {
         if leader == target, groups[slot].raft != nil || groups[slot].report != nil {
             return end(token, .done)
         }
-        guard time.now < task.deadline else {
+        guard !diskPace.isOverdue(task.deadline, at: time.now) else {
             let who = leader.map { "the leader is \(name(of: $0))" } ?? "no leader is known"
             let text =
                 "Node \(name(of: target)) did not become leader in time (\(who)). It may be"

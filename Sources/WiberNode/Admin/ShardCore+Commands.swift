@@ -39,7 +39,7 @@ extension ShardCore {
         }
         switch task.stage {
         case .waiting:
-            guard time.now < task.deadline else {
+            guard !diskPace.isOverdue(task.deadline, at: time.now) else {
                 let text = group == .meta ? commandUntaken : untakenText(slot)
                 return end(token, .late(text))
             }
@@ -47,12 +47,12 @@ extension ShardCore {
             adminTasks[token]?.nextAsk = time.now + .milliseconds(50)
             hand(token, command, slot)
         case .taken:
-            guard time.now >= task.deadline else { return }
+            guard diskPace.isOverdue(task.deadline, at: time.now) else { return }
             end(token, .late(group == .meta ? Self.commandUnknown : Self.purgeLate))
         case .committed(let index):
             // What was done shows here, too; a node that lags behind does not hold up the answer.
             if groups[slot].applied >= index || groups[slot].raft == nil
-                || time.now >= task.deadline
+                || diskPace.isOverdue(task.deadline, at: time.now)
             {
                 end(token, .done)
             }

@@ -64,7 +64,7 @@ extension ShardCore {
             return endPull(group)
         }
         if let request = task.request {
-            guard time.now.since(request.at) > limits.repairAnswerWait else { return }
+            guard time.now.since(request.at) > repairAnswerWait else { return }
             return pullFailed(group)
         }
         guard task.next <= task.through, task.nextAsk <= time.now, !store.isOverBudget,

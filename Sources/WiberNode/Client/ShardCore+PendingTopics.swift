@@ -58,7 +58,7 @@ extension ShardCore {
 
     private var topicLateText: String {
         let isLed = groups[ShardCore.metaSlot].leader != nil
-        return "The topic could not be created within 2 s, so the message was not stored. "
+        return "The topic could not be created in time, so the message was not stored. "
             + (isLed
                 ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
                     + " `wiber cluster status`, then try again."
@@ -121,7 +121,7 @@ extension ShardCore {
                 failure = (.diskFull, diskFullText)
             } else if let text = refusal(ofAnotherTopic: String(decoding: name, as: UTF8.self)) {
                 failure = (.limit, text)
-            } else if time.now.since(pending.since) > limits.leaderWait || pending.failure != nil {
+            } else if time.now.since(pending.since) > leaderWait || pending.failure != nil {
                 failure = (.noLeader, pending.failure ?? topicLateText)
             } else {
                 askForTopic(name)

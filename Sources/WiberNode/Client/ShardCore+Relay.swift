@@ -173,7 +173,7 @@ extension ShardCore {
             }
             return subscribe(relay.session, slot, options)
         }
-        guard relay.isAnswered || time.now.since(relay.since) < limits.leaderWait else {
+        guard relay.isAnswered || time.now.since(relay.since) < leaderWait else {
             return fail(relay, unreadableText(slot))
         }
         waitingRelays.append(relay)
@@ -287,7 +287,7 @@ extension ShardCore {
             line.starts(with: "ERR \(code.rawValue) ".utf8)
         }
         guard let relay = relays[connection], !relay.isAnswered,
-            !mayChange || time.now.since(relay.since) > limits.leaderWait
+            !mayChange || time.now.since(relay.since) > leaderWait
         else {
             relays[connection]?.attempts = 0  // It is there.
             return relayEnded(connection)
@@ -329,7 +329,7 @@ extension ShardCore {
         if case .subscription = relay.purpose, relay.isAnswered {
             relay.attempts = 1
             relay.nextDial = time.now + pause(of: relay)
-        } else if relay.attempts > 6 || time.now.since(relay.since) > limits.leaderWait {
+        } else if relay.attempts > 6 || time.now.since(relay.since) > leaderWait {
             return fail(
                 relay.session,
                 relay.replySlot,
@@ -358,7 +358,7 @@ extension ShardCore {
             let silence = time.now.since(relay.lastHeard)
             // An archive may take long to answer a request.
             let mayBeBusy = relay.stage == .asked && !relay.isAnswered && isUp(relay.node)
-            if time.now > relay.lastHeard + limits.leaderWait + .seconds(1), !mayBeBusy {
+            if time.now > relay.lastHeard + leaderWait + .seconds(1), !mayBeBusy {
                 emit(.close(connection, reason: "the proxied request timed out"))
                 relayEnded(connection)
             } else if silence > .seconds(1), relay.isAnswered, !relay.isPinged {

@@ -244,7 +244,7 @@ extension ShardCore {
     /// Refuses publishes that have waited for a leader for too long.
     func expireOutbox(_ slot: Int) {
         while let batch = groups[slot].outbox.first,
-            time.now.since(batch.since) > limits.leaderWait
+            time.now.since(batch.since) > leaderWait
         {
             popOutbox(slot)
             counters.refusedWithoutLeader += UInt64(batch.count)

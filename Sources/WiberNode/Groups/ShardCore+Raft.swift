@@ -181,6 +181,7 @@ extension ShardCore {
         logJobSince = time.now
         counters.flushNanoseconds &+= took.nanoseconds
         counters.latencies.fsync.record(took)
+        if took > limits.diskStall { diskPace.noteFinished(after: took, at: time.now) }
         if took > limits.slowFlush {
             counters.slowFlushes += 1
             let milliseconds = took.nanoseconds / 1_000_000

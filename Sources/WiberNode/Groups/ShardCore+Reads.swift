@@ -42,7 +42,7 @@ extension ShardCore {
         groups[slot].reads[context] = Group.Read(
             origin: origin,
             index: nil,
-            deadline: time.now + limits.leaderWait
+            deadline: time.now + leaderWait
         )
         if Mutant.historyLocal.isOn { return readReady(slot, context, groups[slot].applied) }
         askReadIndex(slot, context)
@@ -97,7 +97,7 @@ extension ShardCore {
         groups[slot].reads[context] = Group.Read(
             origin: .peer(node, request: request.request),
             index: nil,
-            deadline: time.now + limits.leaderWait
+            deadline: time.now + leaderWait
         )
         step(slot, .readIndex(context: context))
     }

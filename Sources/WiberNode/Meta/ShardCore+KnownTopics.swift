@@ -54,7 +54,7 @@ extension ShardCore {
             servesSince = time.now
             awaitsTopics = store.superblock.clusterID == .zero
         }
-        let isLate = servesSince.map { time.now.since($0) >= limits.leaderWait } ?? false
+        let isLate = servesSince.map { time.now.since($0) >= leaderWait } ?? false
         guard isLate || areTopicsKnown && (!awaitsTopics || hasConfiguredTopics) else { return }
         holdsRequests = false
         for connection in sessions.keys.sorted(by: { $0.rawValue < $1.rawValue }) {

@@ -93,11 +93,11 @@ extension ShardCore {
     ///
     /// - Returns: whether that has taken too long.
     func hasWaitedForLevel() -> Bool {
-        guard let since = levelWaitedSince else {
-            levelWaitedSince = time.now
+        guard let since = bootstrap.levelWaitedSince else {
+            bootstrap.levelWaitedSince = time.now
             return false
         }
-        return time.now.since(since) > Self.levelWait
+        return time.now.since(since) > adapted(Self.levelWait)
     }
 
     /// How long a topic of the configuration waits for a higher level, before it is made without what

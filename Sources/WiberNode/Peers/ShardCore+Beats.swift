@@ -12,6 +12,10 @@ extension ShardCore {
         if nextBeat <= now {
             nextBeat = now + limits.beatInterval
             updateClock()
+            if isLogJobOverdue {
+                liveness.ownDiskStalledAt = now
+                diskPace.noteBusy(at: now)
+            }
             for place in peers.indices where peers[place].openLane != nil { sendBeat(to: place) }
             judgePeers()
             // A node that rests should not be woken twice for what can be done at once.
@@ -146,12 +150,12 @@ extension ShardCore {
         incoming.filter { $0.value.node == nil }.keys.min { $0.rawValue < $1.rawValue }
     }
 
-    /// Connections on which the HELLO does not come.
+    /// Closes connections whose handshake is overdue. A slow dial allows for a slow reply.
     private func sweepGreetings() {
         let limit = Instant.Span.seconds(5)
         for place in peers.indices {
             if case .greeting(let connection, let since) = peers[place].lane,
-                time.now.since(since) > limit
+                time.now.since(since) > max(limit, since.since(peers[place].nextDial).scaled(by: 2))
             {
                 emit(.close(connection, reason: "no reply to HELLO"))
             }
@@ -180,8 +184,9 @@ extension ShardCore {
         sendFrame(.beat(beat), to: place)
     }
 
-    var isDiskStalled: Bool {
-        fullDisk != nil || hasLogJob && time.now.since(logJobSince) > limits.diskStall
+    var isDiskStalled: Bool { fullDisk != nil || isLogJobOverdue }
+    private var isLogJobOverdue: Bool {
+        hasLogJob && time.now.since(logJobSince) > limits.diskStall
     }
 
     func receiveBeat(_ beat: Beat, from node: NodeID) {
@@ -195,6 +200,11 @@ extension ShardCore {
         }
         noteLevel(beat.level)
         liveness.setDiskStalled(beat.isDiskStalled, for: node)
+        if beat.isDiskStalled {
+            diskPace.noteBusy(at: time.now)
+        } else if let since = peers[place].stalledSince {
+            diskPace.noteFinished(after: (time.now + limits.diskStall).since(since), at: time.now)
+        }
         peers[place].stalledSince =
             beat.isDiskStalled ? peers[place].stalledSince ?? time.now : nil
         counters.beatsReceived += 1

@@ -175,10 +175,11 @@ extension ShardCore {
 
     /// Answers that took too long.
     func expireForwards() {
+        let wait = adapted(limits.answerWait)
         for request in forwards.keys.sorted() {
-            guard let forward = forwards[request],
-                time.now.since(forward.sentAt) > limits.answerWait
-            else { continue }
+            guard let forward = forwards[request], time.now.since(forward.sentAt) > wait else {
+                continue
+            }
             forwardEnded(request)
             failUnknown(forward)
         }

@@ -256,7 +256,7 @@ extension ShardCore {
         peers[place].isRefusalNews = false
         peers[place].saidGoodbye = false
         peers[place].refusedAsForeign = false
-        refusedSince = nil
+        bootstrap.refusedSince = nil
         counters.lanesOpened += 1
         trace(
             .info,
@@ -312,8 +312,8 @@ extension ShardCore {
             let others = presentPeers.filter { $0.id != selfID }
             let isMajority = others.count(where: \.refusedAsForeign) > others.count / 2
             let isAccepted = others.contains { $0.openLane != nil }
-            let since = isAccepted ? time.now : refusedSince ?? time.now
-            refusedSince = since
+            let since = isAccepted ? time.now : bootstrap.refusedSince ?? time.now
+            bootstrap.refusedSince = since
             if isMajority || time.now.since(since) > Self.refusalWait { emit(.fatal(text)) }
         case .unknownNode, .otherNodes: joinRefusal = text  // Somebody may be about to mend it.
         case .level: noteConflict(with: reply.level)

@@ -42,6 +42,7 @@ extension ShardCore {
             }
             let connection = newDialedConnection()
             peers[place].lane = .dialing(connection)
+            peers[place].nextDial = time.now
             peerOfLane[connection] = peers[place].id
             outgoingReaders[connection] = FrameReader()
             emit(.dial(connection, host: address.host, port: port))
@@ -293,6 +294,7 @@ extension ShardCore {
     /// Queues a frame for the end of the turn.
     func sendFrame(_ frame: Frame, to place: Int) {
         guard peers[place].laneConnection != nil else { return }
+        repairPace.sent(frame, at: time.now)
         peers[place].frameSequence &+= 1
         FrameWriter.write(
             frame,

@@ -149,6 +149,7 @@ extension ShardCore {
     }
 
     func receiveRepairReply(_ reply: RepairReply, from node: NodeID) {
+        repairPace.answered(reply.request, by: node, isEmpty: reply.chunks.isEmpty, at: time.now)
         if let group = wound(awaiting: reply.request), group == reply.group {
             return woundReply(group, Self.chunks(in: reply.chunks) ?? [])
         }
@@ -221,10 +222,10 @@ extension ShardCore {
     func sweepRepairs() {
         for id in repairs.keys.sorted() {
             guard let task = repairs[id], !task.isWriting else { continue }
-            if time.now.since(task.since) > limits.repairWait {
+            if time.now.since(task.since) > repairWait {
                 giveUp(id)
             } else if let askedAt = task.askedAt {
-                if time.now.since(askedAt) > limits.repairAnswerWait { ask(id) }
+                if time.now.since(askedAt) > repairAnswerWait { ask(id) }
             } else if task.nextAsk <= time.now {
                 ask(id)
             }

@@ -48,7 +48,7 @@ extension ShardCore {
                 wounds[group] = nil
                 continue
             }
-            if task.request != nil, time.now.since(task.askedAt) > limits.repairAnswerWait {
+            if task.request != nil, time.now.since(task.askedAt) > repairAnswerWait {
                 wounds[group]?.request = nil
             }
             if time.now.since(task.since) > limits.repairWait { reportWound(group) }

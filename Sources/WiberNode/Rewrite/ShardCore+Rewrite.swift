@@ -145,7 +145,7 @@ extension ShardCore {
         guard let task = rewriting.task else { return }
         guard store.isRewriting else { return endRewrite() }
         let mustEnd = !hasRoomToRewrite || !task.isRescue && isBackedUp(task.group)
-        let isVain = time.now.since(task.since) > limits.repairWait
+        let isVain = time.now.since(task.since) > repairWait
         if isVain { rewriting.avoid(task.segment.path, at: time.now) }
         if mustEnd || isVain { return giveUpRewrite() }
         guard !task.isReading, task.due <= time.now else { return }
@@ -208,7 +208,7 @@ extension ShardCore {
         let request = token()
         rewriting.task?.request = request
         rewriting.task?.asked += 1
-        rewriting.task?.due = time.now + limits.repairAnswerWait
+        rewriting.task?.due = time.now + repairAnswerWait
         let last = min(
             task.segment.indices.upperBound.rawValue,
             next.rawValue.addingReportingOverflow(RewriteTask.span).partialValue

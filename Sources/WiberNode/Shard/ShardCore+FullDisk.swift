@@ -139,9 +139,11 @@ extension ShardCore {
 
     /// Whether a majority is well without this node, whose vote may have to wait for room.
     func canOthersLead(_ slot: Int) -> Bool {
-        groups[slot].raft?.configuration.isQuorum { node in
-            guard let place = place(of: node) else { return false }
-            return peers[place].health == .alive && !liveness.isDiskStalled(node)
+        // Between equally slow disks, leadership would otherwise change hands all the time.
+        let span = Instant.Span.seconds(fullDisk == nil ? 5 : 0)
+        return groups[slot].raft?.configuration.isQuorum { node in
+            guard let place = place(of: node), peers[place].health == .alive else { return false }
+            return !liveness.wasDiskStalled(node, within: span, at: time.now)
         } ?? false
     }
 

@@ -77,8 +77,6 @@ public final class ShardCore {
     var versionRefusal: String?
     /// Nodes of the configuration that belong to another cluster than this one.
     var foreignGreeters: Set<String> = []
-    /// Since when others refuse this node while none accepts it.
-    var refusedSince: Instant?
     /// Whether the configuration should be compared with the nodes that there are.
     var mustCompareNodes = false
     var peerOfLane: [ConnectionID: NodeID] = [:]
@@ -115,6 +113,8 @@ public final class ShardCore {
     var pulls: [GroupID: PullTask] = [:]
     var publishLoad = PublishLoad()
     var catchUpPace = CatchUpPace()
+    var diskPace = DiskPace()
+    var repairPace = RepairPace()
     var scrub = Scrub()
     var rewriting = Rewriting()
     /// What is to be erased from the write-ahead log.
@@ -185,8 +185,6 @@ public final class ShardCore {
     var nextTagWord = Instant.zero
     /// Topics of which it was said that no nodes will do for them.
     var topicsWithoutPlace: Set<String> = []
-    /// Since when a topic of the configuration waits for a higher feature level.
-    var levelWaitedSince: Instant?
     /// Topics of the configuration that somebody has deleted: they are not made again by themselves.
     var deletedByCommand: Set<String> = []
     /// Grows when a name or subject may mean another topic.

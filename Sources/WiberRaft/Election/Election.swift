@@ -13,6 +13,10 @@ struct Election: Sendable {
     /// Terms that have begun since a leader was known: after each one everybody waits longer, until
     /// even slow disks have time to vote.
     var vainTerms = 0
+    /// Until this time, a candidate waits for voters whose disks are busy.
+    var slowVotersUntil = Instant.zero
+    /// How often in a row this node has stepped down because its log stalled, and when last.
+    var stalls: (count: UInt64, last: Instant) = (0, .zero)
     /// Whether the leader has asked for this election.
     var isTransfer = false
     var granted: [NodeID] = []
@@ -118,10 +122,11 @@ extension Raft {
         preCampaign(&effects)
     }
 
-    mutating func candidacyTimedOut(_ effects: inout [Effect]) {
+    mutating func candidacyTimedOut(_ liveness: Liveness, _ effects: inout [Effect]) {
         if now >= election.deadline {
             // Votes may still be on their way to the disks of others: a new term would void them.
-            guard role == .candidate, election.refused.isEmpty, !election.isTransfer else {
+            let isOpen = role == .candidate && election.refused.isEmpty && !election.isTransfer
+            guard isOpen || awaitsSlowVoters(liveness) else {
                 return preCampaign(&effects)
             }
             armElection()
@@ -183,6 +188,7 @@ extension Raft {
         guard !election.granted.contains(id) else { return }
         election.granted.append(id)
         armElection()
+        allowForSlowVoters()
         if configuration.isQuorum({ election.granted.contains($0) }) {
             return becomeLeader(&effects)
         }

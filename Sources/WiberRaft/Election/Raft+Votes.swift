@@ -24,7 +24,8 @@ extension Raft {
             request.term > currentTerm || hardState.votedFor == node
             || (hardState.votedFor == .zero && leader == nil)
         let isUpToDate = request.last >= lastEntry || Mutant.upToDateSkipped.isOn
-        let isGranted = isFree && role != .leader && isUpToDate
+        let isBusy = role == .leader || request.isPreVote && awaitsSlowVoters(liveness)
+        let isGranted = isFree && !isBusy && isUpToDate
         if isGranted, !request.isPreVote {
             // Who asks again, perhaps because it hears nobody, makes no one wait longer.
             if hardState.votedFor != node {

@@ -86,7 +86,10 @@ extension Raft {
     }
 
     mutating func leaderTimedOut(_ liveness: Liveness, _ effects: inout [Effect]) {
-        if let transfer, now >= transfer.deadline { endTransfer(succeeded: false, &effects) }
+        if let transfer, now >= transfer.deadline {
+            self.transfer?.deadline = now + options.electionTimeoutMax
+            if !isWorthContinuing(transfer, liveness) { endTransfer(succeeded: false, &effects) }
+        }
         if now >= leadership.quorumDeadline { checkQuorum(liveness, &effects) }
         if role == .leader, now >= leadership.retryDeadline { retry(&effects) }
     }
@@ -106,9 +109,9 @@ extension Raft {
             leadership.quorumDeadline = min(expiry, now + limit)
             return
         }
-        let stalled = leadership.progressed + options.stallTimeout
-        let isDiskWell = configuration.isQuorum { $0 == id || !liveness.isDiskStalled($0) }
-        if now >= stalled, isDiskWell {
+        let stalled = leadership.progressed + stallTimeout
+        if now >= stalled, hasQuorumOfFastDisks(liveness) {
+            noteStall()
             election.notBefore = now + options.stallTimeout
             return stepDown(&effects)
         }

@@ -18,6 +18,9 @@ struct Persistence: Sendable {
     var durable: HardState
     /// The newest that was asked for.
     var requested: HardState
+    var requestedAt = Instant.zero
+    /// How long the last write took, if that was longer than an election timeout.
+    var slowSync: Instant.Span?
     var requests: [Request] = []
     /// Messages of the current term, which is not durable yet.
     var held: [(message: RaftMessage, node: NodeID)] = []
@@ -37,6 +40,7 @@ extension Raft {
     mutating func persist(_ effects: inout [Effect]) {
         guard persistence.requested != hardState else { return }
         persistence.requested = hardState
+        persistence.requestedAt = now
         persistence.held.removeAll(keepingCapacity: true)
         if persistence.requests.count == Persistence.requestsMax {
             persistence.requests.removeFirst()
@@ -62,6 +66,9 @@ extension Raft {
         persistence.requests.removeSubrange(...place)
         persistence.durable = state
         if isHardStateDurable {
+            let took = now.since(persistence.requestedAt)
+            persistence.slowSync = took > options.electionTimeoutMin ? took : nil
+            if persistence.slowSync != nil { discardStalePreVotes() }
             for (message, node) in persistence.held { effects.append(.send(message, to: node)) }
             persistence.held.removeAll(keepingCapacity: true)
             if role == .candidate { candidacyDurable(&effects) }

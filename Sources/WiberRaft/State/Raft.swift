@@ -179,7 +179,7 @@ public struct Raft: Sendable {
     private mutating func deadlinePassed(_ liveness: Liveness, _ effects: inout [Effect]) {
         switch role {
         case .follower: electionTimedOut(liveness, &effects)
-        case .preCandidate, .candidate: candidacyTimedOut(&effects)
+        case .preCandidate, .candidate: candidacyTimedOut(liveness, &effects)
         case .leader: leaderTimedOut(liveness, &effects)
         }
     }

@@ -3,6 +3,7 @@ import WiberBase
 /// Leadership on its way to another voter.
 struct Transfer: Sendable {
     var target: NodeID
+    let began: Instant
     /// When it is given up.
     var deadline: Instant
     /// The target was told to campaign.
@@ -25,7 +26,7 @@ extension Raft {
             configuration.voters.contains(target), peerPlace(target) != nil
         else { return effects.append(.transferEnded(succeeded: false)) }
         endTransfer(succeeded: false, &effects)
-        transfer = Transfer(target: target, deadline: now + options.electionTimeoutMax)
+        transfer = Transfer(target: target, began: now, deadline: now + options.electionTimeoutMax)
         continueTransfer(&effects)
     }
 

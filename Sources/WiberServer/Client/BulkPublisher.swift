@@ -5,7 +5,7 @@ public struct BulkPublisher {
     /// The longest line, in bytes: the payload limit.
     static let lineLengthMax = 1 << 20
     /// How long the server may be silent while it owes replies.
-    static let patience = Duration.seconds(15)
+    static let patience = Duration.seconds(Connection.replyWait)
 
     private let topic: String
     private let input: Int32

@@ -6,6 +6,11 @@ public final class Connection {
     /// The longest line that is accepted, in bytes: a HISTORY reply, each byte of it escaped.
     static let lineLengthMax = 64 << 20
 
+    /// How long a server that has greeted may take for a reply, in seconds.
+    ///
+    /// This is longer than a node waits for slow disks, so that the node's own answer arrives first.
+    public static let replyWait = 45
+
     /// Where it goes.
     public let address: ServerAddress
     let socket: Int32

@@ -8,7 +8,7 @@ public enum HTTPGet {
         json: String,
         host: String,
         port: Int,
-        timeout: Int = 10
+        timeout: Int = Connection.replyWait
     ) throws -> (status: Int, body: [UInt8]) {
         let body = Array(json.utf8)
         let head = head(method, path, host, body, type: "application/json")
@@ -21,7 +21,7 @@ public enum HTTPGet {
         bytes: [UInt8],
         host: String,
         port: Int,
-        timeout: Int = 10
+        timeout: Int = Connection.replyWait
     ) throws -> (status: Int, body: [UInt8]) {
         let head = head("POST", path, host, bytes, type: "application/octet-stream")
         return try ask(head + bytes, host: host, port: port, timeout: timeout)

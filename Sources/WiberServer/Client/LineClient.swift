@@ -20,6 +20,7 @@ public final class LineClient {
                 guard line.hasPrefix("INFO ") else { throw ClientError.unexpected(line) }
                 try connection.checkAccepted()
                 info = String(line.dropFirst(5))
+                connection.timeout = Connection.replyWait
                 self.connection = connection
                 return
             } catch {
@@ -168,7 +169,9 @@ public final class LineClient {
 
     /// What the server answers to `GET path` on its HTTP port.
     public func get(_ path: String) throws -> String {
-        let answer = try overHTTP { try HTTPGet.get(path, host: $0.host, port: $0.port) }
+        let answer = try overHTTP {
+            try HTTPGet.get(path, host: $0.host, port: $0.port, timeout: Connection.replyWait)
+        }
         return String(decoding: answer.body, as: UTF8.self)
     }
 

@@ -120,7 +120,7 @@ final class LauncherRoutes: Sendable {
                         body: body,
                         type: type,
                         to: node,
-                        timeout: 12
+                        timeout: Connection.replyWait
                     )
                     self.preferred.withLock { $0 = node.name }
                     return response

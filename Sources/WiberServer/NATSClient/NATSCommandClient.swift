@@ -160,7 +160,7 @@ public final class NATSCommandClient {
             let error: Failure?
         }
         var found: Acknowledgement?
-        try exchange(subject, payload, headers, within: .seconds(10)) { answer in
+        try exchange(subject, payload, headers, within: .seconds(Connection.replyWait)) { answer in
             guard answer.status != 503 else {
                 throw ClientError.refused("Nothing was stored: no topic captures '\(subject)'.")
             }
@@ -173,7 +173,10 @@ public final class NATSCommandClient {
                 ? ClientError.refused(error.description) : .unavailable(error.description)
         }
         guard let found, let sequence = found.seq else {
-            throw ClientError.timeout(address: "\(session.connection.address)", seconds: 10)
+            throw ClientError.timeout(
+                address: "\(session.connection.address)",
+                seconds: Connection.replyWait
+            )
         }
         return (sequence, found.duplicate ?? false)
     }

@@ -147,7 +147,8 @@ extension NodeLab {
     }
 
     private func send(_ item: Link.Item, on link: Link, from side: Int) {
-        let arrival = max(link.arrivals[side], now + microseconds(20...1_000))
+        let start = link.ends.allSatisfy { $0.node != nil } ? now + linkDelay : now
+        let arrival = max(link.arrivals[side], start + microseconds(20...1_000))
         link.arrivals[side] = arrival
         after(arrival.since(now)) { lab in lab.arrive(item, on: link, from: side) }
     }

@@ -60,6 +60,12 @@ final class NodeLab {
     /// Pairs of machines between which nothing passes, smaller number first.
     private(set) var cuts: Set<[Int]> = []
     private(set) var turns = 0
+    /// The range of milliseconds that every write takes; `nil` for fast disks.
+    var slowWrites: ClosedRange<UInt64>?
+    /// The extra time that everything between two nodes takes.
+    var linkDelay = Instant.Span.seconds(0)
+    /// The time that a read from disk takes; `nil` for fast disks.
+    var slowReads: Instant.Span?
     private var agenda = Agenda<Action>()
     private var clients = 0
 
@@ -356,7 +362,7 @@ final class NodeLab {
                 return .markCompleted
             }
         case .runRead(let token, let plan):
-            onMachine(place, after: microseconds(50...2_000)) { lab, machine in
+            onMachine(place, after: slowReads ?? microseconds(50...2_000)) { lab, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
                 lab.handle(place, .readCompleted(token: token, result))
@@ -387,7 +393,8 @@ final class NodeLab {
         within milliseconds: UInt64,
         _ job: @escaping (Machine) throws(DiskError) -> ShardEvent
     ) {
-        onMachine(place, after: microseconds(100...milliseconds * 1_000)) { lab, machine in
+        let slow = slowWrites.map { $0.lowerBound * 1_000...$0.upperBound * 1_000 }
+        onMachine(place, after: microseconds(slow ?? 100...milliseconds * 1_000)) { lab, machine in
             guard !machine.isDiskHung else { return lab.run(place, kind, within: 20, job) }
             do throws(DiskError) { lab.handle(place, try job(machine)) } catch {
                 guard error.isNoSpace else { return lab.failed(place, "\(error)") }

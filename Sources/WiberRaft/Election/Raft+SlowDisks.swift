@@ -1,0 +1,95 @@
+import WiberBase
+
+/// Timeouts that grow while disks are slow (docs/invariants.md, "Slow is not dead").
+///
+/// Heartbeats never wait for a disk, so they tell a slow voter from a dead one. None of these rules
+/// applies while all disks are fast, and each has a limit for disks that never finish.
+extension Raft {
+    /// A disk that stalled this recently still counts as busy.
+    private static let busySpan = Instant.Span.seconds(1)
+    /// The longest that a leader waits for busy disks before it gives up a transfer or steps down.
+    private static let busyWaitMax = Instant.Span.seconds(30)
+    /// A leader that stalls again within this time doubles its stall timeout.
+    private static let stallMemory = Instant.Span.seconds(300)
+
+    private func isAlive(_ node: NodeID, _ liveness: Liveness) -> Bool {
+        liveness[node].map { $0 + options.electionTimeoutMax > now } ?? false
+    }
+
+    private func isBusy(_ node: NodeID, _ liveness: Liveness) -> Bool {
+        isAlive(node, liveness) && liveness.wasDiskStalled(node, within: Self.busySpan, at: now)
+    }
+
+    // MARK: Elections
+
+    /// Starts the time for which a candidate waits for votes that are being written.
+    mutating func allowForSlowVoters() {
+        let doublings = UInt64(min(max(0, election.vainTerms - 1), 5))
+        let wait = max(.seconds(2 << doublings), persistence.slowSync?.scaled(by: 4) ?? .seconds(0))
+        election.slowVotersUntil = now + min(wait, .seconds(64))
+        // The voters need some time to notice and report that their disks are slow too.
+        if persistence.slowSync != nil {
+            election.deadline = election.deadline + options.electionTimeoutMin
+        }
+    }
+
+    /// Whether this candidate would win with the votes that busy disks may still be writing.
+    func awaitsSlowVoters(_ liveness: Liveness) -> Bool {
+        guard role == .candidate, isHardStateDurable, now < election.slowVotersUntil else {
+            return false
+        }
+        return configuration.isQuorum { node in
+            election.granted.contains(node)
+                || !election.refused.contains(node) && isBusy(node, liveness)
+        }
+    }
+
+    /// Discards the pre-votes that waited behind a slow write of the hard state.
+    ///
+    /// They would leave together with the vote, and start a new term just as this one gets a leader.
+    mutating func discardStalePreVotes() {
+        persistence.held.removeAll { held in
+            if case .voteRequest(let request) = held.message { return request.isPreVote }
+            if case .voteResponse(let response) = held.message { return response.isPreVote }
+            return false
+        }
+        guard role == .preCandidate || role == .follower && leader == nil else { return }
+        armElection()
+        if role == .preCandidate { election.resend = election.deadline }
+    }
+
+    // MARK: Leaders
+
+    /// How long the log may make no progress; longer after recent step-downs, as on a slow link.
+    var stallTimeout: Instant.Span {
+        let isRecent = now.since(election.stalls.last) < Self.stallMemory
+        return options.stallTimeout.scaled(by: isRecent ? 1 << min(election.stalls.count, 4) : 1)
+    }
+
+    /// Records that this node steps down because its log makes no progress.
+    mutating func noteStall() {
+        let isRecent = now.since(election.stalls.last) < Self.stallMemory
+        election.stalls = (isRecent ? election.stalls.count + 1 : 1, now)
+    }
+
+    /// Whether this leader and the live voters with fast disks are a quorum.
+    ///
+    /// While the leader's own disk is busy, a follower that was slow with the same entries does not
+    /// count as fast, because it would lead no better.
+    func hasQuorumOfFastDisks(_ liveness: Liveness) -> Bool {
+        var span = Self.busySpan
+        if liveness.wasOwnDiskStalled(within: Self.busySpan, at: now) {
+            span = min((now + options.stallTimeout).since(leadership.progressed), Self.busyWaitMax)
+        }
+        return configuration.isQuorum { node in
+            node == id
+                || isAlive(node, liveness) && !liveness.wasDiskStalled(node, within: span, at: now)
+        }
+    }
+
+    /// Whether an overdue transfer goes on, because its target's disk is as slow as the leader's.
+    func isWorthContinuing(_ transfer: Transfer, _ liveness: Liveness) -> Bool {
+        now.since(transfer.began) < Self.busyWaitMax && isBusy(transfer.target, liveness)
+            && liveness.wasOwnDiskStalled(within: Self.busyWaitMax, at: now)
+    }
+}

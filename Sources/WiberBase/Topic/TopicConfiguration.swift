@@ -44,6 +44,16 @@ public struct TopicConfiguration: Equatable, Sendable {
         case zstd = 1
     }
 
+    /// How many replicas a topic should have.
+    public enum ReplicaGoal: Equatable, Sendable {
+        /// As many as it has.
+        case current
+        /// The default for the cluster's size, because no count was requested.
+        case clusterDefault
+        /// A requested count, for which too few nodes were available.
+        case count(Int)
+    }
+
     /// The topic's name: 1 to 255 of `A-Z a-z 0-9 _ -`.
     public var name: String
     /// For people.
@@ -52,6 +62,8 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var subjects: [String]
     /// How many nodes hold it.
     public var replicas: Int
+    /// How many nodes should hold it.
+    public var replicaGoal = ReplicaGoal.current
     /// When messages leave.
     public var retention: Retention
     /// What makes two messages the same one.
@@ -99,6 +111,15 @@ public struct TopicConfiguration: Equatable, Sendable {
         retention = Retention()
         dedupKey = .id
         dedupWindow = 120_000_000_000
+    }
+
+    /// The number of replicas that the topic should have; never fewer than it has.
+    public func wantedReplicas(default count: Int) -> Int {
+        switch replicaGoal {
+        case .current: replicas
+        case .clusterDefault: max(replicas, count)
+        case .count(let requested): max(replicas, requested)
+        }
     }
 
     /// Whether `name` may name a topic.

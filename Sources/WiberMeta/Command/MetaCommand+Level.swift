@@ -12,7 +12,7 @@ extension MetaCommand {
         case .createTopic(let topic, _): Self.level(of: topic)
         case .updateTopic(_, let old, let new):
             max(old.map { Self.level(of: $0) } ?? .base, Self.level(of: new))
-        case .form, .bindStore, .deleteTopic, .move, .settled, .drain,
+        case .form, .bindStore, .deleteTopic, .move, .resize, .settled, .drain,
             .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode,
             .announce(_, _, nil), .raise:
             .base

@@ -11,7 +11,8 @@ public import WiberBase
 /// it is still being restored; since version 5, flag 16: publishes may say how long their messages stay, and
 /// behind all of the above how long others stay, and the floor (64 bits each, all ones for none), then on which
 /// nodes it may be and its quota, see ``encode(_:_:into:)``; since feature level 3, flag 32: its segments are
-/// compressed; since feature level 4, flag 64: what limits let go is archived.
+/// compressed; since feature level 4, flag 64: what limits let go is archived. With flag 128, the replica goal
+/// comes last (8 bits, 0 for the cluster's default).
 extension MetaCommand {
     private static let rollupFlag: UInt8 = 1
     private static let restoredFromFlag: UInt8 = 2
@@ -20,6 +21,7 @@ extension MetaCommand {
     private static let timeToLiveFlag: UInt8 = 16
     private static let zstdFlag: UInt8 = 32
     private static let archiveFlag: UInt8 = 64
+    private static let replicaGoalFlag: UInt8 = 128
 
     /// A topic's configuration by itself, as nodes send it to the meta leader.
     public static func encode(_ topic: TopicConfiguration) -> [UInt8] {
@@ -45,12 +47,18 @@ extension MetaCommand {
         if topic.allowsTimeToLive { flags |= Self.timeToLiveFlag }
         if topic.compression == .zstd { flags |= Self.zstdFlag }
         if topic.isArchived { flags |= Self.archiveFlag }
+        if topic.replicaGoal != .current { flags |= Self.replicaGoalFlag }
         bytes.append(flags)
         topic.restoredFrom?.encode(into: &bytes)
         if let own = topic.ownSubject { bytes.appendString(own) }
         bytes.appendInteger(topic.timeToLiveDefault ?? .max)
         bytes.appendInteger(topic.keepFrom ?? .max)
         encode(topic.placement, topic.quota, into: &bytes)
+        switch topic.replicaGoal {
+        case .current: break
+        case .clusterDefault: bytes.append(0)
+        case .count(let count): bytes.append(UInt8(clamping: count))
+        }
         return bytes
     }
 
@@ -106,9 +114,10 @@ extension MetaCommand {
         topic.dedupKey = dedupKey
         topic.dedupWindow = try reader.integer()
         if version >= 2 { topic.deleteAfterIdle = try limit(&reader) }
+        var flags: UInt8 = 0
         if version >= 3 {
             topic.retention.maxPerSubject = try limit(&reader)
-            let flags = try reader.integer(UInt8.self)
+            flags = try reader.integer(UInt8.self)
             topic.allowsRollup = flags & rollupFlag != 0
             if version >= 4 { try decodeRestore(&topic, flags, &reader) }
             if version >= 5 {
@@ -120,6 +129,10 @@ extension MetaCommand {
             }
         }
         if version >= 5 { try decodePlacement(&topic, &reader) }
+        if version >= 5, flags & replicaGoalFlag != 0 {
+            let count = Int(try reader.integer(UInt8.self))
+            topic.replicaGoal = count == 0 ? .clusterDefault : .count(count)
+        }
         return topic
     }
 

@@ -18,6 +18,8 @@ public enum MetaCommand: Equatable, Sendable {
     case updateTopic(GroupID, from: TopicConfiguration?, to: TopicConfiguration)
     /// A topic shall be held by other nodes; the index of this entry names the move.
     case move(GroupID, to: [NodeID])
+    /// A move that also makes the number of these nodes the topic's intended replica count.
+    case resize(GroupID, to: [NodeID])
     /// A topic's own log says who its members are, while it is on a move.
     case settled(GroupID, move: LogIndex, members: [NodeID])
     /// A node shall lead nothing and hold nothing, or may again.
@@ -57,6 +59,7 @@ public enum MetaCommand: Equatable, Sendable {
         case deleteTopic = 4
         case updateTopic = 5
         case move = 6
+        case resize = 30
         case settled = 7
         case drain = 8
         case addNode = 9
@@ -95,10 +98,8 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.append(Tag.updateTopic.rawValue)
             bytes.appendInteger(group.rawValue)
             bytes += Self.encode(before ?? after) + Self.encode(after)
-        case .move(let group, let nodes):
-            bytes.append(Tag.move.rawValue)
-            bytes.appendInteger(group.rawValue)
-            Self.encode(nodes, into: &bytes)
+        case .move(let group, let nodes): Self.encode(.move, group, nodes, into: &bytes)
+        case .resize(let group, let nodes): Self.encode(.resize, group, nodes, into: &bytes)
         case .settled(let group, let move, let members):
             bytes.append(Tag.settled.rawValue)
             bytes.appendInteger(group.rawValue)
@@ -177,6 +178,7 @@ public enum MetaCommand: Equatable, Sendable {
                 to: try decodeTopic(&reader, version: version)
             )
         case .move: return .move(try reader.identifier(), to: try nodeIDs(&reader))
+        case .resize: return .resize(try reader.identifier(), to: try nodeIDs(&reader))
         case .settled:
             return .settled(
                 try reader.identifier(),
@@ -209,6 +211,17 @@ public enum MetaCommand: Equatable, Sendable {
         var bytes: [UInt8] = []
         encode(into: &bytes)
         return bytes
+    }
+
+    private static func encode(
+        _ tag: Tag,
+        _ group: GroupID,
+        _ nodes: [NodeID],
+        into bytes: inout [UInt8]
+    ) {
+        bytes.append(tag.rawValue)
+        bytes.appendInteger(group.rawValue)
+        encode(nodes, into: &bytes)
     }
 
     private static func encode(_ nodes: [NodeID], into bytes: inout [UInt8]) {

@@ -10,7 +10,8 @@ extension MetaState {
         case .deleteTopic(let group), .claimTopic(let group, _), .expireTopic(let group, _):
             refusal(ofUnknown: group)
         case .updateTopic(let group, let before, let after): refusal(of: after, before, group)
-        case .move(let group, let nodes): refusal(ofMove: group, nodes)
+        case .move(let group, let nodes), .resize(let group, let nodes):
+            refusal(ofMove: group, nodes)
         case .drain(let node, let isDrained): refusal(ofDrain: node, isDrained)
         case .addNode(let record, let replaced): refusal(ofAdd: record, replacing: replaced)
         case .removeNode(let node): refusal(ofRemove: node)

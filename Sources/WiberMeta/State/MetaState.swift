@@ -122,6 +122,7 @@ public struct MetaState: Sendable {
         case .deleteTopic(let group): delete(group)
         case .updateTopic(let group, let before, let after): update(group, before, after)
         case .move(let group, let nodes): move(group, nodes, at: index)
+        case .resize(let group, let nodes): resize(group, nodes, at: index)
         case .settled(let group, let id, let members): settled(group, id, members)
         case .drain(let node, let isDrained): drain(node, isDrained)
         case .addNode(let record, let replaced): add(record, replacing: replaced, at: index)
@@ -239,6 +240,18 @@ public struct MetaState: Sendable {
         hold(group, record.replicas + target)
         note(group)
         return [.topicMoved(group)]
+    }
+
+    private mutating func resize(
+        _ group: GroupID,
+        _ nodes: [NodeID],
+        at index: LogIndex
+    ) -> [MetaChange] {
+        guard let before = topics[group]?.configuration, isPlace(nodes) else { return [] }
+        topics[group]?.configuration.replicaGoal = .current
+        let updated =
+            before.replicaGoal == .current ? [] : [MetaChange.topicUpdated(group, before: before)]
+        return move(group, nodes, at: index) + updated
     }
 
     /// Who is no member any more, and shall not be one, holds the topic no more.

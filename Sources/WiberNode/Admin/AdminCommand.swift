@@ -4,8 +4,10 @@ public import WiberBase
 public enum AdminCommand: Equatable, Sendable {
     /// That a node leads a topic, both by name.
     case transfer(topic: String, node: String)
-    /// That nodes lead as many topics each, as far as they hold them.
+    /// That topics get their missing replicas, and that replicas and leaders are spread evenly.
     case balance
+    /// That nodes lead as many topics each, as far as they hold them.
+    case balanceLeaders
     /// A new topic; with 0 replicas as many as is the default.
     case createTopic(TopicConfiguration)
     /// Other limits, subjects or another description for a topic.
@@ -58,7 +60,8 @@ public enum AdminCommand: Equatable, Sendable {
             .setReplicas(let name, _), .beginBackup(let name), .importBlock(let name, _),
             .finishRestore(let name), .readMessage(let name, _):
             name
-        case .balance, .createTopic, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
+        case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
+            .readBackup,
             .endBackup, .confirmState:
             nil
         }
@@ -152,12 +155,23 @@ public enum AdminOutcome: Equatable, Sendable {
     case block(session: UInt64, [UInt8], isLast: Bool)
     /// Another node can do it.
     case elsewhere(host: String, httpPort: Int)
-    /// A message, as JSON.
+    /// A JSON document, such as a message.
     case message([UInt8])
     /// What was asked for is not there: why.
     case missing(String)
     /// Too much is under way; the same may be asked again.
     case busy(String)
+
+    /// Balancing has ended, but too few nodes may be available for some topics.
+    static func balanced(shortTopics: Int) -> AdminOutcome {
+        guard shortTopics > 0 else { return .done }
+        return .message(Array(#"{"status":"done","topics_missing_replicas":\#(shortTopics)}"#.utf8))
+    }
+
+    /// Balancing is still moving replicas, and the command has to be repeated.
+    static func balancing(movingTopics: Int) -> AdminOutcome {
+        .message(Array(#"{"status":"moving","topics_moving":\#(movingTopics)}"#.utf8))
+    }
 }
 
 /// A command that is under way.
@@ -166,7 +180,9 @@ struct AdminTask {
         /// That a node leads a group.
         case transfer(GroupID, NodeID)
         /// That each of these groups is led by a node, a few of them at a time.
-        case balance([(group: GroupID, target: NodeID)])
+        case balance([(group: GroupID, target: NodeID)], then: AdminOutcome)
+        /// The moves that add missing replicas and spread them, a few at a time.
+        case balancingMoves
         /// A command for a group's log.
         case command(GroupID, [UInt8])
     }

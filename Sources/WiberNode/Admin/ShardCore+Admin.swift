@@ -27,7 +27,8 @@ extension ShardCore {
     func perform(_ token: UInt64, _ command: AdminCommand) {
         switch command {
         case .transfer(let topic, let node): transfer(token, topic, to: node)
-        case .balance: balance(token)
+        case .balance: balance(token, .balancingMoves, within: .seconds(5))
+        case .balanceLeaders: balanceLeaders(token, outcome: .done)
         case .createTopic(let topic): begin(token, .createTopic(topic, replicas: []))
         case .updateTopic(let name, let changes):
             guard let topic = topic(name, token), let record = meta.topic(topic) else { return }
@@ -49,7 +50,8 @@ extension ShardCore {
         case .erase(let name, let sequence): purge(token, name, .erase(sequence))
         case .moveTopic(let name, let nodes):
             guard let topic = topic(name, token), let nodes = nodeIDs(nodes, token) else { return }
-            begin(token, .move(topic, to: nodes))
+            let isResized = meta.topic(topic)?.configuration.replicas != nodes.count
+            begin(token, isResized ? .resize(topic, to: nodes) : .move(topic, to: nodes))
         case .setReplicas(let name, let count): setReplicas(token, name, count)
         case .beginBackup(let name): beginBackup(token, name)
         case .readBackup(let session): readBackup(token, session)
@@ -135,7 +137,7 @@ extension ShardCore {
             )
         }
         // The meta leader chooses the nodes.
-        begin(token, .move(id, to: Array(repeating: .zero, count: count)))
+        begin(token, .resize(id, to: Array(repeating: .zero, count: count)))
     }
 
     private func transfer(_ token: UInt64, _ name: String, to node: String) {
@@ -185,7 +187,8 @@ extension ShardCore {
         switch task.work {
         case .command(let group, let command): advance(token, group, command)
         case .transfer(let group, let target): advance(token, group, to: target)
-        case .balance(let targets): advance(token, targets)
+        case .balancingMoves: advanceBalancingMoves(token, task)
+        case .balance(let targets, let outcome): advance(token, targets, outcome)
         }
     }
 

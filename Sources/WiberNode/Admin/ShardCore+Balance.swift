@@ -2,42 +2,48 @@ import WiberBase
 import WiberMeta
 import WiberRaft
 
-/// Leaders spread over the nodes, when somebody asks for it: a cluster does not lead back by itself what
-/// a failure or a person has moved.
+/// Carries out `wiber cluster balance`: first the moves that ``Balancer`` plans, then its leader
+/// changes. The cluster never does either by itself.
 extension ShardCore {
     /// How many topics change their leader at a time.
     private static let changesMax = 8
-    private static let balanceWait = Instant.Span.seconds(9)
 
-    func balance(_ token: UInt64) {
-        adminTasks[token] = AdminTask(
-            work: .balance(balancedLeaders),
-            deadline: time.now + Self.balanceWait,
-            nextAsk: time.now
-        )
+    private var balancer: Balancer {
+        Balancer(meta, defaultReplicas: defaultReplicas) { isUp($0) && !isStuck($0) }
+    }
+
+    func balance(_ token: UInt64, _ work: AdminTask.Work, within wait: Instant.Span) {
+        adminTasks[token] = AdminTask(work: work, deadline: time.now + wait, nextAsk: time.now)
         advance(token)
     }
 
-    /// A leader for each topic that has one: of the replicas that are up and not drained the one with the
-    /// fewest so far, and the present one among equals.
-    var balancedLeaders: [(group: GroupID, target: NodeID)] {
-        var led: [NodeID: Int] = [:]
-        var targets: [(group: GroupID, target: NodeID)] = []
-        for record in meta.allTopics {
-            guard let slot = slotOfGroup[record.group], let leader = groups[slot].leader else {
-                continue
+    /// Starts the next move. Moves can outlast any request, so the caller repeats the command.
+    func advanceBalancingMoves(_ token: UInt64, _ task: AdminTask) {
+        func isLed(_ group: GroupID) -> Bool {
+            slotOfGroup[group].flatMap { groups[$0].leader }.map(isUp) ?? false
+        }
+        let moving = meta.movingTopics.count { topic in
+            isLed(topic.group) && topic.move.map { canEnd($0, of: topic) } ?? false
+        }
+        let move = moving < Self.movesMax ? balancer.nextMove(isMovable: isLed) : nil
+        if moving == 0, move == nil, isMetaCurrent {
+            return balanceLeaders(token, outcome: .balanced(shortTopics: balancer.shortTopicCount))
+        }
+        if let move { sendCommand(move.encoded, .meta) }
+        guard time.now >= task.deadline else { return }
+        let isStalled = !isMetaCurrent || moving == 0 && fullDisk != nil
+        end(token, isStalled ? .late(commandUntaken) : .balancing(movingTopics: moving))
+    }
+
+    func balanceLeaders(_ token: UInt64, outcome: AdminOutcome) {
+        let changes = balancer.leaderChanges { group in
+            guard let slot = slotOfGroup[group], let leader = groups[slot].leader else {
+                return nil
             }
             let voters = groups[slot].raft?.configuration.voters ?? groups[slot].members
-            let able = voters.map(\.node).filter(isAbleToLead)
-            let best = able.min { one, other in
-                (led[one] ?? 0, one == leader ? 0 : 1, one)
-                    < (led[other] ?? 0, other == leader ? 0 : 1, other)
-            }
-            guard let best else { continue }
-            led[best, default: 0] += 1
-            if best != leader { targets.append((record.group, best)) }
+            return (leader, voters.map(\.node).filter(isAbleToLead))
         }
-        return targets
+        balance(token, .balance(changes, then: outcome), within: .seconds(9))
     }
 
     private func isAbleToLead(_ node: NodeID) -> Bool {
@@ -46,13 +52,17 @@ extension ShardCore {
         return peers[place].health == .alive && !liveness.isDiskStalled(node)
     }
 
-    func advance(_ token: UInt64, _ targets: [(group: GroupID, target: NodeID)]) {
+    func advance(
+        _ token: UInt64,
+        _ targets: [(group: GroupID, target: NodeID)],
+        _ outcome: AdminOutcome
+    ) {
         guard let task = adminTasks[token] else { return }
         let open = targets.filter { group, target in
             slotOfGroup[group].map { groups[$0].leader != target } ?? false
         }
-        guard !open.isEmpty else { return end(token, .done) }
-        guard time.now < task.deadline else {
+        guard !open.isEmpty else { return end(token, outcome) }
+        guard !diskPace.isOverdue(task.deadline, at: time.now) else {
             let text =
                 "\(open.count) of \(targets.count) topics have not changed their leader yet."
                 + " Check `wiber cluster status`, then run the command again."

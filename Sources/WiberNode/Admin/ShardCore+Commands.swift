@@ -109,7 +109,7 @@ extension ShardCore {
 
     private static let commandWait = Instant.Span.seconds(5)
 
-    private var commandUntaken: String {
+    var commandUntaken: String {
         let reason = readiness() ?? "the meta leader is busy or unreachable"
         return "Nothing was changed. Try again when `wiber cluster status` shows a leader."
             + " Reason: \(reason)"
@@ -223,10 +223,12 @@ extension ShardCore {
         switch command {
         case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise: return nil
         case .createTopic(var topic, _):
-            if topic.replicas == 0 { topic.replicas = defaultReplicas }
+            if topic.replicas == 0 {
+                (topic.replicas, topic.replicaGoal) = (defaultReplicas, .clusterDefault)
+            }
             let nodes = place(replicas: topic.replicas, on: topic.placement)
             return .createTopic(topic, replicas: nodes)
-        case .move(let group, let nodes):
+        case .resize(let group, let nodes):
             // Nodes that are not named: as many as there are zeros, the best ones.
             let named = nodes.filter { $0 != .zero }
             guard named.isEmpty, !nodes.isEmpty else { return command }
@@ -237,8 +239,8 @@ extension ShardCore {
                 keeping: record?.replicas ?? []
             )
             // With too few of them the command is refused, with words.
-            return target.count == nodes.count ? .move(group, to: target) : command
-        case .deleteTopic, .updateTopic, .settled, .drain, .addNode, .removeNode,
+            return target.count == nodes.count ? .resize(group, to: target) : command
+        case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
             .restored, .tagNode, .claimTopic, .expireTopic:
             return command
         }

@@ -74,6 +74,7 @@ extension ShardCore {
         // Capturing `name.>` would turn requests to services below that name into stored messages.
         var implicit = TopicConfiguration(name: text, replicas: defaultReplicas)
         implicit.subjects = [text]
+        implicit.replicaGoal = .clusterDefault
         // A publish may arrive before the meta leader has created the configured topics.
         let topic = configuration.topics.first { $0.name == text } ?? implicit
         if requestTopic(topic) { pendingTopics[name]?.lastAsked = time.now }

@@ -121,7 +121,7 @@ extension ShardCore {
                 continue
             }
             var same = asked
-            same.replicas = there.replicas
+            (same.replicas, same.replicaGoal) = (there.replicas, there.replicaGoal)
             same.ownSubject = there.ownSubject
             same.restoredFrom = there.restoredFrom
             same.isRestoring = there.isRestoring

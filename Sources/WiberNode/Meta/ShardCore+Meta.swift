@@ -129,9 +129,10 @@ extension ShardCore {
         }
         topicsWithoutPlace.remove(topic.name)
         if replicas.count < topic.replicas {
+            if topic.replicaGoal == .current { topic.replicaGoal = .count(topic.replicas) }
             trace(
                 .warning,
-                "topic has fewer replicas than configured; add more with `wiber topic replicas`",
+                "topic has fewer replicas than wanted; run `wiber cluster balance` later",
                 [("topic", topic.name), ("replicas", "\(replicas.count) of \(topic.replicas)")]
             )
         }

@@ -8,7 +8,7 @@ import WiberWire
 /// placement and the nodes' tags have it.
 extension ShardCore {
     /// How many topics move at a time without anybody having asked for each.
-    private static let movesMax = 4
+    static let movesMax = 4
     /// The time between two words of a node about its tags.
     private static let tagPause = Instant.Span.milliseconds(500)
     /// The most topics of which it is remembered that no nodes will do for them.
@@ -71,7 +71,7 @@ extension ShardCore {
     }
 
     /// Whether a move can end: who is to come is there, and so are most of those that the topic had.
-    private func canEnd(_ move: TopicRecord.Move, of record: TopicRecord) -> Bool {
+    func canEnd(_ move: TopicRecord.Move, of record: TopicRecord) -> Bool {
         let new = move.target.filter { $0.since == move.id }
         let before = record.replicas.filter { $0.since != move.id }
         return !new.contains { isLost($0, to: move) }

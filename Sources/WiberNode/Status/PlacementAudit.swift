@@ -44,7 +44,7 @@ package struct PlacementAudit {
     /// Whether a command chooses nodes.
     private func isDecision(_ command: MetaCommand) -> Bool {
         switch command {
-        case .createTopic, .move: true
+        case .createTopic, .move, .resize: true
         case .form, .bindStore, .deleteTopic, .updateTopic, .settled, .drain, .addNode,
             .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
             .announce, .raise:

@@ -53,24 +53,14 @@ extension ShardCore {
                 value: peer.health == .alive ? 1 : 0
             )
         }
-        let counts = [
-            ("wiber_topics", "Topics in the cluster.", totals.topics),
-            (
-                "wiber_topics_under_replicated",
-                "Topics that have a leader, and a replica that is down or behind.",
-                totals.underReplicated
-            ),
-            ("wiber_topics_leaderless", "Topics that have no leader.", totals.leaderless),
-            (
-                "wiber_replicas_diverged",
-                "Replicas on this node with committed entries that their leader has lost.",
-                UInt64(store.divergences.count)
-            ),
-        ]
-        let gauges = counts.map { name, help, count in
-            Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(count))
-        }
-        return peersUp + gauges + groups.flatMap(lagMetrics)
+        let diverged = Metric(
+            name: "wiber_replicas_diverged",
+            help: "Replicas on this node with committed entries that their leader has lost.",
+            kind: .gauge,
+            labels: [],
+            value: Double(store.divergences.count)
+        )
+        return peersUp + totals.metrics + [diverged] + groups.flatMap(lagMetrics)
     }
 
     private func lagMetrics(of group: Group) -> [Metric] {
@@ -91,7 +81,11 @@ extension ShardCore {
     /// Takes O(topics) time, and allocates only for active topics that this node leads.
     private func topicTotals() -> TopicTotals {
         let down = presentPeers.filter { $0.id != selfID && $0.health != .alive }
-        var totals = TopicTotals(nodeCount: peers.count, downNodes: down.map(\.id))
+        var totals = TopicTotals(
+            nodeCount: peers.count,
+            downNodes: down.map(\.id),
+            defaultReplicas: defaultReplicas
+        )
         for (slot, group) in groups.enumerated() where group.id != .meta && !group.isVacant {
             totals.add(group, replicas: replicaProgress(slot))
         }

@@ -161,6 +161,7 @@ extension ShardCore {
         var status = TopicStatus(configuration: groups[slot].configuration)
         let group = groups[slot]
         status.leader = group.leader.map { name(of: $0) }
+        status.wantedReplicas = group.configuration.wantedReplicas(default: defaultReplicas)
         let report = currentReport(slot)
         let members = group.raft == nil ? report?.replicas.map(\.node) : nil
         status.replicas = (members ?? group.members).map { replica($0, of: group, report) }

@@ -10,17 +10,42 @@ struct TopicTotals {
     private(set) var topics: UInt64 = 0
     private(set) var messages: UInt64 = 0
     private(set) var bytes: UInt64 = 0
-    /// Topics with a leader, of which a voting replica is down or behind.
+    /// Topics with a leader, of which a voting replica is missing, down or behind.
     private(set) var underReplicated: UInt64 = 0
+    /// Topics that are placed on fewer nodes than they should be.
+    private(set) var missingReplicas: UInt64 = 0
     private(set) var leaderless: UInt64 = 0
     /// By node number minus one: the most committed entries that one of its replicas lacks.
     private(set) var lagEntries: [UInt64]
     /// These count as neither leaders nor in sync, because a report can be several seconds old.
     private let downNodes: [NodeID]
+    private let defaultReplicas: Int
 
-    init(nodeCount: Int, downNodes: [NodeID]) {
+    init(nodeCount: Int, downNodes: [NodeID], defaultReplicas: Int) {
+        self.defaultReplicas = defaultReplicas
         lagEntries = Array(repeating: 0, count: nodeCount)
         self.downNodes = downNodes
+    }
+
+    /// The gauges that count topics.
+    var metrics: [Metric] {
+        let counts = [
+            ("wiber_topics", "Topics in the cluster.", topics),
+            (
+                "wiber_topics_under_replicated",
+                "Topics that have a leader, and a replica that is missing, down or behind.",
+                underReplicated
+            ),
+            (
+                "wiber_topics_missing_replicas",
+                "Topics that are placed on too few nodes. `wiber cluster balance` adds replicas.",
+                missingReplicas
+            ),
+            ("wiber_topics_leaderless", "Topics that have no leader.", leaderless),
+        ]
+        return counts.map { name, help, count in
+            Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(count))
+        }
     }
 
     /// Adds a topic, with the leader's view of its replicas if the leader has reported one.
@@ -29,9 +54,12 @@ struct TopicTotals {
         let isHere = group.memberID != nil
         messages &+= isHere ? group.topic.liveMessages : group.report?.messages ?? 0
         bytes &+= isHere ? group.topic.liveBytes : group.report?.bytes ?? 0
+        let wanted = group.configuration.wantedReplicas(default: defaultReplicas)
+        let isShort = wanted > group.configuration.replicas
+        if isShort { missingReplicas += 1 }
         if group.leader.map(downNodes.contains) ?? true {
             leaderless += 1
-        } else if isUnderReplicated(group, replicas) {
+        } else if isShort || isUnderReplicated(group, replicas) {
             underReplicated += 1
         }
         if let replicas { addLag(of: replicas) }

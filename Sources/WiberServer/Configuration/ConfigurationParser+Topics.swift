@@ -45,6 +45,7 @@ extension ConfigurationParser {
         if name == nil { topic.subjects = [] }
         topic.description = reader.text(fields["description"], "description", limit: 1_024) ?? ""
         topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
+        if fields["replicas"] == nil { topic.replicaGoal = .clusterDefault }
         parseSubjects(fields["subjects"], &topic)
         // Listed subjects were just checked. The default ones are derived from the name.
         if let refusal = ReservedSubjects.refusal(ofAny: topic.subjects) {

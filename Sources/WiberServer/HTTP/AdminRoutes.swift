@@ -31,6 +31,14 @@ struct AdminRoutes: Sendable {
         static let keys = ["replicas"]
         let replicas: Int
     }
+    private struct Balance: RequestBody {
+        static let keys = ["leaders_only"]
+        let leadersOnly: Bool?
+
+        private enum CodingKeys: String, CodingKey {
+            case leadersOnly = "leaders_only"
+        }
+    }
     private struct Drain: RequestBody {
         static let keys = ["drained"]
         let drained: Bool
@@ -115,7 +123,11 @@ struct AdminRoutes: Sendable {
             let count = try Self.decode(Replicas.self, body, #"{"replicas":3}"#)
             return .setReplicas(name: name, count.replicas)
         }
-        route(router, .post, "/api/cluster/balance") { _, _ in .balance }
+        route(router, .post, "/api/cluster/balance") { _, body in
+            guard !body.isEmpty else { return .balance }
+            let balance = try Self.decode(Balance.self, body, #"{} or {"leaders_only":true}"#)
+            return balance.leadersOnly == true ? .balanceLeaders : .balance
+        }
         route(router, .post, "/api/nodes/:name/drain") { name, body in
             let drain = try Self.decode(Drain.self, body, #"{"drained":true}"#)
             return .drain(node: name, drain.drained)

@@ -153,7 +153,7 @@ struct BackupRoutes: Sendable {
                         text: "Invalid replicas: expected a whole number from 1 to 15."
                     )
                 }
-                topic.replicas = count
+                (topic.replicas, topic.replicaGoal) = (count, .current)
             case _:
                 throw BadParameter(
                     text: "Unknown parameter '\(key)'. Use subject, no_subjects or replicas."

@@ -27,6 +27,8 @@ public struct TopicStatus: Sendable {
     public var leader: String?
     /// The replicas.
     public var replicas: [Replica] = []
+    /// The number of replicas that it should have; written only if it has fewer.
+    public var wantedReplicas = 0
     /// The ids of the nodes that shall hold it; `nil` unless it moves.
     public var target: [String]?
     /// The leader's term.
@@ -73,6 +75,9 @@ public struct TopicStatus: Sendable {
                     json.field("match_index", replica.matchIndex)
                     json.field("current", replica.isCurrent ?? false)
                 }
+            }
+            if wantedReplicas > configuration.replicas {
+                json.field("wanted_replicas", UInt64(wantedReplicas))
             }
             if configuration.isRestoring { json.field("restoring", true) }
             if let backup = configuration.restoredFrom {

@@ -35,8 +35,8 @@ extension ClusterCommand {
             discussion: """
                 Start the node before or after this command, with --join and an empty data \
                 directory. Its configuration must list the node itself and at least one existing \
-                node. New topics can then be placed on it. To put existing topics on it, use \
-                `wiber topic move` or `wiber topic replicas`.
+                node. New topics can then be placed on it. To put existing topics on it, run \
+                `wiber cluster balance`.
 
                 Examples:
                   wiber cluster add-node n4 --host 10.0.0.4 --port 4222

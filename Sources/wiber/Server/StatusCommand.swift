@@ -11,10 +11,11 @@ extension ClusterCommand {
                 with status 1 if the cluster has no quorum or no node answers.
 
                 A node is SUSPECT when it stops answering, and DEAD after 5 seconds. A topic is \
-                UNDER-REPLICATED while one of its replicas is down or behind. A topic with NO \
-                LEADER accepts no messages. META is the node's role in the Raft group that manages \
-                nodes and topics. TOPICS counts the node's replicas, and LEADS counts the topics \
-                that it leads. CLOCK is the state of its clock, which `wiber time` explains.
+                UNDER-REPLICATED while one of its replicas is missing, down or behind. A topic \
+                with NO LEADER accepts no messages. META is the node's role in the Raft group \
+                that manages nodes and topics. TOPICS counts the node's replicas, and LEADS counts \
+                the topics that it leads. CLOCK is the state of its clock, which `wiber time` \
+                explains.
 
                 Examples:
                   wiber cluster status

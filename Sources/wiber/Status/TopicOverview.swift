@@ -18,6 +18,8 @@ struct TopicOverview {
     let name: String
     let leader: String?
     let replicas: [Replica]
+    /// The number of replicas that the topic should have, or `nil` if it has that many.
+    let wantedReplicas: Int?
     /// The nodes that the topic is moving to, or `nil` if it is not moving.
     let movingTo: [String]?
     let isRestoring: Bool
@@ -43,6 +45,7 @@ struct TopicOverview {
                 isInSync: downNodes.contains(node) ? false : reported
             )
         }
+        wantedReplicas = fields["wanted_replicas"] as? Int
         movingTo = fields["moving_to"] as? [String]
         isRestoring = fields["restoring"] as? Bool ?? false
         messages = fields["messages"] as? UInt64 ?? 0
@@ -55,7 +58,7 @@ struct TopicOverview {
         guard leader != nil else { return .leaderless }
         // A learner is an additional copy that is still being filled.
         let isBehind = replicas.contains { $0.role != "learner" && $0.isInSync == false }
-        return isBehind ? .underReplicated : .healthy
+        return isBehind || wantedReplicas != nil ? .underReplicated : .healthy
     }
 
     /// The state in a word or two, with problems in capitals so that they stand out.

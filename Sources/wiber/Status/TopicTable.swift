@@ -11,6 +11,12 @@ enum TopicTable {
             columns: [.text, .number, .number, .number, .number, .text, .text, .label],
             rows: [heading] + topics.map(row)
         ).print()
+        let short = topics.count { $0.wantedReplicas != nil }
+        guard short > 0 else { return }
+        Terminal.say(
+            "\n\(Units.count(short, "topic")) \(short == 1 ? "has" : "have") too few replicas."
+                + " Run `wiber cluster balance` when enough nodes are available."
+        )
     }
 
     private static func row(_ topic: TopicOverview) -> [String] {

@@ -168,7 +168,9 @@ struct ConfigurationTests {
         #expect(cluster.nodes.map(\.rpcPort) == [5_222, 5_222, 5_222])
         #expect(cluster.nodes.map(\.httpPort) == [8_222, 8_222, 8_222])
         #expect(cluster.nodes.map(\.listen) == ["10.0.0.1", "10.0.0.2", "10.0.0.3"])
-        #expect(cluster.topics == [TopicConfiguration(name: "t", replicas: 3)])
+        var topic = TopicConfiguration(name: "t", replicas: 3)
+        topic.replicaGoal = .clusterDefault
+        #expect(cluster.topics == [topic])
     }
 
     @Test func `a topic without entries after the colon is no error`() throws {

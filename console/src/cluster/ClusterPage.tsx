@@ -36,7 +36,7 @@ export function ClusterPage() {
 }
 
 function balance() {
-  change("POST", endpoint(["cluster", "balance"])).then(
+  change("POST", endpoint(["cluster", "balance"]), { leaders_only: true }).then(
     () => showToast("Leadership is being spread evenly over the nodes."),
     (error: Error) => showToast(error.message, "bad"),
   );

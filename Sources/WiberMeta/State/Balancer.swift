@@ -1,0 +1,95 @@
+public import WiberBase
+
+/// Plans the moves and leader changes of `wiber cluster balance`.
+///
+/// Each move either adds missing replicas or makes the nodes' replica counts more even, so repeating
+/// ``nextMove(isMovable:)`` always comes to an end.
+public struct Balancer {
+    private let meta: MetaState
+    private let topics: [TopicRecord]
+    private let defaultReplicas: Int
+    /// The nodes that can take a replica, least loaded first.
+    private let receivers: [NodeID]
+    /// The number of replicas on each node once the running moves have ended.
+    private let load: [NodeID: Int]
+
+    /// Plans for `meta`. Only nodes for which `isAvailable` holds get or lose replicas.
+    public init(_ meta: MetaState, defaultReplicas: Int, isAvailable: (NodeID) -> Bool) {
+        let topics = meta.allTopics
+        var load: [NodeID: Int] = [:]
+        for topic in topics {
+            for node in topic.move?.target ?? topic.replicas { load[node.node, default: 0] += 1 }
+        }
+        self.meta = meta
+        self.topics = topics
+        self.defaultReplicas = defaultReplicas
+        self.load = load
+        receivers = meta.nodes.filter { $0.canHold && isAvailable($0.id) }.map(\.id)
+            .sorted { (load[$0] ?? 0, $0) < (load[$1] ?? 0, $1) }
+    }
+
+    /// The number of topics that have fewer replicas than they should.
+    public var shortTopicCount: Int { topics.count { wanted($0) > $0.configuration.replicas } }
+
+    /// The next move, or `nil` if nothing can be improved now. Missing replicas come first.
+    public func nextMove(isMovable: (GroupID) -> Bool) -> MetaCommand? {
+        let resting = topics.filter { $0.move == nil && isMovable($0.group) }
+        for topic in resting {
+            if let target = filled(topic) { return .move(topic.group, to: target) }
+        }
+        for from in receivers.reversed() {
+            for to in receivers where (load[from] ?? 0) - (load[to] ?? 0) > 1 {
+                // The newest topics tend to be the smallest.
+                for topic in resting.reversed() {
+                    let nodes = topic.replicas.map(\.node)
+                    guard nodes.contains(from), !nodes.contains(to) else { continue }
+                    let target = (nodes.filter { $0 != from } + [to]).sorted()
+                    if canHold(target, topic) { return .move(topic.group, to: target) }
+                }
+            }
+        }
+        return nil
+    }
+
+    /// The leader changes that spread leadership evenly.
+    ///
+    /// `candidates` gives a topic's leader and the replicas that could lead it. Each topic goes to the
+    /// candidate with the fewest topics so far, and stays with its leader among equals.
+    public func leaderChanges(
+        candidates: (GroupID) -> (leader: NodeID, able: [NodeID])?
+    ) -> [(group: GroupID, target: NodeID)] {
+        var led: [NodeID: Int] = [:]
+        var changes: [(group: GroupID, target: NodeID)] = []
+        for topic in topics {
+            guard let (leader, able) = candidates(topic.group) else { continue }
+            func rank(_ node: NodeID) -> (Int, Int, NodeID) {
+                (led[node] ?? 0, node == leader ? 0 : 1, node)
+            }
+            guard let best = able.min(by: { rank($0) < rank($1) }) else { continue }
+            led[best, default: 0] += 1
+            if best != leader { changes.append((topic.group, best)) }
+        }
+        return changes
+    }
+
+    private func wanted(_ topic: TopicRecord) -> Int {
+        min(topic.configuration.wantedReplicas(default: defaultReplicas), TopicRecord.replicasMax)
+    }
+
+    /// The topic's nodes with as many of its missing replicas as fit; `nil` if none is added.
+    private func filled(_ topic: TopicRecord) -> [NodeID]? {
+        let wanted = wanted(topic)
+        guard wanted > topic.replicas.count else { return nil }
+        var nodes = topic.replicas.map(\.node)
+        for node in receivers where nodes.count < wanted && !nodes.contains(node) {
+            if canHold(nodes + [node], topic) { nodes.append(node) }
+        }
+        // An even count tolerates no more failures than the odd count below it.
+        if nodes.count < wanted, nodes.count.isMultiple(of: 2) { nodes.removeLast() }
+        return nodes.count > topic.replicas.count ? nodes.sorted() : nil
+    }
+
+    private func canHold(_ nodes: [NodeID], _ topic: TopicRecord) -> Bool {
+        nodes.allSatisfy(receivers.contains) && meta.fits(nodes, topic.configuration.placement)
+    }
+}

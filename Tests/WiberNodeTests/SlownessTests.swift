@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("Slow disks and links")
 struct SlownessTests {
-    private static let speeds: [ClosedRange<UInt64>] = [1_000...5_000, 4_900...5_000]
+    static let speeds: [ClosedRange<UInt64>] = [1_000...5_000, 4_900...5_000]
 
     private func term(_ lab: NodeLab, _ place: Int) -> Term? {
         lab.machines[place].core?.view(of: "news")?.term

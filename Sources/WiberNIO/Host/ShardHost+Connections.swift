@@ -125,7 +125,7 @@ extension ShardHost {
 
     private func bootstrap(_ connection: ConnectionID, within limit: TimeAmount) -> ClientBootstrap
     {
-        let silence = CInt(clamping: max(5_000, 2 * limit.nanoseconds / 1_000_000))
+        let silence = Int(max(5_000, 2 * limit.nanoseconds / 1_000_000))
         return ClientBootstrap(group: loop)
             .connectTimeout(limit)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)

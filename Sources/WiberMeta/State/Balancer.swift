@@ -13,7 +13,7 @@ public struct Balancer {
     /// The number of replicas on each node once the running moves have ended.
     private let load: [NodeID: Int]
 
-    /// Plans for `meta`. Only nodes for which `isAvailable` holds get or lose replicas.
+    /// Plans for `meta`, in which only nodes for which `isAvailable` holds get or lose replicas.
     public init(_ meta: MetaState, defaultReplicas: Int, isAvailable: (NodeID) -> Bool) {
         let topics = meta.allTopics
         var load: [NodeID: Int] = [:]
@@ -31,7 +31,7 @@ public struct Balancer {
     /// The number of topics that have fewer replicas than they should.
     public var shortTopicCount: Int { topics.count { wanted($0) > $0.configuration.replicas } }
 
-    /// The next move, or `nil` if nothing can be improved now. Missing replicas come first.
+    /// The next move, with missing replicas first; `nil` if nothing can be improved now.
     public func nextMove(isMovable: (GroupID) -> Bool) -> MetaCommand? {
         let resting = topics.filter { $0.move == nil && isMovable($0.group) }
         for topic in resting {

@@ -48,7 +48,7 @@ final class NameResolver: @unchecked Sendable {
         self.query = query
     }
 
-    /// Finds a host's addresses, with port 0. `done` is called once, on the loop.
+    /// Finds a host's addresses, with port 0, and calls `done` once on the loop.
     func resolve(_ host: String, _ done: @escaping @Sendable (LookUp) -> Void) {
         if let address = try? SocketAddress(ipAddress: host, port: 0) {
             return done(.success([address]))

@@ -17,7 +17,9 @@ extension ShardCore {
         advance(token)
     }
 
-    /// Starts the next move. Moves can outlast any request, so the caller repeats the command.
+    /// Starts the next move.
+    ///
+    /// Moves can outlast any request, so the caller repeats the command.
     func advanceBalancingMoves(_ token: UInt64, _ task: AdminTask) {
         func isLed(_ group: GroupID) -> Bool {
             slotOfGroup[group].flatMap { groups[$0].leader }.map(isUp) ?? false

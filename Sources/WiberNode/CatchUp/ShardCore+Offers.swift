@@ -38,6 +38,7 @@ extension ShardCore {
         offer.waiting = replication
         guard time.now.since(offer.said) >= pause, !isPaced || catchUpPace.mayOffer(at: time.now)
         else { return true }
+        let trip = peers[place].shortestTrip
         offer.waiting = nil
         offer.said = time.now
         catchUpPace.offered()
@@ -50,7 +51,13 @@ extension ShardCore {
                     term: replication.request.term,
                     previous: replication.request.previous,
                     through: isPaced
-                        ? step(of: gap, from: replication.first, to: place, offer.growth)
+                        ? catchUpPace.step(
+                            of: gap,
+                            from: replication.first,
+                            over: trip,
+                            offer.growth,
+                            limits
+                        )
                         : gap.through,
                     bytes: gap.bytes
                 )
@@ -95,26 +102,29 @@ extension ShardCore {
         }
         return UInt64(min(max(1, recent), PullTask.countMax))
     }
+}
 
+extension CatchUpPace {
     /// The last entry of a part that does not hurt those that publish.
     ///
     /// There are two ways there and back from one part to the next: a node that is far away gets as
     /// much more at a time, or it would never catch up.
-    private func step(
+    fileprivate func step(
         of gap: (through: LogIndex, bytes: UInt64),
         from first: LogIndex,
-        to place: Int,
-        _ growth: PublishLoad
+        over roundTrip: Instant.Span?,
+        _ growth: PublishLoad,
+        _ limits: NodeLimits
     ) -> LogIndex {
         let pause = limits.catchUpPause
-        let way = min(peers[place].shortestTrip ?? .milliseconds(0), .seconds(1)).nanoseconds
+        let way = min(roundTrip ?? .milliseconds(0), .seconds(1)).nanoseconds
         let least =
             max(
                 UInt64(limits.catchUpStepBytes),
-                catchUpPace.stretched(growth.fetchable(in: pause))
+                stretched(growth.fetchable(in: pause))
             )
             * (1 + 2 * way / max(1, pause.nanoseconds))
-        let most = max(least, UInt64(limits.catchUpStepBytes) * catchUpPace.percent / 100)
+        let most = max(least, UInt64(limits.catchUpStepBytes) * percent / 100)
         guard gap.bytes > most, gap.through > first else { return gap.through }
         // Entries are of about the same size, or it takes some more steps.
         let entries = (gap.through.rawValue - first.rawValue) / max(1, gap.bytes / most)

@@ -16,45 +16,11 @@ extension ShardCore {
         else { return }
         groups[slot].nextMoveStep = time.now + Self.movePause
         markCommit(slot)
-        let target = metaTarget(raft.configuration)
-        advance(slot, towards: target)
+        let members = MetaMembers(meta: meta, selfID: selfID, isUp: isUp, isDead: isDead)
+        advance(slot, towards: members.target(raft.configuration, mayVote: mayVoteInMeta))
         forgetNodes()
         raiseLevel()
     }
-
-    /// Who should vote, and who follow.
-    private func metaTarget(_ current: Configuration) -> Configuration.Target {
-        let staying = meta.stayingNodes.map(\.id)
-        var count = Self.metaVoters(of: staying.count)
-        var voters = current.voters.filter { staying.contains($0) }
-        let others = staying.filter { !voters.contains($0) }
-        voters += others.filter { mayVoteInMeta($0) }.prefix(max(0, count - voters.count))
-        let missing = others.filter { !voters.contains($0) }
-        let isWaiting = voters.count < count && missing.contains { !isDead($0) || isExpected($0) }
-        // Without those that are dead: as many that one more can fail.
-        if voters.count < count, !isWaiting, voters.count > 2 { count = (voters.count - 1) | 1 }
-        while voters.count > count {
-            // Who is down goes first, then who came last.
-            let down = voters.last { $0 != selfID && !isUp($0) }
-            let last = voters.last { $0 != selfID }
-            guard let next = down ?? last else { break }
-            voters.removeAll { $0 == next }
-        }
-        if voters.isEmpty || isWaiting {
-            // As many as now; who leaves votes until there is somebody in its place.
-            let leaving = current.voters.filter { !staying.contains($0) }
-            voters += leaving.filter { !isDead($0) } + leaving.filter(isDead)
-            voters = Array(voters.prefix(current.voters.count))
-        }
-        let followers = meta.nodes.filter { !$0.isLeaving || meta.isInUse($0.id) }.map(\.id)
-        return Configuration.Target(
-            voters: voters,
-            learners: followers.filter { !voters.contains($0) }
-        )
-    }
-
-    /// Whether a node was added and has not come.
-    private func isExpected(_ node: NodeID) -> Bool { meta.node(node)?.storeID == .zero }
 
     /// Whether a node's vote could count: it is there, on the disk that the log names.
     private func mayVoteInMeta(_ node: NodeID) -> Bool {

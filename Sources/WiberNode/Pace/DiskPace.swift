@@ -5,7 +5,7 @@ import WiberBase
 /// A wait grows only if a slow write has finished recently and a disk is busy now. A healthy cluster,
 /// or one with a disk that hangs, keeps its short timeouts.
 struct DiskPace {
-    /// The most that is added to a wait. The command-line tools wait longer than this.
+    /// The most that is added to a wait, which the command-line tools allow for.
     private static let allowanceMax = Instant.Span.seconds(30)
     /// How long a slow write is remembered.
     private static let memory = Instant.Span.seconds(600)
@@ -18,7 +18,7 @@ struct DiskPace {
     /// Records that a write is overdue on this node or on another one.
     mutating func noteBusy(at now: Instant) { busyAt = now }
 
-    /// Records an overdue write that has finished. A very long one was an outage, not a slow write.
+    /// Records an overdue write that has finished, unless it was long enough to be an outage.
     mutating func noteFinished(after took: Instant.Span, at now: Instant) {
         guard took <= Self.allowanceMax else { return }
         let isForgotten = slowest.map { now.since($0.at) > Self.memory } ?? true

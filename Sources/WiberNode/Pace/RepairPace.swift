@@ -26,7 +26,7 @@ struct RepairPace {
         requests.append((request, now))
     }
 
-    /// Records a reply. An empty one says nothing about the time that entries take.
+    /// Records a reply, unless it is empty and so says nothing about the time that entries take.
     mutating func answered(_ request: UInt64, by node: NodeID, isEmpty: Bool, at now: Instant) {
         guard let place = requests.firstIndex(where: { $0.number == request }) else { return }
         let sentAt = requests.remove(at: place).sentAt

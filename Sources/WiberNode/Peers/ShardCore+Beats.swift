@@ -150,7 +150,7 @@ extension ShardCore {
         incoming.filter { $0.value.node == nil }.keys.min { $0.rawValue < $1.rawValue }
     }
 
-    /// Closes connections whose handshake is overdue. A slow dial allows for a slow reply.
+    /// Closes connections whose handshake is overdue, allowing more time after a slow dial.
     private func sweepGreetings() {
         let limit = Instant.Span.seconds(5)
         for place in peers.indices {

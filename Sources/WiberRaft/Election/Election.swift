@@ -15,8 +15,7 @@ struct Election: Sendable {
     var vainTerms = 0
     /// Until this time, a candidate waits for voters whose disks are busy.
     var slowVotersUntil = Instant.zero
-    /// How often in a row this node has stepped down because its log stalled, and when last.
-    var stalls: (count: UInt64, last: Instant) = (0, .zero)
+    var stalls = StallBackoff()
     /// Whether the leader has asked for this election.
     var isTransfer = false
     var granted: [NodeID] = []

@@ -9,8 +9,6 @@ extension Raft {
     private static let busySpan = Instant.Span.seconds(1)
     /// The longest that a leader waits for busy disks before it gives up a transfer or steps down.
     private static let busyWaitMax = Instant.Span.seconds(30)
-    /// A leader that stalls again within this time doubles its stall timeout.
-    private static let stallMemory = Instant.Span.seconds(300)
 
     private func isAlive(_ node: NodeID, _ liveness: Liveness) -> Bool {
         liveness[node].map { $0 + options.electionTimeoutMax > now } ?? false
@@ -19,8 +17,6 @@ extension Raft {
     private func isBusy(_ node: NodeID, _ liveness: Liveness) -> Bool {
         isAlive(node, liveness) && liveness.wasDiskStalled(node, within: Self.busySpan, at: now)
     }
-
-    // MARK: Elections
 
     /// Starts the time for which a candidate waits for votes that are being written.
     mutating func allowForSlowVoters() {
@@ -56,20 +52,6 @@ extension Raft {
         guard role == .preCandidate || role == .follower && leader == nil else { return }
         armElection()
         if role == .preCandidate { election.resend = election.deadline }
-    }
-
-    // MARK: Leaders
-
-    /// How long the log may make no progress; longer after recent step-downs, as on a slow link.
-    var stallTimeout: Instant.Span {
-        let isRecent = now.since(election.stalls.last) < Self.stallMemory
-        return options.stallTimeout.scaled(by: isRecent ? 1 << min(election.stalls.count, 4) : 1)
-    }
-
-    /// Records that this node steps down because its log makes no progress.
-    mutating func noteStall() {
-        let isRecent = now.since(election.stalls.last) < Self.stallMemory
-        election.stalls = (isRecent ? election.stalls.count + 1 : 1, now)
     }
 
     /// Whether this leader and the live voters with fast disks are a quorum.

@@ -109,9 +109,10 @@ extension Raft {
             leadership.quorumDeadline = min(expiry, now + limit)
             return
         }
-        let stalled = leadership.progressed + stallTimeout
+        let stalled =
+            leadership.progressed + election.stalls.timeout(atLeast: options.stallTimeout, at: now)
         if now >= stalled, hasQuorumOfFastDisks(liveness) {
-            noteStall()
+            election.stalls.steppedDown(at: now)
             election.notBefore = now + options.stallTimeout
             return stepDown(&effects)
         }

@@ -22,11 +22,10 @@ extension World {
     /// is at least as long as those of a majority of all, whose stores it names.
     func canElect(_ places: [Int]) -> Bool {
         let isFormed = machines.contains { $0.core?.isFormed == true }
+        let mayForm = settings.mayForm(among: places.count, machines)
         return places.contains { candidate in
             guard let core = machines[candidate].core, let own = core.view(0) else { return false }
-            guard let stores = core.storesInLog else {
-                return !isFormed && settings.mayForm(among: places.count, machines)
-            }
+            guard let stores = core.storesInLog else { return !isFormed && mayForm }
             let voters = places.filter { place in
                 guard let core = machines[place].core, let view = core.view(0) else { return false }
                 return stores[machines[place].id] == core.storeID

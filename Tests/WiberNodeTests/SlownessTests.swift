@@ -80,13 +80,14 @@ struct SlownessTests {
     @Test func `a follower fetches segments from replicas whose reads are slow`() throws {
         var options = NodeLab.Options()
         options.topics = [TopicConfiguration(name: "news", replicas: 3)]
+        options.log.segmentSize = 4 << 10
         options.limits.catchUpBytes = 1
         options.limits.catchUpPatience = .seconds(600)
         let lab = NodeLab(options)
         #expect(lab.run { lab.isSettled("news") })
         lab.kill(2)
         #expect(lab.run { lab.leader("news") != nil })
-        lab.fill("news", rounds: 60)
+        lab.fill("news", rounds: 30)
         lab.slowReads = .seconds(2)
         lab.start(2)
         #expect(lab.run(within: .seconds(120)) { lab.isSettled("news") })

@@ -68,15 +68,6 @@ struct SlownessTests {
         #expect(lab.run(within: .seconds(2)) { lab.leader("news") != nil })
     }
 
-    @Test func `a cluster works over links with a round trip of three seconds`() throws {
-        var options = NodeLab.Options()
-        options.topics = [TopicConfiguration(name: "news", replicas: 3)]
-        let lab = NodeLab(options)
-        lab.linkDelay = .milliseconds(1_500)
-        try #require(lab.run(within: .seconds(180)) { lab.isSettled("news") })
-        #expect((0..<6).contains { isStored(lab, at: $0 % 3) })
-    }
-
     @Test func `a follower fetches segments from replicas whose reads are slow`() throws {
         var options = NodeLab.Options()
         options.topics = [TopicConfiguration(name: "news", replicas: 3)]

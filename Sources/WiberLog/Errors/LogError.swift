@@ -41,8 +41,9 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
         The node refuses to start, because it could otherwise lose acknowledged messages. Run \
         `wiber data check DIR` to list all damage. To recover, move the directory aside, run \
         `wiber cluster replace-node NAME --no-wait` against another node, and start this node \
-        with an empty directory. Never replace the directory with an older copy. To recover a \
-        single node, restore a backup with `wiber restore`.
+        with an empty directory. Never replace the directory with an older copy. If no other \
+        node has the data, salvage it with `wiber data export` or `wiber data recover`. See \
+        \(RecoveryAdvice.page).
         """
 
     /// What is wrong, and what to do.

@@ -9,12 +9,12 @@ extension MetaCommand {
     public var level: FeatureLevel {
         switch self {
         case .announce(_, _, .some): .software
-        case .createTopic(let topic, _): Self.level(of: topic)
+        case .createTopic(let topic, _), .lostTopic(let topic): Self.level(of: topic)
         case .updateTopic(_, let old, let new):
             max(old.map { Self.level(of: $0) } ?? .base, Self.level(of: new))
         case .form, .bindStore, .deleteTopic, .move, .resize, .settled, .drain,
             .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode,
-            .announce(_, _, nil), .raise:
+            .announce(_, _, nil), .raise, .recovered:
             .base
         case .claimTopic, .expireTopic: .claims
         }

@@ -45,6 +45,10 @@ public enum MetaCommand: Equatable, Sendable {
     case announce(NodeID, LevelRange, software: String?)
     /// The cluster is at a higher feature level from now on; every release knows this command.
     case raise(FeatureLevel)
+    /// This cluster was recovered from a node of another one, whose members it refuses.
+    case recovered(from: UniqueID)
+    /// A topic of the former cluster had no replica on the recovered node; it gets none here.
+    case lostTopic(TopicConfiguration)
 
     /// The newest version; what came with which is said at ``encode(_:)``.
     ///
@@ -72,6 +76,8 @@ public enum MetaCommand: Equatable, Sendable {
         case restored = 20
         case claimTopic = 21
         case expireTopic = 22
+        case recovered = 40
+        case lostTopic = 41
     }
 
     /// Appends the command.
@@ -88,8 +94,7 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.appendInteger(node.rawValue)
             store.encode(into: &bytes)
         case .createTopic(let topic, let replicas):
-            bytes.append(Tag.createTopic.rawValue)
-            bytes += Self.encode(topic)
+            bytes += [Tag.createTopic.rawValue] + Self.encode(topic)
             Self.encode(replicas, into: &bytes)
         case .deleteTopic(let group):
             bytes.append(Tag.deleteTopic.rawValue)
@@ -113,18 +118,12 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.append(Tag.addNode.rawValue)
             Self.encode(node, into: &bytes)
             bytes.appendInteger((replaced ?? .zero).rawValue)
-        case .removeNode(let node):
-            bytes.append(Tag.removeNode.rawValue)
-            bytes.appendInteger(node.rawValue)
-        case .forgetNode(let node):
-            bytes.append(Tag.forgetNode.rawValue)
-            bytes.appendInteger(node.rawValue)
+        case .removeNode(let node): Self.encode(.removeNode, id: node.rawValue, into: &bytes)
+        case .forgetNode(let node): Self.encode(.forgetNode, id: node.rawValue, into: &bytes)
         case .moveNode(let node):
             bytes.append(Tag.moveNode.rawValue)
             Self.encode(node, into: &bytes)
-        case .restored(let group):
-            bytes.append(Tag.restored.rawValue)
-            bytes.appendInteger(group.rawValue)
+        case .restored(let group): Self.encode(.restored, id: group.rawValue, into: &bytes)
         case .tagNode(let node, let tags):
             bytes.append(Tag.tagNode.rawValue)
             bytes.appendInteger(node.rawValue)
@@ -141,6 +140,10 @@ public enum MetaCommand: Equatable, Sendable {
         case .raise(let level):
             bytes.append(Tag.raise.rawValue)
             bytes.appendInteger(level.rawValue)
+        case .recovered(let former):
+            bytes.append(Tag.recovered.rawValue)
+            former.encode(into: &bytes)
+        case .lostTopic(let topic): bytes += [Tag.lostTopic.rawValue] + Self.encode(topic)
         }
     }
 
@@ -199,6 +202,8 @@ public enum MetaCommand: Equatable, Sendable {
         case .moveNode: return .moveNode(try node(&reader))
         case .announce: return try announcement(&reader)
         case .raise: return .raise(FeatureLevel(rawValue: try reader.integer()))
+        case .recovered: return .recovered(from: try UniqueID.decode(&reader))
+        case .lostTopic: return .lostTopic(try decodeTopic(&reader, version: version))
         case .restored: return .restored(try reader.identifier())
         case .tagNode: return .tagNode(try reader.identifier(), tags: try tags(&reader))
         case .claimTopic: return .claimTopic(try reader.identifier(), try claim(&reader))
@@ -227,6 +232,11 @@ public enum MetaCommand: Equatable, Sendable {
     private static func encode(_ nodes: [NodeID], into bytes: inout [UInt8]) {
         bytes.appendInteger(UInt32(nodes.count))
         for node in nodes { bytes.appendInteger(node.rawValue) }
+    }
+
+    private static func encode(_ tag: Tag, id: UInt64, into bytes: inout [UInt8]) {
+        bytes.append(tag.rawValue)
+        bytes.appendInteger(id)
     }
 
     private static func nodeIDs(_ reader: inout ByteReader) throws(CodecError) -> [NodeID] {

@@ -6,6 +6,7 @@ extension MetaState {
     public func refusal(of command: MetaCommand) -> String? {
         switch command {
         case .form, .bindStore, .settled, .forgetNode, .moveNode, .announce, .raise: nil
+        case .recovered, .lostTopic: nil
         case .createTopic(let topic, _): refusal(ofNew: topic)
         case .deleteTopic(let group), .claimTopic(let group, _), .expireTopic(let group, _):
             refusal(ofUnknown: group)
@@ -29,11 +30,18 @@ extension MetaState {
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
             return "Invalid topic name: use 1 to 255 letters, digits, `_` or `-`."
         }
-        if let other = group(named: topic.name).flatMap({ self.topic($0)?.configuration }) {
-            return refusal(of: topic, besides: other)
+        let existing = group(named: topic.name)
+        if let other = existing.flatMap({ self.topic($0) }), !other.isLost || !topic.isRestoring {
+            return refusal(ofLost: other.group) ?? refusal(of: topic, besides: other.configuration)
         }
         return refusal(ofPlacing: topic.replicas, topic.placement)
-            ?? refusal(ofSubjects: topic.subjects, nil)
+            ?? refusal(ofSubjects: topic.subjects, existing)
+    }
+
+    private func refusal(ofLost group: GroupID) -> String? {
+        guard let record = topic(group), record.isLost else { return nil }
+        return "Topic \(record.configuration.name) was lost when the cluster was recovered."
+            + " Restore it with `wiber restore`, or delete it with `wiber topic rm`."
     }
 
     /// Going on with a restore is no new topic.
@@ -103,7 +111,7 @@ extension MetaState {
     }
 
     private func refusal(ofMove group: GroupID, _ target: [NodeID]) -> String? {
-        if let refusal = refusal(ofUnknown: group) { return refusal }
+        if let refusal = refusal(ofUnknown: group) ?? refusal(ofLost: group) { return refusal }
         guard !target.isEmpty, target.count <= TopicRecord.replicasMax else {
             return "A topic must have 1 to \(TopicRecord.replicasMax) replicas."
         }

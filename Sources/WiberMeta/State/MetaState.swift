@@ -51,6 +51,8 @@ public struct MetaState: Sendable {
     public internal(set) var lastNode = NodeID.zero
     /// The stores of nodes that left, the latest ``storesMax`` of them.
     public internal(set) var formerStores: [UniqueID] = []
+    /// The clusters from which this one was recovered, oldest first.
+    public private(set) var formerClusters: [UniqueID] = []
     /// The cluster's feature level.
     public internal(set) var level = FeatureLevel.base
     private var topics: [GroupID: TopicRecord] = [:]
@@ -135,7 +137,14 @@ public struct MetaState: Sendable {
         case .expireTopic(let group, let claim): expire(group, claim)
         case .announce(let node, let levels, let software): announce(node, levels, software)
         case .raise(let level): raise(to: level)
+        case .recovered(let former): recovered(from: former)
+        case .lostTopic(let topic): insert(topic, [], at: index)
         }
+    }
+
+    private mutating func recovered(from former: UniqueID) -> [MetaChange] {
+        if former != .zero, former != clusterID { formerClusters.append(former) }
+        return []
     }
 
     private mutating func form(_ cluster: UniqueID, _ nodes: [NodeRecord]) -> [MetaChange] {
@@ -157,15 +166,30 @@ public struct MetaState: Sendable {
         return [.storeBound(id, store)]
     }
 
+    /// A restore takes the place of a lost topic with the same name.
     private mutating func create(
+        _ configuration: TopicConfiguration,
+        _ replicas: [NodeID],
+        at index: LogIndex
+    ) -> [MetaChange] {
+        guard isPlace(replicas) else { return [] }
+        var changes: [MetaChange] = []
+        if configuration.isRestoring, let other = groupOfName[configuration.name],
+            topics[other]?.isLost == true
+        {
+            changes = delete(other)
+        }
+        return changes + insert(configuration, replicas, at: index)
+    }
+
+    private mutating func insert(
         _ configuration: TopicConfiguration,
         _ replicas: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
         let group = GroupID(index.rawValue)
         guard group != .meta, topics[group] == nil, groupOfName[configuration.name] == nil,
-            TopicConfiguration.isValidName(Array(configuration.name.utf8)),
-            isPlace(replicas)
+            TopicConfiguration.isValidName(Array(configuration.name.utf8))
         else { return [] }
         topics[group] = TopicRecord(
             group: group,
@@ -228,7 +252,7 @@ public struct MetaState: Sendable {
         _ nodes: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
-        guard let record = topics[group], isPlace(nodes) else { return [] }
+        guard let record = topics[group], !record.isLost, isPlace(nodes) else { return [] }
         // Who holds it stays the member that it is; others are new ones.
         let target = nodes.map { node in
             record.replicas.first { $0.node == node }

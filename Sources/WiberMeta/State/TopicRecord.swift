@@ -53,6 +53,11 @@ public struct TopicRecord: Equatable, Sendable {
         firstReplicas = replicas
     }
 
+    /// Whether the topic had no replica on the node from which the cluster was recovered.
+    ///
+    /// A lost topic keeps its name and subjects until it is deleted or restored.
+    public var isLost: Bool { replicas.isEmpty }
+
     /// The replica that campaigns when the topic begins: another one for the next topic.
     public var firstLeader: NodeID {
         replicas.isEmpty ? .zero : replicas[Int(group.rawValue % UInt64(replicas.count))]

@@ -222,6 +222,7 @@ extension ShardCore {
     private func placed(_ command: MetaCommand) -> MetaCommand? {
         switch command {
         case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise: return nil
+        case .recovered, .lostTopic: return nil
         case .createTopic(var topic, _):
             if topic.replicas == 0 {
                 (topic.replicas, topic.replicaGoal) = (defaultReplicas, .clusterDefault)

@@ -46,6 +46,7 @@ extension ShardCore {
 
     /// Names a node that holds the topic, one that can be reached if there is one.
     func elsewhere(_ slot: Int) -> AdminOutcome? {
+        guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
         let holders = [groups[slot].leader].compactMap { $0 } + groups[slot].members
         let places = holders.compactMap { place(of: $0) }
         guard let place = places.first(where: { peers[$0].openLane != nil }) ?? places.first else {

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberLog
 import WiberWire
 
 /// Somebody who asks for a topic that this node does not know.
@@ -81,7 +82,8 @@ extension ShardCore {
         lookupFailed(
             id,
             "This node's topic list may be out of date, and the meta leader is not"
-                + " responding. Try again in a moment, or check `wiber cluster status`.",
+                + " responding. Try again in a moment, or check `wiber cluster status`. "
+                + RecoveryAdvice.lostMajority,
             isBusy: false
         )
     }

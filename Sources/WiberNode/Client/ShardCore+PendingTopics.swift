@@ -1,4 +1,5 @@
 import WiberBase
+import WiberLog
 import WiberWire
 
 /// Publishes that wait until their topic has been created.
@@ -62,7 +63,8 @@ extension ShardCore {
             + (isLed
                 ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
                     + " `wiber cluster status`, then try again."
-                : "The meta group has no leader. Try again when more nodes are up.")
+                : "The meta group has no leader. Try again when more nodes are up. "
+                    + RecoveryAdvice.lostMajority)
     }
 
     /// Asks the meta leader for a topic; asked again until it exists, since that is idempotent.

@@ -72,8 +72,9 @@ extension ShardCore {
     ) {
         let replySlot = replySlot ?? sessions[session]?.replies.add() ?? 0
         // Who relays to this node asks the next replica itself: two could send it to each other for ever.
-        guard sessions[session]?.isRelayed != true else {
-            return fail(session, replySlot, .noLeader, unreadableText(slot))
+        guard sessions[session]?.isRelayed != true, !groups[slot].isLost else {
+            let code = groups[slot].isLost ? LineErrorCode.lost : .noLeader
+            return fail(session, replySlot, code, unreadableText(slot))
         }
         guard let count = sessions[session]?.subscriptions.count,
             relays.count(of: session) + count < limits.clients.subscriptionsPerConnection
@@ -109,7 +110,7 @@ extension ShardCore {
     /// Goes on with a subscription elsewhere, whose client was told `OK` here.
     func follow(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
         guard nats.clients[session] == nil else { return }
-        guard sessions[session]?.isRelayed != true,
+        guard sessions[session]?.isRelayed != true, !groups[slot].isLost,
             sessions.count + relays.count < limits.clients.connections
         else {
             return emit(.close(session, reason: "the topic is served by another node"))

@@ -213,7 +213,7 @@ extension ShardCore {
 
     func answerStats(_ slot: Int, _ connection: ConnectionID, at replySlot: UInt64) {
         let name = groups[slot].configuration.name
-        guard !groups[slot].relaysReads else {
+        guard !groups[slot].relaysReads || groups[slot].isLost else {
             return relay(.request("STATS \(name)"), slot, for: connection, at: replySlot)
         }
         complete(connection, replySlot, Self.line(topicJSON(name) ?? []))

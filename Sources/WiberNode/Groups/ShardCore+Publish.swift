@@ -15,6 +15,7 @@ extension ShardCore {
         {
             return admit(slot, body, from: connection)
         }
+        guard !groups[slot].isLost else { return refuse(connection, .lost, groups[slot].lostText) }
         let length = body.encodedLength
         guard groups[slot].outboxBytes + length <= limits.outboxBytes else {
             return refuse(
@@ -289,7 +290,8 @@ extension ShardCore {
 
     private static let unsureText =
         "This node has just started, and the meta leader has not confirmed the topic's"
-        + " state. The message was not stored. Try again when more nodes are up."
+        + " state. The message was not stored. Try again when more nodes are up. "
+        + RecoveryAdvice.lostMajority
 
     private func overloadedText(_ slot: Int) -> String {
         "Topic \(groups[slot].configuration.name) is overloaded: its disks or followers"
@@ -298,23 +300,15 @@ extension ShardCore {
 
     /// Why a publish or a command finds no leader, for people.
     func noLeaderText(_ slot: Int) -> String {
-        leaderlessText(slot) + " The request was not stored. Try again when more replicas are up."
+        leaderlessText(slot, outcome: " The request was not stored.")
     }
 
     /// Why a topic has no leader.
-    func leaderlessText(_ slot: Int) -> String {
-        let group = groups[slot]
-        let since = group.leaderlessSince.map { " since \($0.rfc3339)" } ?? ""
-        let down = group.members.filter { id in
-            place(of: id).map { peers[$0].health != .alive } ?? false
-        }
-        let names = down.map { name(of: $0) }.joined(separator: ", ")
-        let why =
-            switch down.count {
-            case 0: "an election is in progress"
-            case 1: "replica \(names) is down"
-            case _: "replicas \(names) are down"
-            }
-        return "Topic \(group.configuration.name) has no leader\(since): \(why)."
+    func leaderlessText(_ slot: Int, outcome: String = "") -> String {
+        groups[slot].leaderlessText(
+            down: groups[slot].members.filter { !isUp($0) }.map { name(of: $0) },
+            isDamaged: groups[slot].raft == nil && store.isRegistered(groups[slot].id),
+            outcome: outcome
+        )
     }
 }

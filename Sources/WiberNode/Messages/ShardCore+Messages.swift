@@ -148,9 +148,7 @@ extension ShardCore {
     }
 
     /// Why a read finds no leader, for people.
-    func unreadableText(_ slot: Int) -> String {
-        leaderlessText(slot) + " Try again when more replicas are up."
-    }
+    func unreadableText(_ slot: Int) -> String { leaderlessText(slot) }
 
     static let messageUnread =
         "This node could not read the message from disk or repair it in time. Use another"

@@ -73,6 +73,7 @@ extension ShardCore {
     private func noteForeign(_ hello: Hello) {
         let others = configuration.nodes.filter { $0.name != configuration.nodeName }
         guard others.contains(where: { $0.name == hello.node }), !isAtHome(others),
+            !meta.formerClusters.contains(hello.cluster),
             meta.node(named: hello.node)?.storeID != .zero,
             // Names that this cluster does not have count only for a node that is alone.
             meta.node(named: hello.node) != nil || !peers.contains(where: { $0.openLane != nil })
@@ -142,6 +143,9 @@ extension ShardCore {
     ) -> (code: HelloRefusal, text: String)? {
         let own = store.superblock.clusterID
         if let text = wireRefusal(of: hello.wire, hello.node) { return (.version, text) }
+        if meta.formerClusters.contains(hello.cluster) {
+            return (.otherCluster, RecoveryAdvice.formerMember(hello.node))
+        }
         let isGone =
             own != .zero && own == hello.cluster && hello.number != .zero
             && hello.number <= meta.lastNode && meta.node(hello.number) == nil
@@ -307,7 +311,9 @@ extension ShardCore {
             joinRefusal = text
             // One node with foreign data, or that lags behind, must not stop the others: a majority
             // decides, or whoever there is. One that has yet to come has the foreign data itself.
-            guard meta.node(peers[place].id)?.storeID != .zero else { return }
+            guard meta.node(peers[place].id)?.storeID != .zero,
+                !meta.formerClusters.contains(reply.cluster)
+            else { return }
             peers[place].refusedAsForeign = true
             let others = presentPeers.filter { $0.id != selfID }
             let isMajority = others.count(where: \.refusedAsForeign) > others.count / 2

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberLog
+import WiberMeta
 
 /// Groups whose segments were damaged at the start: repaired from other replicas before they are
 /// in use (docs/invariants.md, "Torn writes", "Repair from replicas").
@@ -70,17 +71,19 @@ extension ShardCore {
     }
 
     /// Why the node does not serve yet, if a group is being repaired.
-    package var recoveryReadiness: String? {
-        let waiting = groups.first { group in
-            group.raft == nil
-                && (group.id == .meta
-                    || group.replicas.contains { $0.node == selfID && $0.since == .zero })
-                && !store.isRemoved(group.id)
+    package var recoveryReadiness: String? { recoveryReadiness(ignoringSoleReplicas: false) }
+
+    /// No other node can repair a topic's only replica, so waiting for that would never end.
+    func recoveryReadiness(ignoringSoleReplicas: Bool) -> String? {
+        let waiting = groups.filter { $0.awaitsActivation(on: selfID) && !store.isRemoved($0.id) }
+        let first = (store.impairedGroups + waiting.map(\.id)).first { id in
+            !ignoringSoleReplicas || meta.topic(id)?.replicas.count != 1
         }
-        guard let id = store.impairedGroups.first ?? waiting?.id else { return nil }
+        guard let id = first else { return nil }
         if store.isInstalling(id) {
             return "group \(id) is installing a snapshot from another node"
         }
-        return "group \(id) is corrupt on this disk and is waiting for repair from other nodes"
+        return "group \(id) is corrupt on this disk and is waiting for repair from other nodes."
+            + " \(RecoveryAdvice.lostMajority)"
     }
 }

@@ -25,9 +25,11 @@ extension ShardCore {
             return explained(Bootstrap.reason(formationObstacles))
         }
         if let divergence = store.divergences.first { return "\(divergence)" }
-        if let reason = recoveryReadiness { return reason }
+        if let reason = recoveryReadiness(ignoringSoleReplicas: meta.nodes.count > 1) {
+            return reason
+        }
         guard groups[ShardCore.metaSlot].leader != nil else {
-            return explained("the meta group has no leader")
+            return explained("the meta group has no leader") + ". " + RecoveryAdvice.lostMajority
         }
         guard meta.node(selfID) != nil else {
             return "this node is joining the cluster and waiting for the meta log"
@@ -36,7 +38,9 @@ extension ShardCore {
             return "this node has just started and is still syncing the topic list"
         }
         let waiting = groups.first { $0.raft != nil && $0.leader == nil }
-        return waiting.map { "topic \($0.configuration.name) has no leader" }
+        return waiting.map {
+            "topic \($0.configuration.name) has no leader. \(RecoveryAdvice.lostMajority)"
+        }
     }
 
     private func explained(_ reason: String) -> String {
@@ -162,6 +166,7 @@ extension ShardCore {
         let group = groups[slot]
         status.leader = group.leader.map { name(of: $0) }
         status.wantedReplicas = group.configuration.wantedReplicas(default: defaultReplicas)
+        status.isLost = group.isLost
         let report = currentReport(slot)
         let members = group.raft == nil ? report?.replicas.map(\.node) : nil
         status.replicas = (members ?? group.members).map { replica($0, of: group, report) }

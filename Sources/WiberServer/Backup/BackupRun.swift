@@ -21,14 +21,15 @@ public struct BackupRun {
         self.observer = observer
     }
 
-    /// The names of all topics, but those that are being restored.
+    /// The names of all topics, except those that are lost or being restored.
     ///
     /// - Throws: ``ClientError``, also if the node cannot say for long which topics there are.
     public static func allTopics(_ client: LineClient) throws -> [String] {
         let json = try client.readAll("/api/topics")
         let list = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [[String: Any]]
         guard let list else { throw ClientError.unexpected(json) }
-        return list.filter { $0["restoring"] == nil }.compactMap { $0["name"] as? String }
+        return list.filter { $0["restoring"] == nil && $0["lost"] == nil }
+            .compactMap { $0["name"] as? String }
     }
 
     /// Backs topics up, one after the other.

@@ -97,6 +97,7 @@ public struct NodeRunner: Sendable {
     ) async throws {
         let data = try DataDirectory(path: directory)
         defer { data.removeProcessID() }
+        try DirectoryRecovery(path: directory).requireFinished()
         let sink = try LogSink(directory: directory + "/logs", format: logFormat)
         defer { sink.flush() }
         let format = logFormat

@@ -145,7 +145,7 @@ public enum NATSWriter {
         case .unknown, .storage: nil
         case .noLeader, .notHere: (503, 10_008)
         case .noTopic: (404, 10_059)
-        case .restoring: (500, 10_118)
+        case .restoring, .lost: (500, 10_118)
         case .tooLong: (400, 10_097)
         case .overloaded: (429, 10_167)
         case .dedupFull, .limit: (503, 10_023)

@@ -29,6 +29,8 @@ public struct TopicStatus: Sendable {
     public var replicas: [Replica] = []
     /// The number of replicas that it should have; written only if it has fewer.
     public var wantedReplicas = 0
+    /// Whether the topic was lost in a recovery of the cluster.
+    public var isLost = false
     /// The ids of the nodes that shall hold it; `nil` unless it moves.
     public var target: [String]?
     /// The leader's term.
@@ -79,6 +81,7 @@ public struct TopicStatus: Sendable {
             if wantedReplicas > configuration.replicas {
                 json.field("wanted_replicas", UInt64(wantedReplicas))
             }
+            if isLost { json.field("lost", true) }
             if configuration.isRestoring { json.field("restoring", true) }
             if let backup = configuration.restoredFrom {
                 json.field("restored_from", backup.description)

@@ -1,3 +1,5 @@
+import WiberLog
+
 /// The health of a cluster as one node sees it.
 struct ClusterOverview {
     private let fields: [String: Any]
@@ -43,6 +45,10 @@ struct ClusterOverview {
         NodeTable.print(nodes)
         Terminal.say("")
         TopicTable.print(topics)
+        if topics.contains(where: \.isLost) {
+            Terminal.say("\nRestore or delete the lost topics. See \(RecoveryAdvice.page).")
+        }
+        if !hasQuorum { Terminal.say("\n" + RecoveryAdvice.lostMajority) }
         Terminal.say("\n" + verdict)
     }
 
@@ -56,7 +62,7 @@ struct ClusterOverview {
             return "No quorum: the nodes have not elected a meta leader. Check their logs."
         }
         let down = nodes.count { !$0.isUp }
-        let leaderless = topics.count { $0.health == .leaderless }
+        let leaderless = topics.count { $0.leader == nil }
         let behind = topics.count { $0.health == .underReplicated }
         var facts = ["\(nodes.count - down) of \(Units.count(nodes.count, "node")) up"]
         if leaderless > 0 { facts.append("\(Units.count(leaderless, "topic")) without a leader") }

@@ -13,6 +13,7 @@ struct TopicOverview {
         case healthy
         case underReplicated
         case leaderless
+        case lost
     }
 
     let name: String
@@ -23,6 +24,7 @@ struct TopicOverview {
     /// The nodes that the topic is moving to, or `nil` if it is not moving.
     let movingTo: [String]?
     let isRestoring: Bool
+    let isLost: Bool
     let messages: UInt64
     let bytes: UInt64
     let lastSequence: UInt64
@@ -48,6 +50,7 @@ struct TopicOverview {
         wantedReplicas = fields["wanted_replicas"] as? Int
         movingTo = fields["moving_to"] as? [String]
         isRestoring = fields["restoring"] as? Bool ?? false
+        isLost = fields["lost"] as? Bool ?? false
         messages = fields["messages"] as? UInt64 ?? 0
         bytes = fields["bytes"] as? UInt64 ?? 0
         lastSequence = fields["last_sequence"] as? UInt64 ?? 0
@@ -55,7 +58,7 @@ struct TopicOverview {
     }
 
     var health: Health {
-        guard leader != nil else { return .leaderless }
+        guard leader != nil else { return isLost ? .lost : .leaderless }
         // A learner is an additional copy that is still being filled.
         let isBehind = replicas.contains { $0.role != "learner" && $0.isInSync == false }
         return isBehind || wantedReplicas != nil ? .underReplicated : .healthy
@@ -64,6 +67,7 @@ struct TopicOverview {
     /// The state in a word or two, with problems in capitals so that they stand out.
     var status: String {
         switch health {
+        case .lost: "LOST"
         case .leaderless: "NO LEADER"
         case .underReplicated: "UNDER-REPLICATED"
         case .healthy: isRestoring ? "restoring" : movingTo == nil ? "ok" : "moving"

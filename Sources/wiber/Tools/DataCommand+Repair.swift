@@ -12,8 +12,8 @@ extension DataCommand {
                 directory's quarantine.
 
                 The command then lists the remaining damage. The node fetches some of it from \
-                other replicas when it starts. If any damage would prevent the start, the command \
-                exits with status 1.
+                other replicas when it starts. If any damage remains, the command exits with \
+                status 1.
 
                 Examples:
                   wiber data repair wiber-data/n1
@@ -31,13 +31,11 @@ extension DataCommand {
             try confirmation.ask(to: "rewrite damaged files in \(directory)", output: output)
             var repaired: [String] = []
             var remaining: [[String: Any]] = []
-            var isHopeless = false
             for path in paths {
                 let report = try DataDirectories.use(path, output) { try LogRepair.run($0) }
                 repaired += report.repaired.map { "\(path)/\($0)" }
                 for found in report.remaining {
                     remaining.append(DataDirectories.json(found, in: path))
-                    isHopeless = isHopeless || found.remedy == .none
                     if output == .text {
                         Terminal.say("\(path)/\(found.damage): \(found.remedy.text)")
                     }
@@ -52,7 +50,7 @@ extension DataCommand {
                 )
             case .json: Terminal.printJSON(["repaired": repaired, "remaining": remaining])
             }
-            if isHopeless { throw ExitCode(1) }
+            if !remaining.isEmpty { throw ExitCode(1) }
         }
     }
 }

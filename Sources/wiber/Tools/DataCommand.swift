@@ -7,8 +7,8 @@ import WiberServer
 struct DataCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "data",
-        abstract: "Check or repair a stopped node's data directory.",
-        subcommands: [Check.self, Repair.self]
+        abstract: "Check, repair, export or recover a stopped node's data directory.",
+        subcommands: [Check.self, Repair.self, Export.self, Recover.self]
     )
 
     struct Check: ParsableCommand {

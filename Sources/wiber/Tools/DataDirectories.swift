@@ -1,24 +1,51 @@
+import ArgumentParser
 import CWiber
 import Foundation
 import Glibc
 import WiberLog
 import WiberNIO
+import WiberServer
 
 /// The directories that a `wiber data` command is about.
 enum DataDirectories {
     /// The directory itself if it is a node's, else those of nodes in it.
     static func find(_ directory: String, _ output: OutputFormat) throws -> [String] {
         let manager = FileManager.default
-        if manager.fileExists(atPath: directory + "/super") { return [directory] }
+        if isNode(directory) { return [directory] }
         let names = (try? manager.contentsOfDirectory(atPath: directory)) ?? []
-        let nodes = names.sorted().map { directory + "/" + $0 }
-            .filter { manager.fileExists(atPath: $0 + "/super") }
+        let nodes = names.sorted().map { directory + "/" + $0 }.filter(isNode)
         guard !nodes.isEmpty else {
             throw output.failure(
                 "\(directory) is not a data directory. Pass a path such as wiber-data/n1."
             )
         }
         return nodes
+    }
+
+    /// The directory of the one node that `directory` names.
+    static func findOne(_ directory: String, _ output: OutputFormat) throws -> String {
+        let paths = try find(directory, output)
+        guard paths.count == 1 else {
+            throw output.failure(
+                "\(directory) has the data of several nodes. Choose one, such as \(paths[0])."
+            )
+        }
+        return paths[0]
+    }
+
+    /// A damaged directory, or one whose recovery was interrupted, may lack its superblock.
+    private static func isNode(_ path: String) -> Bool {
+        func has(_ name: String) -> Bool {
+            FileManager.default.fileExists(atPath: path + "/" + name)
+        }
+        return has("super") || has("meta") && has("topics")
+            || DirectoryRecovery(path: path).isUnfinished
+    }
+
+    /// Reports that a node has locked the directory.
+    static func inUse(_ path: String, _ output: OutputFormat) -> any Error {
+        let process = DataDirectory.processID(in: path).map { " (process \($0))" } ?? ""
+        return output.failure("\(path) is in use by a running node\(process). Stop it first.")
     }
 
     /// Works on one directory while no node can have it.
@@ -29,11 +56,9 @@ enum DataDirectories {
     ) throws -> Report {
         let lock = open(path + "/lock", O_RDONLY | O_CLOEXEC)
         defer { if lock >= 0 { close(lock) } }
-        if lock >= 0, wiber_lock(lock) != 0 {
-            let process = DataDirectory.processID(in: path).map { " (process \($0))" } ?? ""
-            throw output.failure("\(path) is in use by a running node\(process). Stop it first.")
-        }
+        if lock >= 0, wiber_lock(lock) != 0 { throw inUse(path, output) }
         do {
+            try DirectoryRecovery(path: path).requireFinished()
             return try body(PosixDisk(root: path))
         } catch {
             throw output.failure("\(error)")

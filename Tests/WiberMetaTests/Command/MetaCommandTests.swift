@@ -22,7 +22,7 @@ struct MetaCommandTests {
         .createTopic(limited, replicas: [NodeID(1)]),
         .announce(NodeID(2), LevelRange(.base, .software), software: nil),
         .announce(NodeID(2), LevelRange(.base, .base), software: "0.2.0-rc.1"),
-        .raise(.software),
+        .raise(.software), .recovered(from: sampleCluster), .lostTopic(full),
         .claimTopic(GroupID(9), TopicClaim(term: Term(3), round: 2)),
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),
     ]

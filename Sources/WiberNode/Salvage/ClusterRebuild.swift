@@ -1,0 +1,186 @@
+public import WiberBase
+public import WiberLog
+import WiberMeta
+import WiberTopic
+
+/// Writes the data directory of a new one-node cluster that has the salvaged topics (decision 27).
+public struct ClusterRebuild {
+    private static let node = NodeID(1)
+    private static let term = Term(1)
+    /// How many bytes of entries are collected before they are written.
+    private static let pendingBytesMax = 4 << 20
+
+    private let disk: any Disk
+    private var store: LogStore
+    private var meta = TopicState(configuration: TopicConfiguration(name: "meta", replicas: 1))
+    private var pendingBytes = 0
+    private let now: Timestamp
+
+    /// Creates the data directory on an empty disk.
+    ///
+    /// - Throws: `LogError`.
+    public init(_ disk: any Disk, nodeName: String, storeID: UniqueID, now: Timestamp) throws {
+        let identity = LogIdentity(
+            nodeID: Self.node,
+            nodeName: nodeName,
+            newStoreID: storeID,
+            bootID: .zero
+        )
+        self.disk = disk
+        self.now = now
+        store = try LogStore.open(disk, identity: identity).0
+    }
+
+    /// Writes the cluster and its topics, and makes them durable.
+    ///
+    /// - Throws: `LogError` or `DiskError`; the directory is then incomplete and must not be used.
+    public mutating func write(_ salvage: NodeSalvage, clusterID: UniqueID) throws {
+        try form(salvage, clusterID)
+        // The configuration file does not recreate a topic that the meta log shows as deleted.
+        for name in salvage.catalog.deleted {
+            let group = try decide(.lostTopic(TopicConfiguration(name: name, replicas: 1)))
+            try decide(.deleteTopic(group))
+        }
+        for var topic in salvage.lostTopics {
+            topic.restoredFrom = nil
+            topic.isRestoring = false
+            topic.replicaGoal = .current
+            try decide(.lostTopic(topic))
+        }
+        for topic in salvage.topics { try copy(topic) }
+        try drain()
+        store.flushAll()
+        try drain()
+        store.seal()
+        try drain()
+        try disk.syncAll()
+    }
+
+    private mutating func form(_ salvage: NodeSalvage, _ clusterID: UniqueID) throws {
+        let name = store.superblock.nodeName
+        let old = salvage.catalog.state.node(named: name)
+        // The node reports the address in its configuration when it starts.
+        let record = NodeRecord(
+            id: Self.node,
+            name: name,
+            host: old?.host ?? "127.0.0.1",
+            port: old?.port ?? 0,
+            rpcPort: old?.rpcPort ?? 0,
+            httpPort: old?.httpPort ?? 0,
+            storeID: store.superblock.storeID
+        )
+        let level = salvage.superblock?.level ?? LevelRange.supported.max
+        store.bind(clusterID: clusterID, nodeID: Self.node)
+        store.raise(to: level)
+        store.register(.meta, name: "")
+        store.persist(.meta, term: Self.term, votedFor: Self.node)
+        try decide(.form(clusterID: clusterID, nodes: [record]))
+        try decide(.announce(Self.node, .supported, software: nil))
+        try decide(.raise(level))
+        try decide(.tagNode(Self.node, tags: old?.tags ?? []))
+        for former in salvage.catalog.state.formerClusters { try decide(.recovered(from: former)) }
+        if let former = salvage.clusterID { try decide(.recovered(from: former)) }
+    }
+
+    /// Appends a command to the meta log; returns the group of a topic that it creates.
+    @discardableResult
+    private mutating func decide(_ command: MetaCommand) throws -> GroupID {
+        let entry = nextEntry(of: .meta)
+        let chunk = meta.control(.meta, command.encoded, group: .meta, entry: entry, wall: now)
+        meta.adopt(chunk)
+        try append(chunk)
+        return GroupID(entry.index.rawValue)
+    }
+
+    /// Writes a topic's log as a restore would, with the original sequences and times.
+    private mutating func copy(_ topic: TopicSalvage) throws {
+        var configuration = topic.configuration
+        // `wiber cluster balance` adds the former replicas once there are nodes for them.
+        if configuration.replicaGoal == .current, configuration.replicas > 1 {
+            configuration.replicaGoal = .count(configuration.replicas)
+        }
+        configuration.replicas = 1
+        let group = try decide(.createTopic(configuration, replicas: [Self.node]))
+        store.register(group, name: configuration.name, since: LogIndex(group.rawValue))
+        store.persist(group, term: Self.term, votedFor: Self.node)
+        var state = TopicState.offline(configuration)
+        let first = state.control(.noOp, [], group: group, entry: nextEntry(of: group), wall: now)
+        state.adopt(first)
+        try append(first)
+        var messages: [ImportedMessage] = []
+        var bytes = 0
+        try topic.forEachMessage { message in
+            messages.append(ImportedMessage(message))
+            bytes += message.length
+            guard messages.count >= ChunkHeader.countMax || bytes >= ChunkHeader.bodiesTarget else {
+                return
+            }
+            try append(messages, to: group, &state)
+            messages = []
+            bytes = 0
+        }
+        try append(messages, to: group, &state)
+        while let gap = try state.importGap(
+            to: topic.nextSequence,
+            group: group,
+            entry: nextEntry(of: group)
+        ) {
+            state.adopt(gap)
+            try append(gap)
+        }
+    }
+
+    private mutating func append(
+        _ messages: [ImportedMessage],
+        to group: GroupID,
+        _ state: inout TopicState
+    ) throws {
+        var rest = messages[...]
+        while !rest.isEmpty {
+            let next = try state.importChunk(rest, group: group, entry: nextEntry(of: group))
+            rest = rest.dropFirst(next.count)
+            state.adopt(next.chunk)
+            try append(next.chunk)
+        }
+    }
+
+    private func nextEntry(of group: GroupID) -> EntryID {
+        EntryID(index: (store.lastIndex(group) ?? .zero).next, term: Self.term)
+    }
+
+    private mutating func append(_ chunk: Chunk) throws {
+        store.append(chunk.header.group, [chunk], tag: Self.term)
+        store.commit(chunk.header.group, through: chunk.header.index)
+        pendingBytes += chunk.bytes.count
+        if pendingBytes >= Self.pendingBytesMax { try drain() }
+    }
+
+    /// Runs the store's jobs until it has none left.
+    private mutating func drain() throws {
+        pendingBytes = 0
+        while true {
+            if let job = store.nextJob() {
+                try job.run(on: disk)
+                _ = store.complete(job)
+            } else if let flush = store.nextFlush() {
+                try flush.run(on: disk)
+                store.complete(flush)
+            } else {
+                return
+            }
+        }
+    }
+}
+
+extension ImportedMessage {
+    fileprivate init(_ message: Message) {
+        var body: [UInt8] = []
+        message.body.encode(into: &body)
+        self.init(
+            sequence: message.sequence,
+            time: message.time,
+            lamport: message.lamport,
+            body: body[...]
+        )
+    }
+}

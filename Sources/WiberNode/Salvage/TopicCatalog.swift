@@ -1,0 +1,88 @@
+import WiberBase
+import WiberLog
+import WiberMeta
+
+/// The topics that a salvaged meta log describes, including its uncommitted tail.
+struct TopicCatalog {
+    /// The cluster's state up to the first lost entry.
+    private(set) var state = MetaState()
+    /// Whether entries are missing before the last readable one.
+    private(set) var hasGap = false
+    /// Whether entries after the last readable one are lost, or may be.
+    private(set) var isEndLost = false
+    private var configurations: [GroupID: TopicConfiguration] = [:]
+    private var deletedGroups: Set<GroupID> = []
+    private var deletedNames: Set<String> = []
+    /// The names of the topics that have a replica in the data directory.
+    private var local: [GroupID: String] = [:]
+
+    init(_ log: LogSalvage) throws {
+        for group in log.groups where group.id != .meta {
+            local[group.id] = group.name ?? "topic-\(group.id)"
+        }
+        guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
+        var next = LogIndex(1)
+        let end = try meta.forEachChunk { chunk in
+            if chunk.header.index != next { hasGap = true }
+            next = chunk.header.index.next
+            guard let command = MetaCommand(chunk) else { return }
+            if hasGap {
+                applyAfterGap(command, as: GroupID(chunk.header.index.rawValue))
+            } else {
+                apply(command, at: chunk.header.index)
+            }
+        }
+        isEndLost = end.isLost
+    }
+
+    /// The topics by name; `isGuessed` marks a replica whose configuration is lost.
+    var topics: [(group: GroupID, configuration: TopicConfiguration, isGuessed: Bool)] {
+        var byName: [String: (GroupID, TopicConfiguration, Bool)] = [:]
+        // Of two topics with one name, the older one was deleted by an entry that is lost.
+        for group in Set(configurations.keys).union(local.keys).sorted()
+        where !deletedGroups.contains(group) {
+            let topic =
+                configurations[group] ?? TopicConfiguration(name: local[group] ?? "", replicas: 1)
+            byName[topic.name] = (group, topic, configurations[group] == nil)
+        }
+        return byName.keys.sorted().compactMap { byName[$0] }.map { ($0.0, $0.1, $0.2) }
+    }
+
+    /// The names of deleted topics that were not created again, in order.
+    var deleted: [String] {
+        deletedNames.subtracting(topics.map { $0.configuration.name }).sorted()
+    }
+
+    private mutating func apply(_ command: MetaCommand, at index: LogIndex) {
+        for change in state.apply(command, at: index) {
+            switch change {
+            case .topicCreated(let group), .topicUpdated(let group, _), .topicMoved(let group):
+                configurations[group] = state.topic(group)?.configuration
+            case .topicDeleted(let record): delete(record.group)
+            case _: break
+            }
+        }
+    }
+
+    /// A command may depend on a lost one, so the state's own checks would reject valid commands.
+    private mutating func applyAfterGap(_ command: MetaCommand, as group: GroupID) {
+        switch command {
+        case .createTopic(let topic, _), .lostTopic(let topic):
+            // A repeated command creates nothing, and must not hide the topic that has the data.
+            let isRepeated =
+                local[group] == nil
+                && local.contains { $0.value == topic.name && !deletedGroups.contains($0.key) }
+            if !isRepeated { configurations[group] = topic }
+        case .updateTopic(let updated, _, let topic): configurations[updated] = topic
+        case .restored(let restored): configurations[restored]?.isRestoring = false
+        case .deleteTopic(let deleted): delete(deleted)
+        case .expireTopic(let expired, _): if local[expired] == nil { delete(expired) }
+        case _: break
+        }
+    }
+
+    private mutating func delete(_ group: GroupID) {
+        deletedGroups.insert(group)
+        if let topic = configurations.removeValue(forKey: group) { deletedNames.insert(topic.name) }
+    }
+}

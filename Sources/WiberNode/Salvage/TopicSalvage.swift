@@ -1,0 +1,115 @@
+public import WiberBackup
+public import WiberBase
+import WiberLog
+import WiberTopic
+
+/// The readable messages of a topic in a stopped node's data directory.
+///
+/// The uncommitted tail counts as committed, because other replicas may have committed it.
+public struct TopicSalvage {
+    /// The topic's configuration.
+    public let configuration: TopicConfiguration
+    /// The sequence after the last one that is known to have been used.
+    public let nextSequence: Sequence
+    /// Whether messages from ``nextSequence`` on were lost to damage, or may have been.
+    public let isEndLost: Bool
+    /// The readable messages and their size.
+    public private(set) var totals = BackupTotals()
+    /// The sequences that were lost to damage, in order.
+    public private(set) var gaps: [ClosedRange<Sequence>] = []
+    private let log: GroupSalvage
+    private let contents: TopicContents
+
+    /// Reads the log twice: later entries decide which of the earlier messages still exist.
+    ///
+    /// - Returns: `nil` if the log has no readable entry.
+    init?(_ log: GroupSalvage, _ configuration: TopicConfiguration) throws {
+        var state = TopicState.offline(configuration)
+        var isEmpty = true
+        let end = try log.forEachChunk { chunk in
+            state.adopt(chunk)
+            isEmpty = false
+        }
+        guard !isEmpty else { return nil }
+        self.log = log
+        self.configuration = configuration
+        contents = state.contents
+        nextSequence = max(state.appliedNextSequence, end.nextSequence)
+        isEndLost = end.isLost
+        (totals, gaps) = try survey()
+    }
+
+    /// Visits the blocks of the topic's backup.
+    ///
+    /// - Throws: `LogError` if a file cannot be opened, and the errors of `visit`.
+    public func forEachBlock(
+        backup: UniqueID,
+        takenAt: Timestamp,
+        _ visit: ([UInt8]) throws -> Void
+    ) throws {
+        var writer = BlockWriter()
+        var messages = MessageBlockBuilder()
+        var last = Sequence.zero
+        let topic = TopicBlock(
+            backup: backup,
+            takenAt: takenAt,
+            firstSequence: contents.firstSequence,
+            nextSequence: nextSequence,
+            totals: totals,
+            configuration: configuration
+        )
+        try visit(writer.block(.topic, topic.payload))
+        try forEachMessage { message in
+            while messages.isFull || !messages.append(message) {
+                try visit(writer.block(.messages, messages.finish()))
+            }
+            last = message.sequence
+        }
+        if messages.count > 0 { try visit(writer.block(.messages, messages.finish())) }
+        let end = EndBlock(last: last, nextSequence: nextSequence, totals: totals)
+        try visit(writer.block(.end, end.payload))
+    }
+
+    /// Visits the messages that were not deleted, with rising sequences and times.
+    func forEachMessage(_ visit: (Message) throws -> Void) throws {
+        var lastTime = Timestamp.zero
+        _ = try log.forEachChunk { chunk in
+            try chunk.forEachMessage(from: contents.firstSequence) { message in
+                guard contents.has(message.sequence), message.time > lastTime else { return true }
+                lastTime = message.time
+                try visit(message)
+                return true
+            }
+        }
+    }
+
+    /// Counts the messages; a sequence that is neither deleted nor readable is in a gap.
+    private func survey() throws -> (BackupTotals, [ClosedRange<Sequence>]) {
+        var totals = BackupTotals()
+        var gaps: [ClosedRange<Sequence>] = []
+        var expected = contents.firstKept(from: contents.firstSequence)
+        try forEachMessage { message in
+            if expected < message.sequence { gaps.append(expected...message.sequence.previous) }
+            expected = contents.firstKept(from: message.sequence.next)
+            totals.messages += 1
+            totals.bytes += UInt64(message.length)
+        }
+        if expected < nextSequence { gaps.append(expected...nextSequence.previous) }
+        return (totals, gaps)
+    }
+}
+
+extension TopicState {
+    /// An empty topic that accepts imported messages, and spends no memory on their IDs.
+    static func offline(_ configuration: TopicConfiguration) -> TopicState {
+        var configuration = configuration
+        configuration.dedupKey = .none
+        configuration.isRestoring = true
+        return TopicState(configuration: configuration)
+    }
+
+    /// Applies a committed chunk to a state from ``offline(_:)``, which computes no digests.
+    mutating func adopt(_ chunk: Chunk) {
+        recovered(chunk) { _ in Digest128(high: 0, low: 0) }
+    }
+}

@@ -1,0 +1,59 @@
+import WiberBackup
+import WiberBase
+import WiberNode
+
+/// The topics and the damage that `data export` and `data recover` found.
+struct SalvageReport {
+    let salvage: NodeSalvage
+
+    /// One line for each topic, followed by one line for each loss.
+    var text: String {
+        var lines = salvage.topics.map { topic in
+            "\(topic.configuration.name): last sequence \(topic.nextSequence.previous), "
+                + "\(Units.count(topic.totals.messages, "message")), "
+                + Units.bytes(topic.totals.bytes)
+        }
+        lines += salvage.lostTopics.map { "\($0.name): no local replica" }
+        lines += salvage.topics.flatMap(Self.losses) + salvage.warnings
+        return lines.isEmpty ? "There are no topics." : lines.joined(separator: "\n")
+    }
+
+    var fields: [String: Any] {
+        let topics = salvage.topics.map { topic -> [String: Any] in
+            let gaps = topic.gaps.map {
+                ["first": $0.lowerBound.rawValue, "last": $0.upperBound.rawValue]
+            }
+            return [
+                "topic": topic.configuration.name, "messages": topic.totals.messages,
+                "bytes": topic.totals.bytes, "last_sequence": topic.nextSequence.previous.rawValue,
+                "gaps": gaps, "end_lost": topic.isEndLost,
+            ]
+        }
+        return [
+            "topics": topics, "no_local_replica": salvage.lostTopics.map(\.name),
+            "warnings": salvage.warnings, "intact": salvage.isIntact,
+        ]
+    }
+
+    private static func losses(of topic: TopicSalvage) -> [String] {
+        let name = topic.configuration.name
+        var lines = topic.gaps.map { gap -> String in
+            gap.lowerBound == gap.upperBound
+                ? "Gap in \(name): message \(gap.lowerBound) is damaged."
+                : "Gap in \(name): messages \(gap.lowerBound) to \(gap.upperBound) are damaged."
+        }
+        if topic.isEndLost {
+            lines.append(
+                "Gap in \(name): the log is damaged, so any messages after"
+                    + " \(topic.nextSequence.previous) are missing."
+            )
+        }
+        if topic.configuration.isRestoring {
+            lines.append("Topic \(name) is incomplete, because it was being restored.")
+        }
+        if topic.configuration.isArchived {
+            lines.append("The archived messages of topic \(name) are not included.")
+        }
+        return lines
+    }
+}

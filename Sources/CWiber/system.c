@@ -30,6 +30,8 @@ int wiber_syncfs(int descriptor) { return syncfs(descriptor); }
 
 int wiber_lock(int descriptor) { return flock(descriptor, LOCK_EX | LOCK_NB); }
 
+void wiber_trim_heap(void) { malloc_trim(0); }
+
 void wiber_keep_buffers(int bytes) {
     mallopt(M_MMAP_THRESHOLD, bytes);
     mallopt(M_TRIM_THRESHOLD, bytes);

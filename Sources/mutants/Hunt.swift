@@ -87,6 +87,7 @@ extension Mutant {
             .renameNotSynced, .segmentsNotCut:
             .nodes(.power)
         case .rotCutAsTorn, .payloadNotVerified, .segmentRotCut, .damagedIsNew, .holesCut,
+            .durableMarkIgnored,
             .gapIgnored, .holeFilledAsIs, .woundForgotten, .barrierSkipped, .sealMissing,
             .matchKeptAcrossRestart:
             .nodes(.damage)

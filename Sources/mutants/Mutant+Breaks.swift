@@ -30,6 +30,7 @@ extension Mutant {
         case .cacheTrusted: "invariant: Page cache"
         case .rotCutAsTorn, .holesCut, .gapIgnored, .sealMissing, .segmentRotCut, .segmentsNotCut:
             "invariant: Torn writes"
+        case .durableMarkIgnored: "invariant: Durable mark"
         case .holeFilledAsIs, .woundForgotten, .barrierSkipped: "invariant: Suspect logs"
         case .failedSyncRetried, .diskErrorIgnored: "invariant: Write errors"
         case .segmentsNotSynced, .nameNotSynced: "invariant: File syncing"

@@ -25,6 +25,9 @@ int wiber_syncfs(int descriptor);
 /// Takes an exclusive lock without waiting; 0, or -1 with errno (EWOULDBLOCK: somebody has it).
 int wiber_lock(int descriptor);
 
+/// Returns the free pages inside the heap to the kernel; `free` only shrinks the heap's end.
+void wiber_trim_heap(void);
+
 /// Lets the C library keep freed memory in pieces of up to `bytes` for later use.
 void wiber_keep_buffers(int bytes);
 

@@ -96,6 +96,9 @@ package enum Mutant: String, CaseIterable, Sendable {
     case barrierSkipped
     /// A log that rests does not say where it ends (docs/invariants.md, "Torn writes").
     case sealMissing
+    /// Recovery does not compare the end of the log with the durable mark
+    /// (docs/invariants.md, "Durable mark").
+    case durableMarkIgnored
     /// A damaged segment ends where the damage begins (docs/invariants.md, "Torn writes").
     case segmentRotCut
     /// Segments are not cut where the write-ahead log begins (docs/invariants.md, "Torn writes").

@@ -134,6 +134,7 @@ extension LogStore {
         let stub = groups[slot]
         var healed = GroupLog(number: stub.number, slot: stub.slot, hard: stub.hard)
         healed.restore(outcome.segments)
+        healed.recordedCommit = stub.recordedCommit
         let needed = max(outcome.segments.committed, stub.hard.segmentEnd)
         if stub.wound != nil {
             healed.wound = stub.wound

@@ -281,6 +281,7 @@ struct LogOpening {
             )
             groups[place] = .impaired(place, plan)
             groups[place].notedGeneration = old.notedGeneration
+            groups[place].recordedCommit = old.recordedCommit
             for chunk in tails[place].chunks {
                 groups[place].append(chunk, generation: old.notedGeneration)
             }

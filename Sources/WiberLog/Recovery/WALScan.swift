@@ -143,7 +143,7 @@ struct WALScan {
             let what = "the record of how far the log was synced is missing or damaged"
             return damages.append(Damage(path: DurableMark.path, what: what))
         }
-        guard top.header.sequence < marked else { return }
+        guard top.header.sequence < marked, !Mutant.durableMarkIgnored.isOn else { return }
         isEndKnown = false
         let what =
             "the disk has lost synced writes: the log ends at batch \(top.header.sequence), but"

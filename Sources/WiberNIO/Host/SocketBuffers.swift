@@ -1,3 +1,4 @@
+import CWiber
 import Glibc
 import NIOCore
 import WiberNode
@@ -89,7 +90,7 @@ final class SocketBuffers {
         host.loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { task in
             guard !host.isEnding else { return task.cancel() }
             host.buffers.releaseReceiveBuffers()
-            if host.core.shouldReleaseMemory() { Self.trimHeap() }
+            if host.core.shouldReleaseMemory() { wiber_trim_heap() }
         }
     }
 
@@ -97,13 +98,5 @@ final class SocketBuffers {
         for handler in readers { handler.releaseReceiveBuffer() }
         readers.removeAll(keepingCapacity: true)
         receiveBytes = 0
-    }
-
-    /// Returns the free pages inside the heap to the kernel; `free` only shrinks the heap's end.
-    private static func trimHeap() {
-        // `malloc_trim` is a GNU extension that Swift's Glibc module does not declare.
-        guard let symbol = dlsym(nil, "malloc_trim") else { return }
-        // SAFETY: this is its prototype in malloc.h.
-        _ = unsafeBitCast(symbol, to: (@convention(c) (Int) -> Int32).self)(0)
     }
 }

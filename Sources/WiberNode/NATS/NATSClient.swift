@@ -6,7 +6,7 @@ import WiberWire
 final class NATSClient {
     let session: Session
     let connection: ConnectionID
-    let address: String
+    var address: String { session.address }
     let since: Instant
     /// What CONNECT said; before it, nothing is done for the client.
     var options = NATSConnect()
@@ -62,7 +62,6 @@ final class NATSClient {
     init(_ session: Session, pingInterval: Instant.Span, now: Instant) {
         self.session = session
         connection = session.connection
-        address = session.address
         since = now
         lastHeard = now
         lastSent = now

@@ -20,9 +20,7 @@ extension Raft {
 
     /// Starts the time for which a candidate waits for votes that are being written.
     mutating func allowForSlowVoters() {
-        let doublings = UInt64(min(max(0, election.vainTerms - 1), 5))
-        let wait = max(.seconds(2 << doublings), persistence.slowSync?.scaled(by: 4) ?? .seconds(0))
-        election.slowVotersUntil = now + min(wait, .seconds(64))
+        election.slowVotersUntil = now + election.slowVoterWait(ownSync: persistence.slowSync)
         // The voters need some time to notice and report that their disks are slow too.
         if persistence.slowSync != nil {
             election.deadline = election.deadline + options.electionTimeoutMin
@@ -44,11 +42,7 @@ extension Raft {
     ///
     /// They would leave together with the vote, and start a new term just as this one gets a leader.
     mutating func discardStalePreVotes() {
-        persistence.held.removeAll { held in
-            if case .voteRequest(let request) = held.message { return request.isPreVote }
-            if case .voteResponse(let response) = held.message { return response.isPreVote }
-            return false
-        }
+        persistence.held.removeAll { $0.message.belongsToPreVote }
         guard role == .preCandidate || role == .follower && leader == nil else { return }
         armElection()
         if role == .preCandidate { election.resend = election.deadline }
@@ -73,5 +67,22 @@ extension Raft {
     func isWorthContinuing(_ transfer: Transfer, _ liveness: Liveness) -> Bool {
         now.since(transfer.began) < Self.busyWaitMax && isBusy(transfer.target, liveness)
             && liveness.wasOwnDiskStalled(within: Self.busyWaitMax, at: now)
+    }
+}
+
+extension Election {
+    /// Doubles with each term without a leader, and allows for this node's own slow sync.
+    fileprivate func slowVoterWait(ownSync: Instant.Span?) -> Instant.Span {
+        let doublings = UInt64(min(max(0, vainTerms - 1), 5))
+        let wait = max(.seconds(2 << doublings), ownSync?.scaled(by: 4) ?? .seconds(0))
+        return min(wait, .seconds(64))
+    }
+}
+
+extension RaftMessage {
+    fileprivate var belongsToPreVote: Bool {
+        if case .voteRequest(let request) = self { return request.isPreVote }
+        if case .voteResponse(let response) = self { return response.isPreVote }
+        return false
     }
 }

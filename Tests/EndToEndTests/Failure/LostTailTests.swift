@@ -43,14 +43,18 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a single node refuses to start`() throws {
+        @Test func `a single node refuses to start until it is recovered`() throws {
             let cluster = try Cluster.started(nodes: 1, topics: Self.topics)
             let node = cluster.nodes[0]
-            try node.client().store("orders", "precious")
+            for text in ["first", "precious"] { try node.client().store("orders", text) }
             try node.kill()
             try zeroLog(of: node, from: "precious")
             #expect(throws: NodeEnded.self) { try node.startAndWait() }
             #expect(node.log.contains("the disk has lost synced writes"))
+            let recovery = try Command.wiber(["data", "recover", node.data.path, "--yes"])
+            #expect(recovery.output.contains("Gap in orders"), "\(recovery)")
+            try node.startAndWait()
+            #expect(try node.client().history("orders", from: 1).messages.map(\.data) == ["first"])
         }
     }
 }

@@ -17,14 +17,15 @@ final class RawClient {
         let size = socklen_t(MemoryLayout<timeval>.size)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, size)
         setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &timeout, size)
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = in_port_t(port).bigEndian
-        address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-        let result = withUnsafePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-            }
+        // A `sockaddr_in` as 16-bit words. Its members are not visible here if another file of the
+        // same compiler batch has loaded NIO's copy of the declaration first.
+        let address: [UInt16] = [
+            UInt16(AF_INET), UInt16(port).bigEndian, UInt16(0x7F00).bigEndian, UInt16(1).bigEndian,
+            0, 0, 0, 0,
+        ]
+        let opened = descriptor
+        let result = address.withUnsafeBytes { bytes in
+            connect(opened, bytes.bindMemory(to: sockaddr.self).baseAddress, socklen_t(bytes.count))
         }
         guard result == 0 else { throw Failure(call: "connect", code: errno) }
     }

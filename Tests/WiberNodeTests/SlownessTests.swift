@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberLog
 
 @testable import WiberNode
 

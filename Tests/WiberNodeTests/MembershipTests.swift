@@ -141,7 +141,10 @@ struct MembershipTests {
         let new = ["n2", "n3"].map { lab.addMachine($0) }
         lab.kill(0)
         for place in 0...2 { lab.machines[place].listed = 3 }
-        for place in new { lab.start(place) }
+        for place in new {
+            lab.machines[place].forcesBootstrap = true
+            lab.start(place)
+        }
         #expect(lab.run { new.allSatisfy { lab.machines[$0].core?.isFormed == true } })
         lab.start(0)
         #expect(lab.run { lab.machines[0].failure != nil })

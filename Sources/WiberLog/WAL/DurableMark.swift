@@ -66,11 +66,12 @@ public struct DurableMark: Sendable {
     private static let fileSize = 3 * Record.pageSize
 
     /// The last synced batch that has entries or changes the state of a group.
-    private var batch: UInt64
+    public private(set) var batch: UInt64
+    /// The batch that the mark on the disk names, at least.
+    public private(set) var syncedBatch: UInt64
     /// The batch that the last job recorded.
     private var recorded: UInt64
     private var nextPage: Int
-    private var isJobRunning = false
     private var nextJobAt = Instant.zero
 
     /// Records a batch that is already synced, and replaces any damaged copy.
@@ -90,6 +91,7 @@ public struct DurableMark: Sendable {
         nextPage = other
         for step in steps { try step.run(on: disk) }
         self.batch = batch
+        syncedBatch = batch
         recorded = batch
     }
 
@@ -98,8 +100,7 @@ public struct DurableMark: Sendable {
 
     mutating func advance(to batch: UInt64) { self.batch = batch }
 
-    /// Whether the disk has the current mark.
-    public var isSynced: Bool { recorded == batch && !isJobRunning }
+    private var isJobRunning: Bool { recorded != syncedBatch }
 
     /// The time at which ``nextJob(at:)`` returns a job, or `distantFuture` if none is needed.
     public var deadline: Instant { recorded == batch || isJobRunning ? .distantFuture : nextJobAt }
@@ -109,13 +110,12 @@ public struct DurableMark: Sendable {
         guard deadline <= now else { return nil }
         defer { nextPage = 1 - nextPage }
         recorded = batch
-        isJobRunning = true
         nextJobAt = now + Self.interval
         return MarkJob(steps: Self.syncedSteps(batch, page: nextPage))
     }
 
     /// Notes that the last job has succeeded.
-    public mutating func completeJob() { isJobRunning = false }
+    public mutating func completeJob() { syncedBatch = recorded }
 
     private static func syncedSteps(_ batch: UInt64, page: Int) -> [DiskStep] {
         [write(batch, page: page), .sync(path: path)]

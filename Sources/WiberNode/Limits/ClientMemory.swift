@@ -47,7 +47,7 @@ final class ClientMemory {
 
     /// Whether a `HISTORY` reply of this size must be refused because of the others in progress.
     func refusesHistory(of bytes: Int) -> Bool {
-        bytes > Self.allowance && historyBytes > bytes && historyBytes > limit / 2
+        bytes > min(Self.allowance, limit / 256) && historyBytes > bytes && historyBytes > limit / 2
     }
 
     /// Whether the publisher of a message must pause for a subscriber whose socket is full.

@@ -8,6 +8,8 @@ struct ShutdownState {
     let deadline: Instant
     var isFarewellSaid = false
     var isSealed = false
+    /// The batch that the durable mark must cover before the process ends.
+    var lastBatch: UInt64?
     /// Whether the host was told that it may end: nothing begins any more.
     var isOver = false
 }
@@ -40,7 +42,11 @@ extension ShardCore {
                 shutdown?.isSealed = true
                 return store.seal()
             }
-            if !hasLogJob, store.durableMark.isSynced { end() }
+            guard !hasLogJob else { return }
+            // Leaders may go on sending entries, so later batches are not waited for.
+            let batch = state.lastBatch ?? store.durableMark.batch
+            shutdown?.lastBatch = batch
+            if store.durableMark.syncedBatch >= batch { end() }
             return
         }
         shutdown?.isFarewellSaid = true

@@ -21,9 +21,9 @@ extension Raft {
     /// Starts the time for which a candidate waits for votes that are being written.
     mutating func allowForSlowVoters() {
         election.slowVotersUntil = now + election.slowVoterWait(ownSync: persistence.slowSync)
-        // The voters need some time to notice and report that their disks are slow too.
-        if persistence.slowSync != nil {
-            election.deadline = election.deadline + options.electionTimeoutMin
+        // If this node's disk is slow, the voters' disks probably are too.
+        if let took = persistence.slowSync {
+            election.deadline = election.deadline + min(took, Self.busyWaitMax)
         }
     }
 

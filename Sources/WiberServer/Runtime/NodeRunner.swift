@@ -89,7 +89,7 @@ public struct NodeRunner: Sendable {
 
     /// Serves until `stops` has an element; `ready` is told the ports.
     ///
-    /// Requests in `maintenance` wait until the data has been recovered.
+    /// Requests in `maintenance` wait until the node listens.
     func run(
         until stops: AsyncStream<StopRequest>,
         maintenance: AsyncStream<MaintenanceRequest> = AsyncStream { $0.finish() },
@@ -134,9 +134,16 @@ public struct NodeRunner: Sendable {
                 sink: sink,
                 logger: logger
             )
-            let reloading = Task { await reloader.serve(maintenance, limits: limits) }
+            // A reload makes the shard run, which must not happen before its threads have started.
+            let started = AsyncStream<Void>.makeStream()
+            let reloading = Task {
+                for await _ in started.stream { await reloader.serve(maintenance, limits: limits) }
+            }
             defer { reloading.cancel() }
-            try await node.run(until: stops, events, ready)
+            try await node.run(until: stops, events) { ports in
+                started.continuation.yield()
+                ready(ports)
+            }
         } catch {
             // Standard error hears of it from the command.
             sink.writeToFile("wiber: \(error)")

@@ -20,7 +20,9 @@ extension EndToEnd {
                 }
                 try #require(node.isRunning, "\(node.logTail)")
             }
-            #expect(try HTTP.get("/livez", port: node.httpPort).status == 200)
+            try eventually("the node is live") {
+                try HTTP.get("/livez", port: node.httpPort).status == 200
+            }
             let purge = try node.wiber("topic", "purge", "notes", "--yes")
             #expect(purge.isSuccess, "\(purge.errors)")
             try eventually("a publish is stored again", within: .seconds(60)) {

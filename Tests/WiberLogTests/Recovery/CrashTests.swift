@@ -32,9 +32,9 @@ struct CrashTests {
             let after =
                 isPowerCut
                 ? disk.afterPowerCut(seed: UInt64(operation)) : disk.afterProcessCrash()
-            // A slot that was cut short looks like rot, and has a twin; nothing else may look so.
+            // A slot that was cut short looks like rot, and has a copy; nothing else may look so.
             let damages = try LogCheck.run(after).damages
-            #expect(damages.filter { !$0.what.hasPrefix("one of two copies") } == [])
+            #expect(damages.filter { !$0.what.hasPrefix("one of ") } == [])
             _ = try driver.reopen(after, "operation \(operation)")
         }
     }

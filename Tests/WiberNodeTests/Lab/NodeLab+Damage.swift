@@ -83,7 +83,9 @@ extension NodeLab {
     /// Rots an entry of a topic in a node's write-ahead log; returns whether it was there.
     func rot(_ topic: String, at index: LogIndex, on place: Int, group: GroupID) throws -> Bool {
         for batch in try batches(place).reversed() {
-            let row = batch.rows.firstIndex { $0.group == group && $0.index == index }
+            let row = batch.rows.firstIndex {
+                $0.kind == .entry && $0.group == group && $0.index == index
+            }
             guard let row else { continue }
             flip(batch.path, bit: (batch.payload(of: row) + 100) * 8, on: place)
             return true

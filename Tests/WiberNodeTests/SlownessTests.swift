@@ -19,6 +19,21 @@ struct SlownessTests {
         return lab.answers(client, within: .seconds(45)).first?.hasPrefix("OK") == true
     }
 
+    /// Waits for a leader that lasts for 30 seconds.
+    ///
+    /// With five nodes, a rival's term can still be on its way to the disk when a leader is elected.
+    private func lastingLeader(_ lab: NodeLab) -> Int? {
+        for _ in 0..<6 {
+            guard lab.run(within: .seconds(90), until: { lab.leader("news") != nil }),
+                let leader = lab.leader("news")
+            else { return nil }
+            if !lab.run(within: .seconds(30), until: { !lab.leads("news", leader) }) {
+                return leader
+            }
+        }
+        return nil
+    }
+
     @Test(arguments: speeds, [(3, 1), (3, 2), (5, 3)] as [(Int, UInt64)])
     func `slow disks elect a leader and keep it`(
         speed: ClosedRange<UInt64>,
@@ -29,12 +44,8 @@ struct SlownessTests {
         options.topics = [TopicConfiguration(name: "news", replicas: cluster.nodes)]
         let lab = NodeLab(options)
         lab.slowWrites = speed
-        try #require(lab.run(within: .seconds(120)) { lab.isSettled("news") })
-
-        let first = try #require(lab.leader("news"))
-        lab.kill(first)
-        try #require(lab.run(within: .seconds(90)) { lab.leader("news") != nil })
-        let leader = try #require(lab.leader("news"))
+        lab.kill(try #require(lastingLeader(lab)))
+        let leader = try #require(lastingLeader(lab))
         let elected = term(lab, leader)
         let follower = try #require(lab.replicas("news").first { $0 != leader })
         for _ in 0..<4 { #expect(isStored(lab, at: follower)) }

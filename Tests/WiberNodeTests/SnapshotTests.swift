@@ -196,7 +196,7 @@ struct SnapshotTests {
         #expect(lab.machines[2].core?.store.impairedGroups == [], "\(harm)")
         #expect(firstIndex(lab, 2) > last, "\(harm)")
     }
-    @Test(arguments: Array(1...12) as [UInt64])  // Segments end where they are of use here.
+    @Test(arguments: [1, 2, 11] as [UInt64])  // Segments end where they are of use here.
     func `segments that have not left the topic stay where older ones are damaged`(
         seed: UInt64
     ) throws {

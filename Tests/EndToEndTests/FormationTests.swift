@@ -12,6 +12,9 @@ extension EndToEnd {
                 let text = try HTTP.get("/healthz", port: first.httpPort).text
                 return text.contains("waiting for n3.") && text.contains("--force-bootstrap")
             }
+            let status = try first.run("cluster status").output
+            #expect(status.contains("not formed yet") && !status.contains("lost"), "\(status)")
+            #expect(try first.client().request("PUB orders x").contains("waiting for n3"))
             try second.kill()
             second.forcesBootstrap = true
             try second.startAndWait()

@@ -83,7 +83,7 @@ extension ShardCore {
             id,
             "This node's topic list may be out of date, and the meta leader is not"
                 + " responding. Try again in a moment, or check `wiber cluster status`. "
-                + RecoveryAdvice.lostMajority,
+                + leaderlessAdvice,
             isBusy: false
         )
     }

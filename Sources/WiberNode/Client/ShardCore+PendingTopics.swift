@@ -64,7 +64,7 @@ extension ShardCore {
                 ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
                     + " `wiber cluster status`, then try again."
                 : "The meta group has no leader. Try again when more nodes are up. "
-                    + RecoveryAdvice.lostMajority)
+                    + leaderlessAdvice)
     }
 
     /// Asks the meta leader for a topic; asked again until it exists, since that is idempotent.

@@ -43,6 +43,14 @@ extension ShardCore {
         }
     }
 
+    /// The next step for a client whose request failed for lack of a meta leader.
+    var leaderlessAdvice: String {
+        guard store.superblock.clusterID == .zero, let reason = readiness() else {
+            return RecoveryAdvice.lostMajority
+        }
+        return "This node is not ready: \(reason)."
+    }
+
     private func explained(_ reason: String) -> String {
         let others = presentPeers.filter { $0.id != selfID }
         return ([reason] + others.connectionProblems(configuration)).joined(separator: ". ")

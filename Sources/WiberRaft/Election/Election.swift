@@ -16,6 +16,7 @@ struct Election: Sendable {
     /// Until this time, a candidate waits for voters whose disks are busy.
     var slowVotersUntil = Instant.zero
     var stalls = StallBackoff()
+    var favorite: SlowFavorite?
     /// Whether the leader has asked for this election.
     var isTransfer = false
     var granted: [NodeID] = []
@@ -113,6 +114,7 @@ extension Raft {
 
     mutating func electionTimedOut(_ liveness: Liveness, _ effects: inout [Effect]) {
         guard now >= election.deadline, isPromotable else { return }
+        guard awaitedFavorite(liveness) == nil else { return armElection() }
         let timeout = random(options.electionTimeoutMin, options.electionTimeoutMax)
         if let heard = isLeaderFresh(within: timeout, liveness) {
             election.deadline = heard + timeout + patience
@@ -126,7 +128,10 @@ extension Raft {
             // Votes may still be on their way to the disks of others: a new term would void them.
             let isOpen = role == .candidate && election.refused.isEmpty && !election.isTransfer
             guard isOpen || awaitsSlowVoters(liveness) else {
-                return preCampaign(&effects)
+                guard awaitedFavorite(liveness) != nil else { return preCampaign(&effects) }
+                armElection()
+                election.resend = election.deadline
+                return
             }
             armElection()
             return requestVotes(&effects)

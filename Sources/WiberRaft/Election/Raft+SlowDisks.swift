@@ -5,17 +5,11 @@ import WiberBase
 /// Heartbeats never wait for a disk, so they tell a slow voter from a dead one. None of these rules
 /// applies while all disks are fast, and each has a limit for disks that never finish.
 extension Raft {
-    /// A disk that stalled this recently still counts as busy.
-    private static let busySpan = Instant.Span.seconds(1)
     /// The longest that a leader waits for busy disks before it gives up a transfer or steps down.
     private static let busyWaitMax = Instant.Span.seconds(30)
 
-    private func isAlive(_ node: NodeID, _ liveness: Liveness) -> Bool {
-        liveness[node].map { $0 + options.electionTimeoutMax > now } ?? false
-    }
-
-    private func isBusy(_ node: NodeID, _ liveness: Liveness) -> Bool {
-        isAlive(node, liveness) && liveness.wasDiskStalled(node, within: Self.busySpan, at: now)
+    private func disks(_ liveness: Liveness) -> PeerDisks {
+        PeerDisks(liveness: liveness, silenceMax: options.electionTimeoutMax, now: now)
     }
 
     /// Starts the time for which a candidate waits for votes that are being written.
@@ -34,8 +28,13 @@ extension Raft {
         }
         return configuration.isQuorum { node in
             election.granted.contains(node)
-                || !election.refused.contains(node) && isBusy(node, liveness)
+                || !election.refused.contains(node) && disks(liveness).isBusy(node)
         }
+    }
+
+    /// The candidate that this node has backed, while a slow disk may still be delaying its election.
+    func awaitedFavorite(_ liveness: Liveness) -> NodeID? {
+        leader == nil ? election.favorite?.awaited(configuration.voters, disks(liveness)) : nil
     }
 
     /// Discards the pre-votes that waited behind a slow write of the hard state.
@@ -53,19 +52,18 @@ extension Raft {
     /// While the leader's own disk is busy, a follower that was slow with the same entries does not
     /// count as fast, because it would lead no better.
     func hasQuorumOfFastDisks(_ liveness: Liveness) -> Bool {
-        var span = Self.busySpan
-        if liveness.wasOwnDiskStalled(within: Self.busySpan, at: now) {
+        var span = PeerDisks.busySpan
+        if liveness.wasOwnDiskStalled(within: PeerDisks.busySpan, at: now) {
             span = min((now + options.stallTimeout).since(leadership.progressed), Self.busyWaitMax)
         }
         return configuration.isQuorum { node in
-            node == id
-                || isAlive(node, liveness) && !liveness.wasDiskStalled(node, within: span, at: now)
+            node == id || disks(liveness).isFast(node, for: span)
         }
     }
 
     /// Whether an overdue transfer goes on, because its target's disk is as slow as the leader's.
     func isWorthContinuing(_ transfer: Transfer, _ liveness: Liveness) -> Bool {
-        now.since(transfer.began) < Self.busyWaitMax && isBusy(transfer.target, liveness)
+        now.since(transfer.began) < Self.busyWaitMax && disks(liveness).isBusy(transfer.target)
             && liveness.wasOwnDiskStalled(within: Self.busyWaitMax, at: now)
     }
 }
@@ -84,5 +82,25 @@ extension RaftMessage {
         if case .voteRequest(let request) = self { return request.isPreVote }
         if case .voteResponse(let response) = self { return response.isPreVote }
         return false
+    }
+}
+
+/// The state of other nodes' disks, as their heartbeats report it.
+struct PeerDisks {
+    /// A disk that stalled this recently still counts as busy.
+    static let busySpan = Instant.Span.seconds(1)
+
+    let liveness: Liveness
+    let silenceMax: Instant.Span
+    let now: Instant
+
+    func isAlive(_ node: NodeID) -> Bool { liveness[node].map { $0 + silenceMax > now } ?? false }
+
+    func isBusy(_ node: NodeID) -> Bool {
+        isAlive(node) && liveness.wasDiskStalled(node, within: Self.busySpan, at: now)
+    }
+
+    func isFast(_ node: NodeID, for span: Instant.Span) -> Bool {
+        isAlive(node) && !liveness.wasDiskStalled(node, within: span, at: now)
     }
 }

@@ -24,7 +24,8 @@ extension Raft {
             request.term > currentTerm || hardState.votedFor == node
             || (hardState.votedFor == .zero && leader == nil)
         let isUpToDate = request.last >= lastEntry || Mutant.upToDateSkipped.isOn
-        let isBusy = role == .leader || request.isPreVote && awaitsSlowVoters(liveness)
+        let isAwaiting = awaitsSlowVoters(liveness) || awaitedFavorite(liveness) ?? node != node
+        let isBusy = role == .leader || request.isPreVote && isAwaiting
         let isGranted = isFree && !isBusy && isUpToDate
         if isGranted, !request.isPreVote {
             // Who asks again, perhaps because it hears nobody, makes no one wait longer.
@@ -37,6 +38,7 @@ extension Raft {
             election.restrainedUntil =
                 now + Instant.Span(nanoseconds: options.electionTimeoutMin.nanoseconds / 2)
         }
+        if isGranted { election.favor(node, by: request, persistence, at: now) }
         persist(&effects)
         report(&effects)
         answer(request, isGranted: isGranted, to: node, &effects)

@@ -23,6 +23,9 @@ struct ClusterOverview {
     /// Whether enough nodes are up for a quorum, but they have not elected a leader yet.
     var isElecting: Bool { isMajorityUp && metaLeader == nil }
 
+    /// Whether the answering node belongs to a cluster. Until then, its cluster ID is zero.
+    private var isFormed: Bool { (fields["cluster_id"] as? String)?.contains { $0 != "0" } ?? true }
+
     /// The voters of the meta group, or all nodes before the cluster has formed.
     private var voters: [NodeOverview] {
         let voters = nodes.filter { $0.metaRole == "voter" }
@@ -30,6 +33,12 @@ struct ClusterOverview {
     }
 
     private var isMajorityUp: Bool { voters.count(where: \.isUp) > voters.count / 2 }
+
+    /// Prints only the topics, with a warning if the list may be out of date.
+    func printTopics() {
+        TopicTable.print(topics)
+        if !hasQuorum { Terminal.complain("Warning: this list may be out of date. \(verdict)") }
+    }
 
     func print() {
         let name = Terminal.text(fields["cluster"])
@@ -48,7 +57,7 @@ struct ClusterOverview {
         if topics.contains(where: \.isLost) {
             Terminal.say("\nRestore or delete the lost topics. See \(RecoveryAdvice.page).")
         }
-        if !hasQuorum { Terminal.say("\n" + RecoveryAdvice.lostMajority) }
+        if !hasQuorum, isFormed { Terminal.say("\n" + RecoveryAdvice.lostMajority) }
         Terminal.say("\n" + verdict)
     }
 
@@ -57,6 +66,10 @@ struct ClusterOverview {
             let up = voters.count(where: \.isUp)
             return "No quorum: \(up) of \(voters.count) voting nodes up,"
                 + " \(voters.count / 2 + 1) needed. Start or reconnect the other nodes."
+        }
+        guard hasQuorum || isFormed else {
+            return "No quorum: the cluster is not formed yet. Start all of its nodes, or see"
+                + " `wiber serve --force-bootstrap`."
         }
         guard hasQuorum else {
             return "No quorum: the nodes have not elected a meta leader. Check their logs."

@@ -49,11 +49,14 @@ extension ClientOptions {
     /// Prints the list of all topics.
     func listTopics() throws {
         try guarded {
-            let reply = try LineClient(servers: server).request("TOPICS")
-            switch output {
-            case .json: Terminal.say(reply)
-            case .text: Terminal.topics(try Terminal.list(reply))
+            let line = try LineClient(servers: server)
+            let reply = try line.request("TOPICS")
+            guard output == .text else { return Terminal.say(reply) }
+            // The list is still useful if only the client port is reachable.
+            guard let cluster = try? line.get("/api/cluster") else {
+                return Terminal.topics(try Terminal.list(reply))
             }
+            try ClusterOverview(cluster: cluster, topics: reply).printTopics()
         }
     }
 

@@ -116,6 +116,9 @@ extension EndToEnd {
                 "No quorum: 1 of 3 voting nodes up, 2 needed. Start or reconnect the other nodes."
             )
             #expect(lost.exit == .code(1))
+            let list = try others[0].run("topic ls")
+            #expect(lines(list).contains { $0.hasPrefix("single ") && $0.hasSuffix(" NO LEADER") })
+            #expect(list.errors.contains("may be out of date"), "\(list)")
             let json = try others[0].run("cluster info --json")
             #expect(json.exit == .code(1) && json.output.hasPrefix(#"{"cluster":{"#), "\(json)")
             try eventually("\(victim.id) is marked as dead") {

@@ -39,7 +39,9 @@ public struct Divergence: Equatable, Sendable, CustomStringConvertible {
         self.term = term
     }
 
-    /// A copy of the entries that are in memory. The others are in segments, which are never cut.
+    /// A copy of the entries that are in memory.
+    ///
+    /// The others are in segments, which are never cut.
     func copy(from log: GroupLog) -> PendingRepair {
         let first = max(entries.lowerBound, log.firstInMemory)
         var index = first
@@ -62,7 +64,9 @@ public struct Divergence: Equatable, Sendable, CustomStringConvertible {
 }
 
 extension LogStore {
-    /// The replicas whose committed entries the current leader contradicts. Takes O(groups) time.
+    /// The replicas whose committed entries the current leader contradicts.
+    ///
+    /// Takes O(groups) time.
     public var divergences: [Divergence] { groups.compactMap(\.currentDivergence) }
 
     /// Checks that a leader's entries would not replace committed ones.

@@ -9,7 +9,9 @@ struct PendingRepair: Sendable {
     var bytes: [UInt8]
     /// The file that goes aside first.
     var replacing: String?
-    /// Whether the bytes are entries to keep in quarantine. `offset` is then their first index.
+    /// Whether the bytes are entries to keep in quarantine.
+    ///
+    /// `offset` is then their first index.
     var isQuarantineOnly = false
 
     var steps: [DiskStep] {

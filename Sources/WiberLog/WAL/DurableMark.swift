@@ -46,7 +46,9 @@ public struct DurableMark: Sendable {
         /// Of the two synced pages, the one that is damaged or older.
         fileprivate var sparePage: Int { pages[0] ?? 0 <= pages[1] ?? 0 ? 0 : 1 }
 
-        /// Reads the file. A missing file has no intact copy.
+        /// Reads the file.
+        ///
+        /// A missing file has no intact copy.
         init(_ disk: any Disk) throws(DiskError) {
             let size = min(try disk.size(path) ?? 0, fileSize)
             let file = size > 0 ? try disk.read(path, at: 0, count: size) : []
@@ -105,7 +107,9 @@ public struct DurableMark: Sendable {
     /// The time at which ``nextJob(at:)`` returns a job, or `distantFuture` if none is needed.
     public var deadline: Instant { recorded == batch || isJobRunning ? .distantFuture : nextJobAt }
 
-    /// The job to run now, if any. Call ``completeJob()`` after it has run.
+    /// The job to run now, if any.
+    ///
+    /// Call ``completeJob()`` after it has run.
     public mutating func nextJob(at now: Instant) -> MarkJob? {
         guard deadline <= now else { return nil }
         defer { nextPage = 1 - nextPage }

@@ -23,7 +23,9 @@ struct ClusterOverview {
     /// Whether enough nodes are up for a quorum, but they have not elected a leader yet.
     var isElecting: Bool { isMajorityUp && metaLeader == nil }
 
-    /// Whether the answering node belongs to a cluster. Until then, its cluster ID is zero.
+    /// Whether the answering node belongs to a cluster.
+    ///
+    /// Until then, its cluster ID is zero.
     private var isFormed: Bool { (fields["cluster_id"] as? String)?.contains { $0 != "0" } ?? true }
 
     /// The voters of the meta group, or all nodes before the cluster has formed.

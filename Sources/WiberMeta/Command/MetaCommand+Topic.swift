@@ -11,7 +11,7 @@ public import WiberBase
 /// it is still being restored; since version 5, flag 16: publishes may say how long their messages stay, and
 /// behind all of the above how long others stay, and the floor (64 bits each, all ones for none), then on which
 /// nodes it may be and its quota, see ``encode(_:_:into:)``; since feature level 3, flag 32: its segments are
-/// compressed; since feature level 4, flag 64: what limits let go is archived. With flag 128, the replica goal
+/// compressed; since feature level 4, flag 64: expired messages are archived. With flag 128, the replica goal
 /// comes last (8 bits, 0 for the cluster's default).
 extension MetaCommand {
     private static let rollupFlag: UInt8 = 1

@@ -112,7 +112,7 @@ public struct TopicChanges: Equatable, Sendable {
     public var quotaMessages: UInt64??
     /// How its closed segments are kept on disk.
     public var compression: TopicConfiguration.Compression?
-    /// Whether what limits let go is archived.
+    /// Whether expired messages are archived.
     public var isArchived: Bool?
 
     /// No change.

@@ -18,17 +18,17 @@ struct MetaMembers {
         voters += others.filter { mayVote($0) }.prefix(max(0, count - voters.count))
         let missing = others.filter { !voters.contains($0) }
         let isWaiting = voters.count < count && missing.contains { !isDead($0) || isExpected($0) }
-        // Without those that are dead: as many that one more can fail.
+        // Too few nodes are alive, so use the largest odd number of them.
         if voters.count < count, !isWaiting, voters.count > 2 { count = (voters.count - 1) | 1 }
         while voters.count > count {
-            // Who is down goes first, then who came last.
+            // Remove voters that are down first, then the newest ones.
             let down = voters.last { $0 != selfID && !isUp($0) }
             let last = voters.last { $0 != selfID }
             guard let next = down ?? last else { break }
             voters.removeAll { $0 == next }
         }
         if voters.isEmpty || isWaiting {
-            // As many as now; who leaves votes until there is somebody in its place.
+            // Keep the number of voters. A leaving node votes until another node replaces it.
             let leaving = current.voters.filter { !staying.contains($0) }
             voters += leaving.filter { !isDead($0) } + leaving.filter(isDead)
             voters = Array(voters.prefix(current.voters.count))

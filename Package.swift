@@ -12,8 +12,9 @@ let settings: [SwiftSetting] = [
     .unsafeFlags(["-enable-testing"], .when(traits: ["Testable"])),
 ]
 
-/// Simulated clusters and walks of all states are most of what tests do: optimized, with the checks of a
-/// debug build left on, all of them take a third of the time.
+/// Optimizes a target in debug builds, and keeps the debug checks.
+///
+/// Tests spend most of their time in simulations and model checks. This cuts it to a third.
 let quickTests: SwiftSetting = .unsafeFlags(
     ["-O", "-whole-module-optimization", "-num-threads", "2"],
     .when(configuration: .debug)
@@ -90,14 +91,16 @@ let package = Package(
                 "WiberBackup", "WiberBase", "WiberRaft", "WiberLog", "WiberTopic", "WiberMeta",
                 "WiberTime", "WiberWire", "WiberNode",
             ],
-            // The simulated world holds nobody's data, and the checks of overlapping accesses took a
-            // twentieth of a seed's time. Builds for tests keep them.
+            // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
+            // Test builds keep the checks.
             swiftSettings: settings + [
                 quickTests,
                 .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
                 .unsafeFlags(["-enforce-exclusivity=checked"], .when(traits: ["Testable"])),
             ]
         ),
+        // Model checks for tests and developer tools. The `wiber` binary does not link them.
+        pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
         .target(
             name: "WiberNIO",
             dependencies: [
@@ -149,7 +152,15 @@ let package = Package(
         ),
         .executableTarget(
             name: "mutants",
-            dependencies: ["WiberBase", "WiberSim"],
+            dependencies: ["WiberBase", "WiberModelCheck", "WiberSim"],
+            swiftSettings: settings
+        ),
+        .executableTarget(
+            name: "explore",
+            dependencies: [
+                "WiberModelCheck",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ],
             swiftSettings: settings
         ),
         // What the fuzzer and the tests of its corpus share.
@@ -164,7 +175,12 @@ let package = Package(
         tests("TidyTests"),
         tests("EndToEndTests", exclude: ["Clients"]),
         tests("WiberBaseTests", ["CWiber", "WiberBase"]),
-        tests("WiberRaftTests", ["WiberBase", "WiberRaft", "WiberSim"], exclude: ["Traces"]),
+        tests(
+            "WiberRaftTests",
+            ["WiberBase", "WiberModelCheck", "WiberRaft"],
+            exclude: ["Traces"]
+        ),
+        tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
         tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),

@@ -1,4 +1,5 @@
 import WiberBase
+import WiberModelCheck
 import WiberSim
 
 /// One mutant's process: seed after seed until something is wrong.

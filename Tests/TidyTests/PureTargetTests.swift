@@ -40,6 +40,7 @@ struct PureTargetTests {
                 "WiberMeta", "WiberBackup", "WiberWire", "WiberNode",
             ]
         ),
+        PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
     ].filter { Project.exists("Sources/\($0.name)") }
 
     /// Words that bring threads, clocks, chance or output, and what to use instead.

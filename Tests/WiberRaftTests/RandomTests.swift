@@ -1,6 +1,6 @@
 import Testing
 
-@testable import WiberSim
+@testable import WiberModelCheck
 
 @Suite("Random faults from a seed")
 struct RandomTests {
@@ -17,11 +17,14 @@ struct RandomTests {
     @Test(arguments: [300, 600, 1_200, 7_000] as [UInt64])
     func `a cluster whose disks are slow finds a leader`(milliseconds: UInt64) {
         for seed: UInt64 in 1...20 {
-            let lab = RaftLab(count: 3, seed: seed)
+            let harness = RaftHarness(count: 3, seed: seed)
             let time = milliseconds * 1_000_000
-            lab.conditions.diskTime = time * 9 / 10...time
-            lab.run(milliseconds: 60_000)
-            #expect(lab.checks.violations.isEmpty && lab.checks.elections > 0, "seed \(seed)")
+            harness.conditions.diskTime = time * 9 / 10...time
+            harness.run(milliseconds: 60_000)
+            #expect(
+                harness.checks.violations.isEmpty && harness.checks.elections > 0,
+                "seed \(seed)"
+            )
         }
     }
 
@@ -34,13 +37,13 @@ struct RandomTests {
                 seed: seed &* 7 &+ UInt64(count)
             )
             run.go()
-            guard run.lab.checks.violations.isEmpty else {
-                Issue.record("seed \(run.seed): \(run.lab.checks.violations)")
+            guard run.harness.checks.violations.isEmpty else {
+                Issue.record("seed \(run.seed): \(run.harness.checks.violations)")
                 return
             }
-            elections += run.lab.checks.elections
-            committed += run.lab.checks.committedCount
-            reads += run.lab.checks.readsDone
+            elections += run.harness.checks.elections
+            committed += run.harness.checks.committedCount
+            reads += run.harness.checks.readsDone
             changes += run.changes
         }
         // A run in which nothing happens proves nothing.

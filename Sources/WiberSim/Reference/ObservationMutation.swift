@@ -40,7 +40,7 @@ package enum ObservationMutation: CaseIterable, Sendable {
     case readUnconfirmed
 
     /// - Returns: whether there was something to falsify.
-    func falsify(_ step: inout RaftObservation, after server: ReferenceRaft) -> Bool {
+    package func falsify(_ step: inout RaftObservation, after server: ReferenceRaft) -> Bool {
         switch self {
         case .candidateBehind: Self.showBehind(&step, server)
         case .secondVote: Self.moveVote(&step.after, server)

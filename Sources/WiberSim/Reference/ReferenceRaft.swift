@@ -36,8 +36,10 @@ package struct ReferenceRaft: Sendable {
 
     // MARK: Volatile state
 
-    var role = Role.follower
-    var commitIndex = LogIndex.zero
+    /// The current role of the server.
+    package internal(set) var role = Role.follower
+    /// The highest index known to be committed.
+    package internal(set) var commitIndex = LogIndex.zero
     /// Who has given its vote in this term.
     var granted: Set<NodeID> = []
     /// What each server is known to hold durably, at a leader.

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberRaft
+import WiberSim
 
 /// A reference for each core of a ``RaftWorld``.
 struct ReferenceCluster: Sendable {

@@ -2,7 +2,7 @@ import WiberBase
 import WiberRaft
 
 /// What goes wrong, and what gets well again.
-extension RaftLab {
+extension RaftHarness {
     /// Ends a node's process.
     ///
     /// Of what was on its way to the disk, the first `keeping` got there, or any number.
@@ -90,7 +90,7 @@ extension RaftLab {
     }
 
     /// Whoever leads in the highest term.
-    var leaderPlace: Int? {
+    var leaderIndex: Int? {
         nodes.indices
             .filter { nodes[$0].raft?.role == .leader }
             .max { leadTerm($0) < leadTerm($1) }
@@ -106,7 +106,7 @@ extension RaftLab {
         let entry = Entry(term: raft.currentTerm, kind: .normal, payload: payload)
         nodes[place].log.append(entry)
         checks.appended(self, place, from: raft.lastIndex.next)
-        let work = LabNode.DiskWork.append(
+        let work = HarnessNode.DiskWork.append(
             from: raft.lastIndex.next,
             [entry],
             tag: raft.currentTerm

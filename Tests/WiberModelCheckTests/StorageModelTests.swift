@@ -1,5 +1,5 @@
 import Testing
-import WiberSim
+import WiberModelCheck
 
 @Suite("Model of the storage rules")
 struct StorageModelTests {

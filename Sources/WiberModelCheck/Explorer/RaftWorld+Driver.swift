@@ -1,5 +1,6 @@
 import WiberBase
 import WiberRaft
+import WiberSim
 
 /// What a driver does around a core: performs effects, keeps the log, carries messages.
 extension RaftWorld {

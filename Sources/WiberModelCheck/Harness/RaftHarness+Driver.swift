@@ -2,7 +2,7 @@ import WiberBase
 import WiberRaft
 
 /// What a driver does: performs effects, writes to disk, carries messages.
-extension RaftLab {
+extension RaftHarness {
     func step(_ place: Int, _ input: Input, entries: [Entry] = []) {
         guard nodes[place].raft != nil else { return }
         var effects: [Effect] = []
@@ -184,7 +184,7 @@ extension RaftLab {
     }
 }
 
-extension LabNode {
+extension HarnessNode {
     /// Changes the disk.
     mutating func write(_ work: DiskWork) {
         switch work {

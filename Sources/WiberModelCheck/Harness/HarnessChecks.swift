@@ -2,9 +2,9 @@ import WiberBase
 import WiberRaft
 
 /// Raft's promises, looked at after every event by somebody who sees all nodes (Raft, figure 3).
-struct LabChecks {
+struct HarnessChecks {
     private struct Committed {
-        var entry: RaftLab.Entry
+        var entry: RaftHarness.Entry
         /// The term of the leader that committed it first.
         var by: Term
     }
@@ -30,8 +30,8 @@ struct LabChecks {
     }
 
     /// After every step of a node: its core and its driver have the same log.
-    mutating func check(_ lab: RaftLab, _ place: Int) {
-        let node = lab.nodes[place]
+    mutating func check(_ harness: RaftHarness, _ place: Int) {
+        let node = harness.nodes[place]
         guard let raft = node.raft else { return }
         if Int(raft.lastIndex.rawValue) < node.log.count {
             fail("node \(node.id): core ends at \(raft.lastIndex), log at \(node.log.count)")
@@ -43,8 +43,8 @@ struct LabChecks {
 
     /// At most one leader a term, and it has everything committed before (election safety,
     /// leader completeness).
-    mutating func elected(_ lab: RaftLab, _ place: Int) {
-        let node = lab.nodes[place]
+    mutating func elected(_ harness: RaftHarness, _ place: Int) {
+        let node = harness.nodes[place]
         guard let raft = node.raft else { return }
         elections += 1
         let term = raft.currentTerm
@@ -69,8 +69,8 @@ struct LabChecks {
     }
 
     /// Entries with one index and term are one, and so is all before them (log matching).
-    mutating func appended(_ lab: RaftLab, _ place: Int, from first: LogIndex) {
-        let node = lab.nodes[place]
+    mutating func appended(_ harness: RaftHarness, _ place: Int, from first: LogIndex) {
+        let node = harness.nodes[place]
         var index = first
         while let entry = node.entry(index) {
             let origin = Origin(
@@ -86,12 +86,12 @@ struct LabChecks {
 
     /// What is committed stays, is the same everywhere, and is on the disks of a quorum.
     mutating func committed(
-        _ lab: RaftLab,
+        _ harness: RaftHarness,
         _ place: Int,
         from first: LogIndex,
         through last: LogIndex
     ) {
-        let node = lab.nodes[place]
+        let node = harness.nodes[place]
         var index = first
         while index <= last {
             guard let entry = node.entry(index) else {
@@ -104,29 +104,34 @@ struct LabChecks {
                 }
             } else {
                 committed.append(Committed(entry: entry, by: node.raft?.currentTerm ?? .zero))
-                checkDurable(lab, node, index, entry)
+                checkDurable(harness, node, index, entry)
             }
             index = index.next
         }
     }
 
     private mutating func checkDurable(
-        _ lab: RaftLab,
-        _ node: LabNode,
+        _ harness: RaftHarness,
+        _ node: HarnessNode,
         _ index: LogIndex,
-        _ entry: RaftLab.Entry
+        _ entry: RaftHarness.Entry
     ) {
         guard let configuration = node.raft?.configuration else { return }
         let isOnQuorum = configuration.isQuorum { voter in
-            let disk = lab.nodes.first { $0.id == voter }?.diskLog ?? []
+            let disk = harness.nodes.first { $0.id == voter }?.diskLog ?? []
             return disk.count >= index.rawValue && disk[Int(index.rawValue) - 1] == entry
         }
         if !isOnQuorum { fail("\(index) is committed but not on a quorum of disks") }
     }
 
     /// Nothing is told that is not on the disk.
-    mutating func sending(_ lab: RaftLab, _ message: RaftMessage, from place: Int, to: NodeID) {
-        let node = lab.nodes[place]
+    mutating func sending(
+        _ harness: RaftHarness,
+        _ message: RaftMessage,
+        from place: Int,
+        to: NodeID
+    ) {
+        let node = harness.nodes[place]
         let disk = node.diskHardState
         switch message {
         case .voteResponse(let response):
@@ -165,8 +170,8 @@ struct LabChecks {
     }
 
     /// A restart forgets no promise.
-    mutating func restarted(_ lab: RaftLab, _ place: Int) {
-        let node = lab.nodes[place]
+    mutating func restarted(_ harness: RaftHarness, _ place: Int) {
+        let node = harness.nodes[place]
         guard let raft = node.raft else { return }
         for (term, voters) in votes {
             guard let candidate = voters[node.id] else { continue }

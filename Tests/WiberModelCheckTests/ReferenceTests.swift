@@ -1,5 +1,6 @@
 import Testing
 import WiberBase
+import WiberModelCheck
 import WiberRaft
 import WiberSim
 

@@ -1,8 +1,8 @@
 import Foundation
 import WiberBase
 
+@testable import WiberModelCheck
 @testable import WiberRaft
-@testable import WiberSim
 
 /// A script and the output that it must give, in one file: the story first, as comments.
 ///
@@ -46,64 +46,67 @@ struct Trace: Sendable, CustomStringConvertible {
     func play() throws -> (output: [String], violations: [String]) {
         var player = TracePlayer()
         for line in script where !line.isEmpty && !line.hasPrefix("#") { player.play(line) }
-        let output = player.lab.lines ?? []
+        let output = player.harness.lines ?? []
         if environment("WIBER_REWRITE") != nil {
             let text = (script + [Self.separator] + output).joined(separator: "\n") + "\n"
             try text.write(toFile: path, atomically: true, encoding: .utf8)
         }
-        return (output, player.lab.checks.violations)
+        return (output, player.harness.checks.violations)
     }
 }
 
-/// Performs a script's commands on a lab.
+/// Performs a script's commands on a harness.
 struct TracePlayer {
-    var lab = RaftLab(count: 3, seed: 1)
+    var harness = RaftHarness(count: 3, seed: 1)
 
     mutating func play(_ line: String) {
         let words = line.split(separator: " ").map(String.init)
         if words[0] == "nodes" { create(words) }
-        lab.show("> \(line)")
+        harness.show("> \(line)")
         let place = words.count > 1 ? (Int(words[1]) ?? 1) - 1 : 0
         switch words[0] {
         case "nodes": break
         case "disk": setDisk(place, words)
-        case "priority": lab.nodes[place].priority = UInt8(words[2]) ?? 3
+        case "priority": harness.nodes[place].priority = UInt8(words[2]) ?? 3
         case "run": run(words)
         case "propose":
-            for _ in 0..<(Int(words.count > 2 ? words[2] : "1") ?? 1) where !lab.propose(place) {
-                if let refusal = lab.nodes[place].raft?.refusal { lab.show("refused: \(refusal)") }
+            for _ in 0..<(Int(words.count > 2 ? words[2] : "1") ?? 1) where !harness.propose(place)
+            {
+                if let refusal = harness.nodes[place].raft?.refusal {
+                    harness.show("refused: \(refusal)")
+                }
             }
-        case "campaign": lab.step(place, .campaign)
-        case "timeout": lab.loseContact(place)
-        case "crash": lab.crash(place, keeping: 0)
-        case "restart": lab.restart(place)
-        case "stall": lab.nodes[place].isDiskStalled = true
+        case "campaign": harness.step(place, .campaign)
+        case "timeout": harness.loseContact(place)
+        case "crash": harness.crash(place, keeping: 0)
+        case "restart": harness.restart(place)
+        case "stall": harness.nodes[place].isDiskStalled = true
         case "unstall":
-            lab.nodes[place].isDiskStalled = false
-            lab.startDisk(place)
-        case "block": lab.block(from: place, to: (Int(words[2]) ?? 1) - 1)
+            harness.nodes[place].isDiskStalled = false
+            harness.startDisk(place)
+        case "block": harness.block(from: place, to: (Int(words[2]) ?? 1) - 1)
         case "partition":
             let parts = line.dropFirst("partition".count).split(separator: "|")
-            lab.partition(parts.map { $0.split(separator: " ").map { (Int($0) ?? 1) - 1 } })
-        case "heal": lab.heal()
+            harness.partition(parts.map { $0.split(separator: " ").map { (Int($0) ?? 1) - 1 } })
+        case "heal": harness.heal()
         case "transfer":
-            lab.step(
+            harness.step(
                 place,
                 .transfer(to: words.count > 2 ? UInt64(words[2]).map(NodeID.init) : nil)
             )
-        case "read": lab.read(place, UInt64(words[2]) ?? 0)
+        case "read": harness.read(place, UInt64(words[2]) ?? 0)
         case "change":
             let target = Configuration.Target(
                 voters: list(words, "voters"),
                 learners: list(words, "learners")
             )
-            if let refusal = lab.nodes[place].raft?.refusal(of: target) {
-                lab.show("refused: \(refusal)")
+            if let refusal = harness.nodes[place].raft?.refusal(of: target) {
+                harness.show("refused: \(refusal)")
             }
-            lab.step(place, .changeConfiguration(target))
-        case "messages": lab.showsMessages = words[1] == "on"
-        case "state": lab.showState()
-        default: lab.checks.fail("unknown command: \(line)")
+            harness.step(place, .changeConfiguration(target))
+        case "messages": harness.showsMessages = words[1] == "on"
+        case "state": harness.showState()
+        default: harness.checks.fail("unknown command: \(line)")
         }
     }
 
@@ -120,33 +123,35 @@ struct TracePlayer {
 
     private mutating func create(_ words: [String]) {
         let count = Int(words[1]) ?? 3
-        lab = RaftLab(
+        harness = RaftHarness(
             count: count,
             voters: option(words, "voters").flatMap(Int.init),
             learners: option(words, "learners").flatMap(Int.init) ?? 0,
             seed: option(words, "seed").flatMap(UInt64.init) ?? 1
         )
-        lab.lines = []
+        harness.lines = []
     }
 
     private func setDisk(_ place: Int, _ words: [String]) {
         let terms = (option(words, "log") ?? "").split(separator: ",").compactMap { UInt64($0) }
-        lab.nodes[place].diskHardState = HardState(
+        harness.nodes[place].diskHardState = HardState(
             term: Term(option(words, "term").flatMap(UInt64.init) ?? 0),
             votedFor: NodeID(option(words, "vote").flatMap(UInt64.init) ?? 0)
         )
-        lab.nodes[place].diskLog = terms.enumerated().map { index, term in
+        harness.nodes[place].diskLog = terms.enumerated().map { index, term in
             .init(term: Term(term), kind: .normal, payload: term * 1_000 + UInt64(index))
         }
-        lab.nodes[place].start(lab.now)
-        lab.nodes[place].incarnation = 1
-        lab.checks.appended(lab, place, from: LogIndex(1))
+        harness.nodes[place].start(harness.now)
+        harness.nodes[place].incarnation = 1
+        harness.checks.appended(harness, place, from: LogIndex(1))
     }
 
     private func run(_ words: [String]) {
-        if words[1] != "until" { return lab.run(milliseconds: UInt64(words[1]) ?? 0) }
-        let start = lab.now
-        while lab.leaderPlace == nil, lab.now < start + .seconds(10) { lab.run(milliseconds: 1) }
-        lab.show("after \(lab.now.since(start).nanoseconds / 1_000_000) ms")
+        if words[1] != "until" { return harness.run(milliseconds: UInt64(words[1]) ?? 0) }
+        let start = harness.now
+        while harness.leaderIndex == nil, harness.now < start + .seconds(10) {
+            harness.run(milliseconds: 1)
+        }
+        harness.show("after \(harness.now.since(start).nanoseconds / 1_000_000) ms")
     }
 }

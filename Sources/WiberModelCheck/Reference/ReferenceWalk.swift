@@ -1,5 +1,6 @@
 import WiberBase
 import WiberRaft
+package import WiberSim
 
 /// A random walk of real cores over a network that loses, repeats and reorders, in which a reference
 /// follows each step of each core; the same seed gives the same walk.

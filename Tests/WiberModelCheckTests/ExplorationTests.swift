@@ -1,5 +1,5 @@
 import Testing
-import WiberSim
+import WiberModelCheck
 
 @Suite("Exploration of the core")
 struct ExplorationTests {

@@ -2,7 +2,7 @@ import WiberBase
 import WiberRaft
 
 /// What traces print.
-extension RaftLab {
+extension RaftHarness {
     func show(_ line: @autoclosure () -> String) {
         if lines != nil { lines?.append(line()) }
     }

@@ -3,7 +3,7 @@ import WiberRaft
 
 /// A cluster of cores on one clock, with disks and a network that can be made bad; one seed, one
 /// run, always the same.
-final class RaftLab {
+final class RaftHarness {
     /// An entry with what stands for its bytes.
     struct Entry: Equatable {
         var term: Term
@@ -60,13 +60,13 @@ final class RaftLab {
     var conditions = Conditions()
     var now = Instant(nanoseconds: 1_000_000_000)
     var random: RandomSource
-    var nodes: [LabNode] = []
+    var nodes: [HarnessNode] = []
     var events: [(at: Instant, number: UInt64, event: Event)] = []
     var eventNumber: UInt64 = 0
     var payload: UInt64 = 0
     /// From → to, when nothing gets through.
     var blocked: Set<[Int]> = []
-    var checks = LabChecks()
+    var checks = HarnessChecks()
     /// What a trace shows; `nil` when nobody reads it.
     var lines: [String]?
     var showsMessages = true
@@ -83,7 +83,7 @@ final class RaftLab {
             let id = NodeID(UInt64(place + 1))
             let initial =
                 configuration.contains(id) ? configuration : Configuration(voters: [])
-            nodes.append(LabNode(id: id, initial: initial, seed: random.next()))
+            nodes.append(HarnessNode(id: id, initial: initial, seed: random.next()))
             nodes[place].start(now)
         }
         schedule(.beat, after: 0)
@@ -163,10 +163,10 @@ final class RaftLab {
 }
 
 /// A node: its core, what its driver keeps in memory, and its disk.
-struct LabNode {
+struct HarnessNode {
     /// Something on its way to the disk.
     enum DiskWork {
-        case append(from: LogIndex, [RaftLab.Entry], tag: Term)
+        case append(from: LogIndex, [RaftHarness.Entry], tag: Term)
         case persist(HardState)
     }
 
@@ -177,11 +177,11 @@ struct LabNode {
     var incarnation = 0
     /// `nil` while crashed.
     var raft: Raft?
-    var log: [RaftLab.Entry] = []
+    var log: [RaftHarness.Entry] = []
     var commit = LogIndex.zero
     var liveness = Liveness()
     /// What the disk has.
-    var diskLog: [RaftLab.Entry] = []
+    var diskLog: [RaftHarness.Entry] = []
     var diskHardState = HardState()
     var diskQueue: [DiskWork] = []
     /// How many of the queue are being written.
@@ -241,7 +241,7 @@ struct LabNode {
     }
 
     /// The entry at an index, as this node has it in memory.
-    func entry(_ index: LogIndex) -> RaftLab.Entry? {
+    func entry(_ index: LogIndex) -> RaftHarness.Entry? {
         index > .zero && index.rawValue <= log.count ? log[Int(index.rawValue) - 1] : nil
     }
 }

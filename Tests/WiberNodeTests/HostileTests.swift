@@ -165,7 +165,7 @@ struct HostileTests {
                 )
             )
         case 5:
-            return .createTopic(CreateTopic(request: small(&random), topic: bytes(&random, 40)))
+            return .createTopic(bytes(&random, 40))
         default:
             var body: [UInt8] = [UInt8.random(in: 1...9, using: &random)]
             body.appendInteger(small(&random))

@@ -7,17 +7,14 @@ import WiberTopic
 
 @Suite("Topics that nobody uses end")
 struct IdleTests {
-    private func lab(seed: UInt64 = 1, replicas: Int = 3, release: Release = .newest) -> NodeLab {
+    private func lab(seed: UInt64 = 1, replicas: Int = 3) -> NodeLab {
         var topic = TopicConfiguration(name: "news", replicas: replicas)
         topic.deleteAfterIdle = 5_000_000_000
         var options = NodeLab.Options()
         options.seed = seed
         options.topics = [topic]
-        options.release = release
         let lab = NodeLab(options)
         #expect(lab.run { lab.isSettled("news") })
-        let level = release.levels.max
-        #expect(lab.run { lab.machines.allSatisfy { $0.core?.level == level } })
         return lab
     }
 
@@ -66,7 +63,6 @@ struct IdleTests {
     @Test func `many are claimed at once`() {
         let names = (0..<80).map { "t\($0)" }
         var options = NodeLab.Options()
-        options.release = .newest
         options.topics = names.map { name in
             var topic = TopicConfiguration(name: name, replicas: 3)
             topic.deleteAfterIdle = 60_000_000_000
@@ -74,7 +70,6 @@ struct IdleTests {
         }
         let lab = NodeLab(options)
         #expect(lab.run { names.allSatisfy { lab.isSettled($0) } })
-        #expect(lab.run { lab.machines.allSatisfy { $0.core?.level == .claims } })
         for round in 1...2 {
             let client = lab.connect(to: 0)
             lab.ask(client, names.map { "PUB \($0) text" })
@@ -84,12 +79,5 @@ struct IdleTests {
             for place in 0..<3 { lab.start(place) }
             #expect(lab.run { names.allSatisfy { lab.isSettled($0) } })
         }
-    }
-
-    @Test func `nothing ends before all nodes know how`() {
-        let lab = lab(release: .new)
-        #expect(lab.publish(node: 0, "news", "text") == 1)
-        lab.run(for: .seconds(20))
-        #expect(lab.publish(node: 0, "news", "text") == 2)
     }
 }

@@ -71,14 +71,7 @@ struct LevelTests {
         change(lab, 0, to: .new)
         #expect(lab.run { levels(lab) == [2, 2, 2] })
         #expect(lab.run { isReady(lab) })
-        // What comes with the level: the log says what each node runs.
-        #expect(
-            lab.run {
-                lab.machines.allSatisfy { machine in
-                    machine.core?.meta.nodes.map(\.software) == ["0.2", "0.2", "0.2"]
-                }
-            }
-        )
+        #expect(lab.run { lab.machines.allSatisfy { $0.core?.meta.isTestLevelMarked == true } })
         lab.run(for: .seconds(1))
         let last = lab.machines[0].core?.groups[0].raft?.commitIndex ?? .zero
         lab.run(for: .seconds(5))
@@ -89,7 +82,7 @@ struct LevelTests {
         #expect(lab.publish(node: 1, "news", "b") != nil)
     }
 
-    @Test func `below level 2 the log does not say what nodes run`() throws {
+    @Test func `a command of level 2 is not written at level 1`() throws {
         let lab = lab()
         #expect(
             lab.run { lab.machines[0].core?.meta.nodes.allSatisfy { $0.levels != nil } == true }
@@ -98,11 +91,12 @@ struct LevelTests {
         lab.run(for: .seconds(5))
         let nodes = try #require(lab.machines[0].core?.meta.nodes)
         #expect(nodes.map(\.levels?.max.rawValue) == [2, 2, 1])
-        #expect(nodes.map(\.software) == [nil, nil, nil])
+        #expect(nodes.map(\.software) == ["0.2", "0.2", "0.1"])
+        #expect(lab.machines[0].core?.meta.isTestLevelMarked == false)
         let place = try #require(lab.machines.firstIndex { $0.core?.decidesMeta == true })
         let core = try #require(lab.machines[place].core)
         let last = core.groups[0].raft?.lastIndex
-        core.propose(.announce(NodeID(1), .supported, software: "0.2"))
+        core.propose(.markTestLevel)
         #expect(core.groups[0].raft?.lastIndex == last, "it is not proposed either")
     }
 
@@ -147,7 +141,7 @@ struct LevelTests {
         #expect(lab.machines[0].core?.meta.node(named: "n3")?.storeID == .zero, "it is not let in")
         change(lab, 2, to: .new)
         #expect(lab.run(within: .seconds(30)) { isReady(lab) })
-        #expect(lab.run { lab.machines[2].core?.meta.level == .software })
+        #expect(lab.run { lab.machines[2].core?.meta.level == .test })
     }
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
@@ -165,7 +159,7 @@ struct LevelTests {
         let text = lab.machines[place].failure ?? lab.machines[place].core?.readiness() ?? ""
         #expect(text.contains("feature level 2"), "\(text)")
         let others = lab.machines.indices.filter { $0 != place }
-        #expect(lab.run { others.allSatisfy { lab.machines[$0].core?.meta.level == .software } })
+        #expect(lab.run { others.allSatisfy { lab.machines[$0].core?.meta.level == .test } })
         #expect(lab.publish(node: others[0], "news", "b") != nil)
         change(lab, place, to: .new)
         #expect(lab.run { isReady(lab) })
@@ -176,7 +170,7 @@ struct LevelTests {
         var ahead = Release(name: "0.3", levels: LevelRange(.base, FeatureLevel(rawValue: 3)))
         change(lab, 2, to: ahead)
         #expect(lab.run { isReady(lab) })
-        ahead.levels = LevelRange(.software, FeatureLevel(rawValue: 3))
+        ahead.levels = LevelRange(.test, FeatureLevel(rawValue: 3))
         change(lab, 2, to: ahead)
         let failure = try #require(lab.machines[2].failure)
         #expect(failure.contains("run a release that supports level 1"), "\(failure)")
@@ -206,38 +200,13 @@ struct LevelTests {
         #expect(lab.run { lab.publish(node: 1, "news", "c") != nil })
     }
 
-    @Test func `a node of the protocol's version 4 is told so in its own version`() throws {
-        let lab = lab(.new)
-        let core = try #require(lab.machines[0].core)
-        let connection = ConnectionID(rawValue: 9_000)
-        lab.handle(0, .peerAccepted(connection, address: "10.0.0.9:1"))
-        var bytes: [UInt8] = []
-        FrameWriter.write(.goodbye, sequence: 1, version: 4, into: &bytes)
-        var effects: [ShardEffect] = []
-        core.endTurn(at: lab.time(0), effects: &effects)
-        bytes.withUnsafeBytes { core.receive(connection, $0, at: lab.time(0)) }
-        core.endTurn(at: lab.time(0), effects: &effects)
-        var answer: [UInt8] = []
-        var reason = ""
-        for effect in effects {
-            if case .write(connection, let bytes) = effect { answer = bytes }
-            if case .close(connection, let text) = effect { reason = text }
-        }
-        try #require(answer.count > 21)
-        #expect(answer[4...5] == [2, 4], "an answer to a greeting, in version 4")
-        #expect(answer[20] == HelloRefusal.version.rawValue)
-        let text = String(decoding: answer, as: UTF8.self)
-        #expect(text.contains("uses peer protocol version 5"), "\(text)")
-        #expect(reason.contains("10.0.0.9:1 uses peer protocol version 4"), "\(reason)")
-    }
-
     @Test func `a command of the meta log that nobody knows stops the node that reads it`() throws {
         let lab = lab(nodes: 1)
         let core = try #require(lab.machines[0].core)
         let raft = try #require(core.groups[0].raft)
         let chunk = core.groups[0].topic.control(
             .meta,
-            [4, 99],
+            [5, 99],
             group: .meta,
             entry: EntryID(index: raft.lastIndex.next, term: raft.currentTerm),
             wall: Timestamp(1)

@@ -17,8 +17,6 @@ struct SnapshotTests {
         options.topics = [topic]
         options.log.segmentSize = 4 << 10
         options.limits.replicaAbsence = absence
-        // Nothing shall be written when the topic rests: the level would rise about then.
-        options.release = .old
         let lab = NodeLab(options)
         #expect(lab.run { lab.isSettled("news") })
         return lab

@@ -14,18 +14,12 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     /// Orders by number.
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 
-    /// What every cluster begins with, and what there was before there were levels.
+    /// The level at which every cluster starts, and the only one that this release supports.
     public static let base = FeatureLevel(rawValue: 1)
-    /// The meta log says which software each node runs.
-    public static let software = FeatureLevel(rawValue: 2)
-    /// A removal may ask for its bodies to be erased.
-    public static let erase = FeatureLevel(rawValue: 3)
-    /// A topic's segments can be compressed.
-    public static let compression = FeatureLevel(rawValue: 3)
-    /// A topic can ask for its old messages to be archived.
-    public static let archive = FeatureLevel(rawValue: 4)
-    /// A topic that nobody uses ends, if no leader has claimed it since.
-    public static let claims = FeatureLevel(rawValue: 5)
+    /// A level that only tests enable, so that upgrades stay tested (docs/testing.md).
+    ///
+    /// It gates one meta command, `markTestLevel`. Keep it one above the highest supported level.
+    public static let test = FeatureLevel(rawValue: 2)
 }
 
 /// The levels that a node can work at.
@@ -36,7 +30,9 @@ public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
     public let max: FeatureLevel
 
     /// What this binary can: the one place that says so.
-    public static let supported = LevelRange(.base, .claims)
+    public static let supported = LevelRange(.base, .base)
+    /// The supported levels and ``FeatureLevel/test``.
+    public static let testing = LevelRange(.base, .test)
 
     /// A range.
     ///

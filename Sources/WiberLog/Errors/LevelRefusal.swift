@@ -16,10 +16,11 @@ public struct LevelRefusal: Hashable, Sendable, CustomStringConvertible {
     init?(
         _ superblock: Superblock,
         _ levels: LevelRange = .supported,
+        releaseLevels: LevelRange = .supported,
         software: String = ""
     ) {
         let level = superblock.level
-        let isHeld = LevelRange.supported.contains(level) && level > levels.max
+        let isHeld = releaseLevels.contains(level) && level > levels.max
         guard
             let conflict = LevelConflict(
                 node: superblock.nodeName,

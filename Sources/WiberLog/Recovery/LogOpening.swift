@@ -30,7 +30,12 @@ struct LogOpening {
         guard superblock.nodeName == identity.nodeName else {
             throw .wrongNode(found: superblock.nodeName, expected: identity.nodeName)
         }
-        if let refusal = LevelRefusal(superblock, identity.levels, software: identity.software) {
+        if let refusal = LevelRefusal(
+            superblock,
+            identity.levels,
+            releaseLevels: identity.releaseLevels,
+            software: identity.software
+        ) {
             throw .level(refusal)
         }
         try slots.readGroups()

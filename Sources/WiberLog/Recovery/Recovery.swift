@@ -12,6 +12,8 @@ public struct LogIdentity: Sendable {
     public var bootID: UniqueID
     /// The feature levels that it can work at: a directory of another level is refused.
     public var levels = LevelRange.supported
+    /// The levels that the release supports, before the configuration caps them.
+    public var releaseLevels = LevelRange.supported
     /// The name of its release.
     public var software = ""
 

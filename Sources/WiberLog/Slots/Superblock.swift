@@ -12,14 +12,14 @@ public import WiberBase
 ///     80    8     incarnation    how often the directory was opened
 ///     88    8     walFileCount   write-ahead log files 1 ... n exist
 ///     96    4+n   nodeName       length u32, bytes
-///     …     2     level          the highest feature level that was in force here; 0: level 1
+///     …     2     level          the highest feature level that was in force here
 ///     …     4+n   software       the release that opened it last; length u32, bytes
 ///     …           zeros up to 4096
 ///
 /// Up to here it stays as it is in all formats, so that any release can say which one is needed.
 public struct Superblock: Equatable, Sendable {
     /// The only version that this code writes and reads.
-    public static let formatVersion: UInt64 = 3
+    public static let formatVersion: UInt64 = 4
     static let path = "super"
 
     /// Counts the changes of this block.
@@ -95,7 +95,7 @@ extension Superblock: SlotRecord {
         block.incarnation = try reader.integer()
         block.walFileCount = try reader.integer()
         block.nodeName = try reader.string(limit: 1_024)
-        block.level = max(.base, FeatureLevel(rawValue: try reader.integer()))
+        block.level = FeatureLevel(rawValue: try reader.integer())
         block.software = try reader.string(limit: 255)
         return block
     }

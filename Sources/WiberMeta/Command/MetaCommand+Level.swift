@@ -8,21 +8,12 @@ extension MetaCommand {
     /// command must still see that it is left behind.
     public var level: FeatureLevel {
         switch self {
-        case .announce(_, _, .some): .software
-        case .createTopic(let topic, _), .lostTopic(let topic): Self.level(of: topic)
-        case .updateTopic(_, let old, let new):
-            max(old.map { Self.level(of: $0) } ?? .base, Self.level(of: new))
-        case .form, .bindStore, .deleteTopic, .move, .resize, .settled, .drain,
-            .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode,
-            .announce(_, _, nil), .raise, .recovered:
+        case .form, .bindStore, .createTopic, .deleteTopic, .updateTopic, .move, .resize, .settled,
+            .drain, .addNode, .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic,
+            .expireTopic, .announce, .raise, .recovered, .lostTopic:
             .base
-        case .claimTopic, .expireTopic: .claims
+        case .markTestLevel: .test
         }
-    }
-
-    private static func level(of topic: TopicConfiguration) -> FeatureLevel {
-        if topic.isArchived { return .archive }
-        return topic.compression == .none ? .base : .compression
     }
 
     private static let softwareFlag: UInt8 = 1

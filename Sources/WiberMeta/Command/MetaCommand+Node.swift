@@ -42,10 +42,7 @@ extension MetaCommand {
     public static func decodeNodes(
         _ reader: inout ByteReader
     ) throws(CodecError) -> [NodeRecord] {
-        let version = try reader.integer(UInt8.self)
-        guard (1...Self.version).contains(version) else {
-            throw .invalid(field: "version", value: UInt64(version))
-        }
+        try checkVersion(&reader)
         var nodes: [NodeRecord] = []
         for _ in 0..<(try count(&reader)) {
             var record = try node(&reader)

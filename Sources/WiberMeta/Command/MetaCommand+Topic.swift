@@ -2,17 +2,20 @@ public import WiberBase
 
 /// A topic's configuration in a command.
 ///
-/// Name, description, subjects, replicas (32 bits), the limits of age, bytes and messages (64 bits
-/// each, all ones for none), what makes two messages the same (8 bits) and for how long (64 bits);
-/// since version 2, after how long without use it is deleted (64 bits, all ones for never); since
-/// version 3, the limit of messages of a subject (64 bits, all ones for none) and flags (8 bits, 1:
-/// a publish may take earlier messages along); since version 4, flag 2: the backup that it was
-/// restored from follows (128 bits), flag 4: the subject of messages without one follows, and flag 8:
-/// it is still being restored; since version 5, flag 16: publishes may say how long their messages stay, and
-/// behind all of the above how long others stay, and the floor (64 bits each, all ones for none), then on which
-/// nodes it may be and its quota, see ``encode(_:_:into:)``; since feature level 3, flag 32: its segments are
-/// compressed; since feature level 4, flag 64: expired messages are archived. With flag 128, the replica goal
-/// comes last (8 bits, 0 for the cluster's default).
+///     field                           encoding
+///     name, description, subjects     strings; the list follows its 32-bit count
+///     replicas                        32 bits
+///     maxAge, maxBytes, maxMessages   64 bits each
+///     dedupKey, dedupWindow           8 bits, 64 bits
+///     deleteAfterIdle, maxPerSubject  64 bits each
+///     flags                           8 bits, see the constants below
+///     restoredFrom                    128 bits, only with its flag
+///     ownSubject                      a string, only with its flag
+///     timeToLiveDefault, keepFrom     64 bits each
+///     placement, quota                see `encode(_:_:into:)`
+///     replicaGoal                     8 bits, only with its flag; 0 is the cluster's default
+///
+/// An optional 64-bit field is all ones when it is `nil`.
 extension MetaCommand {
     private static let rollupFlag: UInt8 = 1
     private static let restoredFromFlag: UInt8 = 2
@@ -68,7 +71,7 @@ extension MetaCommand {
         bytes.withUnsafeBytes { raw in
             var reader = ByteReader(raw)
             do throws(CodecError) {
-                result = .success(try decodeTopic(&reader, version: Self.version))
+                result = .success(try decodeTopic(&reader))
             } catch {
                 result = .failure(error)
             }
@@ -81,21 +84,15 @@ extension MetaCommand {
         [version] + encode(topic)
     }
 
-    /// Reads what ``encodeVersioned(_:)`` wrote, here or in an earlier version.
+    /// Reads what ``encodeVersioned(_:)`` wrote.
     public static func decodeVersioned(
         _ reader: inout ByteReader
     ) throws(CodecError) -> TopicConfiguration {
-        let version = try reader.integer(UInt8.self)
-        guard (1...Self.version).contains(version) else {
-            throw .invalid(field: "version", value: UInt64(version))
-        }
-        return try decodeTopic(&reader, version: version)
+        try checkVersion(&reader)
+        return try decodeTopic(&reader)
     }
 
-    static func decodeTopic(
-        _ reader: inout ByteReader,
-        version: UInt8
-    ) throws(CodecError) -> TopicConfiguration {
+    static func decodeTopic(_ reader: inout ByteReader) throws(CodecError) -> TopicConfiguration {
         var topic = TopicConfiguration(name: try reader.string(limit: 255), replicas: 1)
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
             throw .invalid(field: "name", value: UInt64(topic.name.utf8.count))
@@ -113,23 +110,18 @@ extension MetaCommand {
         }
         topic.dedupKey = dedupKey
         topic.dedupWindow = try reader.integer()
-        if version >= 2 { topic.deleteAfterIdle = try limit(&reader) }
-        var flags: UInt8 = 0
-        if version >= 3 {
-            topic.retention.maxPerSubject = try limit(&reader)
-            flags = try reader.integer(UInt8.self)
-            topic.allowsRollup = flags & rollupFlag != 0
-            if version >= 4 { try decodeRestore(&topic, flags, &reader) }
-            if version >= 5 {
-                topic.allowsTimeToLive = flags & timeToLiveFlag != 0
-                topic.compression = flags & zstdFlag != 0 ? .zstd : .none
-                topic.isArchived = flags & archiveFlag != 0
-                topic.timeToLiveDefault = try limit(&reader)
-                topic.keepFrom = try limit(&reader)
-            }
-        }
-        if version >= 5 { try decodePlacement(&topic, &reader) }
-        if version >= 5, flags & replicaGoalFlag != 0 {
+        topic.deleteAfterIdle = try limit(&reader)
+        topic.retention.maxPerSubject = try limit(&reader)
+        let flags = try reader.integer(UInt8.self)
+        topic.allowsRollup = flags & rollupFlag != 0
+        topic.allowsTimeToLive = flags & timeToLiveFlag != 0
+        topic.compression = flags & zstdFlag != 0 ? .zstd : .none
+        topic.isArchived = flags & archiveFlag != 0
+        try decodeRestore(&topic, flags, &reader)
+        topic.timeToLiveDefault = try limit(&reader)
+        topic.keepFrom = try limit(&reader)
+        try decodePlacement(&topic, &reader)
+        if flags & replicaGoalFlag != 0 {
             let count = Int(try reader.integer(UInt8.self))
             topic.replicaGoal = count == 0 ? .clusterDefault : .count(count)
         }

@@ -13,9 +13,8 @@ public enum MetaCommand: Equatable, Sendable {
     case createTopic(TopicConfiguration, replicas: [NodeID])
     /// A topic ends: the tombstone without which nothing is deleted.
     case deleteTopic(GroupID)
-    /// A topic has another configuration, if it still has the one that was looked at, which entries
-    /// before version 3 do not say; its name, replicas and dedup key stay.
-    case updateTopic(GroupID, from: TopicConfiguration?, to: TopicConfiguration)
+    /// Changes a topic's configuration, if it still equals `from`.
+    case updateTopic(GroupID, from: TopicConfiguration, to: TopicConfiguration)
     /// A topic shall be held by other nodes; the index of this entry names the move.
     case move(GroupID, to: [NodeID])
     /// A move that also makes the number of these nodes the topic's intended replica count.
@@ -41,7 +40,7 @@ public enum MetaCommand: Equatable, Sendable {
     case claimTopic(GroupID, TopicClaim)
     /// Nobody uses a topic: it ends, if nobody has claimed it since.
     case expireTopic(GroupID, TopicClaim)
-    /// A node has said at which feature levels it can work, and, from level 2 on, what it runs.
+    /// A node has said at which feature levels it can work, and what it runs.
     case announce(NodeID, LevelRange, software: String?)
     /// The cluster is at a higher feature level from now on; every release knows this command.
     case raise(FeatureLevel)
@@ -49,10 +48,10 @@ public enum MetaCommand: Equatable, Sendable {
     case recovered(from: UniqueID)
     /// A topic of the former cluster had no replica on the recovered node; it gets none here.
     case lostTopic(TopicConfiguration)
+    /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
+    case markTestLevel
 
-    /// The newest version; what came with which is said at ``encode(_:)``.
-    ///
-    /// One that comes with a feature level is written from that level on only.
+    /// The version of the encoding; a new one may be written only from a new feature level on.
     static let version: UInt8 = 5
     static let nodesMax = 1_024
 
@@ -78,6 +77,7 @@ public enum MetaCommand: Equatable, Sendable {
         case expireTopic = 22
         case recovered = 40
         case lostTopic = 41
+        case markTestLevel = 255
     }
 
     /// Appends the command.
@@ -102,7 +102,7 @@ public enum MetaCommand: Equatable, Sendable {
         case .updateTopic(let group, let before, let after):
             bytes.append(Tag.updateTopic.rawValue)
             bytes.appendInteger(group.rawValue)
-            bytes += Self.encode(before ?? after) + Self.encode(after)
+            bytes += Self.encode(before) + Self.encode(after)
         case .move(let group, let nodes): Self.encode(.move, group, nodes, into: &bytes)
         case .resize(let group, let nodes): Self.encode(.resize, group, nodes, into: &bytes)
         case .settled(let group, let move, let members):
@@ -144,6 +144,7 @@ public enum MetaCommand: Equatable, Sendable {
             bytes.append(Tag.recovered.rawValue)
             former.encode(into: &bytes)
         case .lostTopic(let topic): bytes += [Tag.lostTopic.rawValue] + Self.encode(topic)
+        case .markTestLevel: bytes.append(Tag.markTestLevel.rawValue)
         }
     }
 
@@ -151,10 +152,7 @@ public enum MetaCommand: Equatable, Sendable {
     ///
     /// - Throws: ``CodecError`` for a version, a command or a field that this code does not know.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> MetaCommand {
-        let version = try reader.integer(UInt8.self)
-        guard (1...Self.version).contains(version) else {
-            throw .invalid(field: "version", value: UInt64(version))
-        }
+        try checkVersion(&reader)
         let number = try reader.integer(UInt8.self)
         guard let tag = Tag(rawValue: number) else {
             throw .invalid(field: "command", value: UInt64(number))
@@ -171,14 +169,14 @@ public enum MetaCommand: Equatable, Sendable {
                 storeID: try UniqueID.decode(&reader)
             )
         case .createTopic:
-            let topic = try decodeTopic(&reader, version: version)
+            let topic = try decodeTopic(&reader)
             return .createTopic(topic, replicas: try nodeIDs(&reader))
         case .deleteTopic: return .deleteTopic(try reader.identifier())
         case .updateTopic:
             return .updateTopic(
                 try reader.identifier(),
-                from: version < 3 ? nil : try decodeTopic(&reader, version: version),
-                to: try decodeTopic(&reader, version: version)
+                from: try decodeTopic(&reader),
+                to: try decodeTopic(&reader)
             )
         case .move: return .move(try reader.identifier(), to: try nodeIDs(&reader))
         case .resize: return .resize(try reader.identifier(), to: try nodeIDs(&reader))
@@ -203,7 +201,8 @@ public enum MetaCommand: Equatable, Sendable {
         case .announce: return try announcement(&reader)
         case .raise: return .raise(FeatureLevel(rawValue: try reader.integer()))
         case .recovered: return .recovered(from: try UniqueID.decode(&reader))
-        case .lostTopic: return .lostTopic(try decodeTopic(&reader, version: version))
+        case .lostTopic: return .lostTopic(try decodeTopic(&reader))
+        case .markTestLevel: return .markTestLevel
         case .restored: return .restored(try reader.identifier())
         case .tagNode: return .tagNode(try reader.identifier(), tags: try tags(&reader))
         case .claimTopic: return .claimTopic(try reader.identifier(), try claim(&reader))
@@ -243,6 +242,11 @@ public enum MetaCommand: Equatable, Sendable {
         var nodes: [NodeID] = []
         for _ in 0..<(try count(&reader)) { nodes.append(try reader.identifier()) }
         return nodes
+    }
+
+    static func checkVersion(_ reader: inout ByteReader) throws(CodecError) {
+        let found = try reader.integer(UInt8.self)
+        guard found == version else { throw .invalid(field: "version", value: UInt64(found)) }
     }
 
     static func count(_ reader: inout ByteReader) throws(CodecError) -> UInt32 {

@@ -40,4 +40,9 @@ extension MetaState {
         level = higher
         return [.levelRaised(higher)]
     }
+
+    mutating func markTestLevel() -> [MetaChange] {
+        isTestLevelMarked = true
+        return []
+    }
 }

@@ -5,7 +5,8 @@ extension MetaState {
     /// Why a command is refused, and what to do; `nil` if it is not.
     public func refusal(of command: MetaCommand) -> String? {
         switch command {
-        case .form, .bindStore, .settled, .forgetNode, .moveNode, .announce, .raise: nil
+        case .form, .bindStore, .settled, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
+            nil
         case .recovered, .lostTopic: nil
         case .createTopic(let topic, _): refusal(ofNew: topic)
         case .deleteTopic(let group), .claimTopic(let group, _), .expireTopic(let group, _):
@@ -87,11 +88,11 @@ extension MetaState {
 
     private func refusal(
         of topic: TopicConfiguration,
-        _ looked: TopicConfiguration?,
+        _ expected: TopicConfiguration,
         _ group: GroupID
     ) -> String? {
         if let refusal = refusal(ofUnknown: group) { return refusal }
-        guard let before = self.topic(group)?.configuration, looked ?? before == before else {
+        guard let before = self.topic(group)?.configuration, before == expected else {
             return "The topic was changed by another request. Run the command again."
         }
         guard before.name == topic.name, before.dedupKey == topic.dedupKey else {

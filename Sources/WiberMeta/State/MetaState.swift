@@ -55,6 +55,8 @@ public struct MetaState: Sendable {
     public private(set) var formerClusters: [UniqueID] = []
     /// The cluster's feature level.
     public internal(set) var level = FeatureLevel.base
+    /// Whether ``MetaCommand/markTestLevel`` has been applied.
+    public internal(set) var isTestLevelMarked = false
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [String: GroupID] = [:]
     private var subjects = SubjectIndex()
@@ -137,6 +139,7 @@ public struct MetaState: Sendable {
         case .expireTopic(let group, let claim): expire(group, claim)
         case .announce(let node, let levels, let software): announce(node, levels, software)
         case .raise(let level): raise(to: level)
+        case .markTestLevel: markTestLevel()
         case .recovered(let former): recovered(from: former)
         case .lostTopic(let topic): insert(topic, [], at: index)
         }
@@ -214,10 +217,10 @@ public struct MetaState: Sendable {
 
     private mutating func update(
         _ group: GroupID,
-        _ looked: TopicConfiguration?,
+        _ expected: TopicConfiguration,
         _ configuration: TopicConfiguration
     ) -> [MetaChange] {
-        guard let before = topics[group]?.configuration, looked ?? before == before,
+        guard let before = topics[group]?.configuration, before == expected,
             before != configuration,
             before.name == configuration.name, before.dedupKey == configuration.dedupKey,
             before.replicas == configuration.replicas,

@@ -168,7 +168,6 @@ extension ShardCore {
             return answer(origin, .refused, text: text)
         }
         guard command.level <= meta.level else {
-            if isLevelRising(to: command.level) { return answer(origin, .notNow) }
             let text =
                 "This command needs feature level \(command.level), but the cluster is at"
                 + " level \(meta.level). Run `wiber cluster status` to see what blocks the"
@@ -221,7 +220,8 @@ extension ShardCore {
     /// A command as the leader puts it into the log; `nil` if it is none that others may ask for.
     private func placed(_ command: MetaCommand) -> MetaCommand? {
         switch command {
-        case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise: return nil
+        case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
+            return nil
         case .recovered, .lostTopic: return nil
         case .createTopic(var topic, _):
             if topic.replicas == 0 {

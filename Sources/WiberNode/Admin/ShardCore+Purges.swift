@@ -21,9 +21,6 @@ extension ShardCore {
             areTopicsKnown,  // Else there may be a floor of which this node has not heard.
             groups[slot].purges.count < Self.purgesMax
         else { return answer(origin, .notNow) }
-        if case .erase = command, level < .erase, isLevelRising(to: .erase) {
-            return answer(origin, .notNow)
-        }
         seal(slot)
         if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
         counters.purges += 1
@@ -69,12 +66,6 @@ extension ShardCore {
                 "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
                 + " may already have been removed."
         case .erase(let sequence):
-            guard level >= .erase else {
-                return
-                    "Erasing needs feature level \(FeatureLevel.erase), but the cluster is"
-                    + " at level \(level). Run `wiber cluster status` to see what blocks the"
-                    + " upgrade."
-            }
             guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
                 return isKept ? keptText(slot) : nil
             }

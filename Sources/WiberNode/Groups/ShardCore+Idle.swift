@@ -22,7 +22,7 @@ extension ShardCore {
         else { return }
         if !groups[slot].subscribers.isEmpty { sayUse(slot) }
         guard groups[slot].isLeader, groups[slot].waiters.isEmpty, groups[slot].outbox.isEmpty,
-            groups[slot].topic.isBuilderEmpty, isIdle(slot, for: idle), level >= .claims
+            groups[slot].topic.isBuilderEmpty, isIdle(slot, for: idle)
         else { return }
         guard hasClaim(slot) else { return askForClaim(slot) }
         let command = MetaCommand.expireTopic(groups[slot].id, ownClaim(slot))
@@ -35,10 +35,8 @@ extension ShardCore {
     // MARK: Claims
 
     /// Whether what this leader stores cannot be taken by a deletion that is on its way.
-    ///
-    /// Below the level of claims no topic ends by itself.
     func hasClaim(_ slot: Int) -> Bool {
-        level < .claims || meta.topic(groups[slot].id)?.claim == ownClaim(slot)
+        meta.topic(groups[slot].id)?.claim == ownClaim(slot)
     }
 
     /// Whether this node leads a topic that may end by itself, and must claim it first.

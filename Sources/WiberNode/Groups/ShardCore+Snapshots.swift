@@ -146,7 +146,7 @@ extension ShardCore {
         groups[slot].topic.truncated(from: LogIndex(1), last: nil)
         groups[slot].topic = emptyTopic(groups[slot].id, groups[slot].configuration)
         // The log that comes may have left behind what the old one did not know to be erased.
-        groups[slot].erasures = level >= .erase ? [PendingErasure.ofLog] : []
+        groups[slot].erasures = [PendingErasure.ofLog]
         groups[slot].applied = .zero
         groups[slot].skippedTo = .zero
         groups[slot].replicatedTo = .zero

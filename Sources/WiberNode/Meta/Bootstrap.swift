@@ -25,8 +25,6 @@ struct Bootstrap {
     var isProposed = false
     /// The time since which other nodes have refused this one, and none has accepted it.
     var refusedSince: Instant?
-    /// The time since which a configured topic has waited for a higher feature level.
-    var levelWaitedSince: Instant?
     /// Members whose last handshake came from an unknown data directory.
     private var emptied: Set<NodeID> = []
 

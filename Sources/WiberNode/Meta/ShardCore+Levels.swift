@@ -26,7 +26,7 @@ extension ShardCore {
 
     /// Why this node cannot work in a cluster at a level; `nil` if it can.
     func ownConflict(with level: FeatureLevel) -> LevelConflict? {
-        let isHeld = configuration.levels.max < level && LevelRange.supported.contains(level)
+        let isHeld = configuration.levels.max < level && configuration.releaseLevels.contains(level)
         return LevelConflict(
             node: configuration.nodeName,
             software: configuration.version,
@@ -34,15 +34,6 @@ extension ShardCore {
             at: level,
             isHeld: isHeld
         )
-    }
-
-    /// Whether all nodes are up and know a level: it is in force in a moment, as in a cluster just formed.
-    func isLevelRising(to level: FeatureLevel) -> Bool {
-        meta.nodes.allSatisfy { node in
-            guard node.storeID != .zero else { return true }
-            let isUp = node.id == selfID || place(of: node.id).map { peers[$0].health } == .alive
-            return isUp && announced(by: node)?.levels.contains(level) ?? false
-        }
     }
 
     // MARK: As the meta leader
@@ -54,9 +45,8 @@ extension ShardCore {
             guard let (levels, software) = announced(by: node), levels.max >= meta.level else {
                 continue
             }
-            let told = meta.level >= .software ? software : nil
-            guard node.levels != levels || node.software != told else { continue }
-            return propose(.announce(node.id, levels, software: told))
+            guard node.levels != levels || node.software != software else { continue }
+            return propose(.announce(node.id, levels, software: software))
         }
     }
 
@@ -75,34 +65,22 @@ extension ShardCore {
     /// Raises the level as far as all nodes know, if all of them are there and say so now.
     func raiseLevel() {
         guard decidesMeta, meta.isFormed else { return }
+        if Mutant.levelRaisedEarly.isOn, configuration.levels.max > meta.level {
+            return propose(.raise(configuration.levels.max))
+        }
+        if meta.level >= .test, !meta.isTestLevelMarked { return propose(.markTestLevel) }
         let next = meta.levelOfAll
-        let isMutant = Mutant.levelRaisedEarly.isOn && configuration.levels.max > meta.level
-        guard next > meta.level && waiting(for: next) == nil || isMutant else { return }
-        propose(.raise(isMutant ? configuration.levels.max : next))
+        guard next > meta.level, waiting(for: next) == nil else { return }
+        propose(.raise(next))
     }
 
     /// Why the level does not rise, for people; `nil` if nothing is in the way of it or it is as high
     /// as this node knows.
     var levelWaits: String? {
         let next = FeatureLevel(rawValue: meta.level.rawValue &+ 1)
-        guard meta.isFormed, LevelRange.supported.contains(next) else { return nil }
+        guard meta.isFormed, configuration.releaseLevels.contains(next) else { return nil }
         return waiting(for: next)
     }
-
-    /// Waits for the level to rise to what a topic of the configuration needs.
-    ///
-    /// - Returns: whether that has taken too long.
-    func hasWaitedForLevel() -> Bool {
-        guard let since = bootstrap.levelWaitedSince else {
-            bootstrap.levelWaitedSince = time.now
-            return false
-        }
-        return time.now.since(since) > adapted(Self.levelWait)
-    }
-
-    /// How long a topic of the configuration waits for a higher level, before it is made without what
-    /// needs it.
-    static let levelWait = Instant.Span.seconds(5)
 
     private func waiting(for level: FeatureLevel) -> String? {
         for node in meta.nodes where node.storeID != .zero {

@@ -137,27 +137,7 @@ extension ShardCore {
             )
         }
         topic.replicas = replicas.count
-        var command = MetaCommand.createTopic(topic, replicas: replicas)
-        if command.level > meta.level {
-            guard hasWaitedForLevel() else {
-                mustDecideMeta = true
-                retrySlots.insert(ShardCore.metaSlot)
-                return false
-            }
-            topic.isArchived = false
-            if MetaCommand.createTopic(topic, replicas: replicas).level > meta.level {
-                topic.compression = .none
-            }
-            command = .createTopic(topic, replicas: replicas)
-            trace(
-                .warning,
-                """
-                feature level too low: topic created without archive or compression; enable them \
-                later with `wiber topic edit`
-                """,
-                [("topic", topic.name), ("waits_for", levelWaits ?? "")]
-            )
-        }
+        let command = MetaCommand.createTopic(topic, replicas: replicas)
         propose(command)
         _ = plannedMeta?.apply(command, at: groups[ShardCore.metaSlot].raft?.lastIndex ?? .zero)
         return true
@@ -181,10 +161,7 @@ extension ShardCore {
         guard let leader = groups[slot].leader, let place = place(of: leader),
             peers[place].openLane != nil
         else { return false }
-        sendFrame(
-            .createTopic(CreateTopic(request: token(), topic: MetaCommand.encode(topic))),
-            to: place
-        )
+        sendFrame(.createTopic(MetaCommand.encode(topic)), to: place)
         return true
     }
 
@@ -209,8 +186,8 @@ extension ShardCore {
         }
     }
 
-    func receiveCreateTopic(_ request: CreateTopic, from node: NodeID) {
-        guard let topic = try? MetaCommand.decodeTopic(request.topic),
+    func receiveCreateTopic(_ encoded: [UInt8]) {
+        guard let topic = try? MetaCommand.decodeTopic(encoded),
             TopicConfiguration.isValidName(Array(topic.name.utf8)),
             ReservedSubjects.refusal(ofAny: topic.subjects) == nil
         else { return }
@@ -221,11 +198,6 @@ extension ShardCore {
     private func requestTopicHere(_ topic: TopicConfiguration) -> Bool {
         guard groups[ShardCore.metaSlot].isLeader else { return false }
         return requestTopic(topic)
-    }
-
-    func receiveCreateTopicReply(_ reply: CreateTopicReply) {
-        guard !reply.text.isEmpty else { return }
-        trace(.warning, "topic creation refused", [("why", reply.text)])
     }
 
     // MARK: Applying

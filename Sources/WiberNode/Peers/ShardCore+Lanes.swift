@@ -193,7 +193,6 @@ extension ShardCore {
         _ = lane.reader.read(bytes, into: &frames)
         let damage = lane.reader.damage
         defer { lane.isRefused = damage != nil || lane.node == nil && !frames.isEmpty }
-        let foreignVersion = lane.reader.foreignVersion
         for frame in frames {
             if case .beat = frame {} else { hasNews = true }
             if case .hello(let hello) = frame {
@@ -208,36 +207,7 @@ extension ShardCore {
         }
         // A long frame on a slow line: its sender is there.
         if frames.isEmpty, let node = lane.node, incoming[connection] === lane { heard(node) }
-        if let foreignVersion { return refuseVersion(foreignVersion, connection) }
         if let damage { drop(connection, "corrupt frame: \(damage)") }
-    }
-
-    /// Who greets in a version from before versions could be agreed on is told so in that version.
-    private func refuseVersion(_ version: UInt8, _ connection: ConnectionID) {
-        let own = configuration.wire
-        let text =
-            "Node \(configuration.nodeName) (wiber \(configuration.version)) uses peer"
-            + " protocol version \(own), but this node uses version \(version). Stop all nodes"
-            + " and start them with the same release."
-        if version == 4 {
-            let refusal = HelloReply(
-                refusal: .version,
-                text: text,
-                cluster: store.superblock.clusterID,
-                node: configuration.nodeName,
-                store: store.superblock.storeID,
-                incarnation: store.superblock.incarnation
-            )
-            var bytes: [UInt8] = []
-            FrameWriter.writeForVersion4(refusal, into: &bytes)
-            emit(.write(connection, bytes))
-        }
-        drop(
-            connection,
-            "\(incoming[connection]?.address ?? "A peer") uses peer protocol version"
-                + " \(version), but this node uses version \(own). Stop all nodes and start them"
-                + " with the same release."
-        )
     }
 
     func receiveOnOutgoingLane(
@@ -274,8 +244,7 @@ extension ShardCore {
         case .forwardReply(let reply): receiveForwardReply(reply, from: node)
         case .readIndexRequest(let request): receiveReadIndex(request, from: node)
         case .readIndexReply(let reply): receiveReadIndexReply(reply, from: node)
-        case .createTopic(let request): receiveCreateTopic(request, from: node)
-        case .createTopicReply(let reply): receiveCreateTopicReply(reply)
+        case .createTopic(let topic): receiveCreateTopic(topic)
         case .topicReport(let report): receiveReport(report, from: node)
         case .repairRequest(let request): receiveRepairRequest(request, from: node)
         case .lostEntriesRequest(let request): receiveLostEntriesRequest(request, from: node)

@@ -113,10 +113,8 @@ extension ShardCore {
         backups.values.contains { $0.group == group }
     }
 
-    /// Whether files of a group are compressed when they are written anew: not before the directory says
-    /// that older releases cannot read it.
     private func isCompressing(_ slot: Int) -> Bool {
-        groups[slot].configuration.compression == .zstd && store.durableLevel >= .compression
+        groups[slot].configuration.compression == .zstd
     }
 
     /// Whether a segment is to be compressed; one that leaves from the front soon is not worth it.

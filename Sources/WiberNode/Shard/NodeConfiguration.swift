@@ -110,6 +110,8 @@ public struct NodeConfiguration: Sendable {
     public var tags: [String] = []
     /// The feature levels at which it works: what this binary can, or less.
     public var levels = LevelRange.supported
+    /// The levels that the release supports, before the configuration caps them.
+    public var releaseLevels = LevelRange.supported
     /// The versions of the protocol between nodes that it speaks.
     public var wire = WireVersions.supported
 

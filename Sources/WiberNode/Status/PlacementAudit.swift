@@ -47,7 +47,7 @@ package struct PlacementAudit {
         case .createTopic, .move, .resize: true
         case .form, .bindStore, .deleteTopic, .updateTopic, .settled, .drain, .addNode,
             .removeNode, .forgetNode, .moveNode, .restored, .tagNode, .claimTopic, .expireTopic,
-            .announce, .raise, .recovered, .lostTopic:
+            .announce, .raise, .markTestLevel, .recovered, .lostTopic:
             false
         }
     }

@@ -201,7 +201,8 @@ public struct ClusterConfiguration: Sendable {
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes
         node.onlyJoins = onlyJoins
-        node.levels = node.levels.held(to: levelMax)
+        node.releaseLevels = Version.levels
+        node.levels = Version.levels.held(to: levelMax)
         return node
     }
 }
@@ -220,6 +221,10 @@ public struct UnknownNode: Error, CustomStringConvertible {
 
 /// This build's version.
 public enum Version {
+    /// The feature levels that this process supports; tests add one (docs/testing.md).
+    public static let levels: LevelRange =
+        ProcessInfo.processInfo.environment["WIBER_TEST_FEATURE_LEVEL"] == nil
+        ? .supported : .testing
     /// As `--version` and INFO state it.
     public static let current = "0.1.0"
 }

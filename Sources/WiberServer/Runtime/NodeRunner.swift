@@ -279,6 +279,7 @@ public struct NodeRunner: Sendable {
             bootID: BootID.current
         )
         identity.levels = configuration.levels
+        identity.releaseLevels = configuration.releaseLevels
         identity.software = configuration.version
         return identity
     }

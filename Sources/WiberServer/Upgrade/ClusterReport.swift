@@ -40,7 +40,7 @@ struct ClusterReport: Decodable {
 
     var cluster: String
     var metaLeader: String?
-    var level: Int?
+    var level: Int
     var nodes: [Node]
 
     enum CodingKeys: String, CodingKey {

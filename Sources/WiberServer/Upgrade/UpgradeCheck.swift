@@ -20,7 +20,7 @@ public struct UpgradeCheck: Sendable {
     public init(
         cluster: String,
         topics: String,
-        levels: LevelRange = .supported,
+        levels: LevelRange = Version.levels,
         wire: WireVersions = .supported,
         software: String = Version.current
     ) throws {
@@ -29,8 +29,9 @@ public struct UpgradeCheck: Sendable {
         self.software = software
         let report: ClusterReport = try ClusterReport.decode(cluster)
         let list: [ClusterReport.Topic] = try ClusterReport.decode(topics)
-        let level = report.level.map { ", feature level \($0)" } ?? ""
-        summary = "Cluster \(report.cluster): \(Plural.of(report.nodes.count, "node"))\(level)"
+        summary =
+            "Cluster \(report.cluster): \(Plural.of(report.nodes.count, "node")), feature level"
+            + " \(report.level)"
         judge(report)
         judge(list)
     }
@@ -58,14 +59,7 @@ public struct UpgradeCheck: Sendable {
                     + " a node is stopped."
             )
         }
-        guard let level = report.level else {
-            return problems.append(
-                "The cluster runs a release that predates feature levels, and this binary"
-                    + " does not support its peer protocol. Stop all nodes, then start them all"
-                    + " with this binary."
-            )
-        }
-        judge(level, report)
+        judge(report.level, report)
         for node in report.nodes {
             guard let low = node.wireMin.flatMap({ UInt8(exactly: $0) }),
                 let high = node.wireMax.flatMap({ UInt8(exactly: $0) }), low <= high

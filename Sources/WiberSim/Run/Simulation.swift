@@ -72,6 +72,7 @@ package enum Simulation {
         world.checkLiveness()
         world.checkConvergence()
         world.run(until: length)
+        for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.followedSteps = world.references.steps
         world.statistics.refusals = world.machines.count { $0.refusal != nil }
         world.statistics.snapshots = world.machines.reduce(0) { $0 + $1.installs }

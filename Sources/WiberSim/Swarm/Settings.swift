@@ -210,6 +210,7 @@ struct Settings {
         configuration.forcesBootstrap = forcesBootstrap && machine.place < nodes
         configuration.tags = tags(of: machine)
         configuration.levels = machine.levels
+        configuration.releaseLevels = machine.levels
         configuration.clock.driftMax = clock.driftMax
         configuration.hasArchive = archives
         configuration.diskQuota = machine.diskQuota

@@ -67,8 +67,8 @@ extension World {
         case .backup: backUp(fault, place, &random)
         case .quota: limitDisk(fault, place, &random)
         case .addNode, .removeNode, .replaceNode, .loseNode: changeNodes(fault, place, &random)
-        case .upgrade: changeRelease(machines[place], to: .supported)
-        case .downgrade: changeRelease(machines[place], to: LevelRange.supported.held(to: .base))
+        case .upgrade: changeRelease(machines[place], to: .testing)
+        case .downgrade: changeRelease(machines[place], to: .supported)
         case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe:
             damage(fault, machines[place], &random)
         case .lostPromise: LostWrites(self, victim: machines[place], &random)?.loseFile(&random)

@@ -5,8 +5,8 @@ extension World {
     /// Each machine begins with an old release or a new one.
     func drawLevels() {
         guard settings.levelsVary else { return }
-        for machine in machines where random.chance(perMille: 600) {
-            machine.levels = LevelRange.supported.held(to: .base)
+        for machine in machines {
+            machine.levels = random.chance(perMille: 600) ? .supported : .testing
         }
     }
 
@@ -28,14 +28,15 @@ extension World {
         let place = machine.place
         after(random.draw(500_000_000...5_000_000_000)) { world in
             guard world.machines[place].isLeftBehind else { return }
-            world.changeRelease(world.machines[place], to: .supported)
+            world.changeRelease(world.machines[place], to: .testing)
         }
     }
 
     /// All machines get the newest release.
     func upgradeAll() {
-        for machine in machines where machine.levels != .supported {
-            changeRelease(machine, to: .supported)
+        guard settings.levelsVary else { return }
+        for machine in machines where machine.levels != .testing {
+            changeRelease(machine, to: .testing)
         }
     }
 }

@@ -30,7 +30,7 @@ package struct TraceRecorder {
         mix(now)
     }
 
-    private mutating func mix(_ value: UInt64) {
+    mutating func mix(_ value: UInt64) {
         hash = (hash ^ value) &* 0x100_0000_01b3
         hash ^= hash >> 29
     }

@@ -67,12 +67,15 @@ extension World {
         switch effect {
         case .write(let connection, let bytes):
             trace.note(.write, place, connection.rawValue, UInt64(bytes.count), now)
+            trace.note(bytes)
             write(place, connection, bytes)
         case .writeShared(let connection, let payload):
             trace.note(.write, place, connection.rawValue, UInt64(payload.bytes.count), now)
+            trace.note(payload.bytes)
             write(place, connection, payload.bytes)
         case .close(let connection, let reason):
-            trace.note(.close, place, connection.rawValue, UInt64(reason.utf8.count), now)
+            trace.note(.close, place, connection.rawValue, 0, now)
+            trace.note(reason)
             close(place, connection)
         case .abort: break  // The simulated host has no backlog to discard.
         case .dial(let connection, _, let port):
@@ -81,7 +84,8 @@ extension World {
         case .setReading(let connection, let isReading):
             trace.note(.reading, place, connection.rawValue, isReading ? 1 : 0, now)
         case .adminDone(let token, let outcome):
-            trace.note(.admin, place, token, outcome == .done ? 1 : 0, now)
+            trace.note(.admin, place, token, 0, now)
+            trace.note(outcome)
             if outcome == .done, let promise = promises[token] { checker.told(promise, self) }
             questions.removeValue(forKey: token)?(self, outcome)
         case .stopListening: break  // No simulated fault asks for lame duck mode.
@@ -116,6 +120,7 @@ extension World {
 
     private func record(_ event: TraceEvent, _ place: Int) {
         trace.note(.event, place, UInt64(event.metadata.count), 0, now)
+        trace.note(event)
         guard trace.isVerbose else { return }
         trace.record(event, node: machines[place].name, time(place).wall)
     }

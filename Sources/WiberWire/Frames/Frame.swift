@@ -20,10 +20,8 @@ public enum Frame: Sendable, Equatable {
     case readIndexRequest(ReadIndexRequest)
     /// Its answer.
     case readIndexReply(ReadIndexReply)
-    /// Asks the meta leader for a topic.
-    case createTopic(CreateTopic)
-    /// Why it cannot be; nothing is sent when it can.
-    case createTopicReply(CreateTopicReply)
+    /// Asks the meta leader to create the topic with this encoded configuration; idempotent.
+    case createTopic([UInt8])
     /// What the leader of a topic knows about it.
     case topicReport(TopicReport)
     /// Asks a replica for entries that rotted here.
@@ -255,31 +253,5 @@ public struct ReadIndexReply: Sendable, Equatable {
         self.request = request
         self.group = group
         self.index = index
-    }
-}
-
-/// Asks the meta leader for a topic; asking again changes nothing.
-public struct CreateTopic: Sendable, Equatable {
-    /// Names the request, among those of the sender.
-    public var request: UInt64
-    /// The topic's configuration, opaque here.
-    public var topic: [UInt8]
-    /// A request.
-    public init(request: UInt64, topic: [UInt8]) {
-        self.request = request
-        self.topic = topic
-    }
-}
-
-/// Why a topic cannot be.
-public struct CreateTopicReply: Sendable, Equatable {
-    /// Which request.
-    public var request: UInt64
-    /// The reason, for people.
-    public var text: String
-    /// An answer.
-    public init(request: UInt64, text: String) {
-        self.request = request
-        self.text = text
     }
 }

@@ -79,7 +79,6 @@ enum FrameKind: UInt8 {
     case readIndexRequest = 8
     case readIndexReply = 9
     case createTopic = 10
-    case createTopicReply = 11
     case topicReport = 12
     case repairRequest = 13
     case repairReply = 14

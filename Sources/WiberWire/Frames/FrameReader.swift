@@ -21,12 +21,6 @@ public struct FrameReader: Sendable {
     /// Creates a reader that refuses a first frame whose body exceeds `firstFrameMax` bytes.
     public init(firstFrameMax: Int) { lengthMax = firstFrameMax }
 
-    /// The version of the frame at which the lane was given up, if that was the reason.
-    public var foreignVersion: UInt8? {
-        guard case .invalid("version", let value)? = damage else { return nil }
-        return UInt8(clamping: value)
-    }
-
     /// The bytes of a frame that is not whole yet.
     public var pendingByteCount: Int { rest.count }
 
@@ -145,10 +139,7 @@ public struct FrameReader: Sendable {
                 ReadIndexRequest(request: try reader.integer(), group: try reader.identifier())
             )
         case .readIndexReply: return .readIndexReply(try readIndexReply(&reader))
-        case .createTopic:
-            return .createTopic(
-                CreateTopic(request: try reader.integer(), topic: try reader.blob(limit: 1 << 20))
-            )
+        case .createTopic: return .createTopic(try reader.blob(limit: 1 << 20))
         case .topicReport: return .topicReport(try TopicReport.decode(&reader))
         case .repairRequest: return .repairRequest(try RepairRequest.decode(&reader))
         case .repairReply: return .repairReply(try RepairReply.decode(&reader))
@@ -165,10 +156,6 @@ public struct FrameReader: Sendable {
         case .topicUse: return .topicUse(try reader.identifier())
         case .catchUpOffer: return .catchUpOffer(try CatchUpOffer.decode(&reader))
         case .routed: return .routed(try reader.blob())
-        case .createTopicReply:
-            return .createTopicReply(
-                CreateTopicReply(request: try reader.integer(), text: try reader.string())
-            )
         }
     }
 

@@ -50,7 +50,7 @@ package enum FrameWalk {
         case .raft: .raft
         case .installSnapshot: .snapshot
         case .hello, .helloReply, .goodbye, .forwardPublish, .forwardReply, .readIndexRequest,
-            .readIndexReply, .createTopic, .createTopicReply, .topicReport, .repairRequest,
+            .readIndexReply, .createTopic, .topicReport, .repairRequest,
             .repairReply, .lostEntriesRequest, .interest, .routed,
             .transferLeadership, .commandRequest, .commandReply, .topicUse,
             .catchUpOffer:

@@ -18,13 +18,6 @@ public enum FrameWriter {
         end(start, &bytes)
     }
 
-    /// Appends an answer that says no, for a node of version 4, which knows nothing of ranges.
-    public static func writeForVersion4(_ refusal: HelloReply, into bytes: inout [UInt8]) {
-        let start = begin(.helloReply, 0, 4, &bytes)
-        refusal.encodeForVersion4(into: &bytes)
-        end(start, &bytes)
-    }
-
     /// Appends a group's message with the chunks that belong to it, without joining them first.
     public static func writeRaft(
         group: GroupID,
@@ -53,7 +46,7 @@ public enum FrameWriter {
         if start == 0 { bytes.reserveCapacity(256) }  // Most turns say no more to a node.
         bytes.appendInteger(UInt32(0))
         bytes.append(kind.rawValue)
-        bytes.append(kind.isGreeting && version > 4 ? WireVersions.greeting : version)
+        bytes.append(kind.isGreeting ? WireVersions.greeting : version)
         bytes.appendInteger(UInt16(0))
         bytes.appendInteger(sequence)
         bytes.appendInteger(UInt32(0))
@@ -91,7 +84,6 @@ public enum FrameWriter {
         case .readIndexRequest: .readIndexRequest
         case .readIndexReply: .readIndexReply
         case .createTopic: .createTopic
-        case .createTopicReply: .createTopicReply
         case .topicReport: .topicReport
         case .repairRequest: .repairRequest
         case .repairReply: .repairReply
@@ -131,12 +123,7 @@ public enum FrameWriter {
             bytes.appendInteger(reply.group.rawValue)
             bytes.append(reply.index == nil ? 0 : 1)
             bytes.appendInteger(reply.index?.rawValue ?? 0)
-        case .createTopic(let request):
-            bytes.appendInteger(request.request)
-            bytes.appendBlob(request.topic)
-        case .createTopicReply(let reply):
-            bytes.appendInteger(reply.request)
-            bytes.appendString(reply.text)
+        case .createTopic(let topic): bytes.appendBlob(topic)
         case .topicReport(let report): report.encode(into: &bytes)
         case .repairRequest(let request): request.encode(into: &bytes)
         case .repairReply(let reply): reply.encode(into: &bytes)

@@ -178,15 +178,6 @@ public struct HelloReply: Sendable, Equatable {
     }
 
     func encode(into bytes: inout [UInt8]) {
-        encodeForVersion4(into: &bytes)
-        wire.encode(into: &bytes)
-        levels.encode(into: &bytes)
-        bytes.appendInteger(level.rawValue)
-        bytes.appendString(software)
-    }
-
-    /// What nodes understand that cannot greet with ranges.
-    func encodeForVersion4(into bytes: inout [UInt8]) {
         bytes.append(refusal?.rawValue ?? 0)
         bytes.appendString(text)
         cluster.encode(into: &bytes)
@@ -194,6 +185,10 @@ public struct HelloReply: Sendable, Equatable {
         store.encode(into: &bytes)
         bytes.appendInteger(incarnation)
         bytes.appendBlob(nodes)
+        wire.encode(into: &bytes)
+        levels.encode(into: &bytes)
+        bytes.appendInteger(level.rawValue)
+        bytes.appendString(software)
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> HelloReply {

@@ -46,13 +46,13 @@ struct UpgradeCommand: ParsableCommand {
                 Terminal.printJSON([
                     "ready": check.isReady, "problems": check.problems, "notes": check.notes,
                     "version": Version.current,
-                    "feature_level_min": Int(LevelRange.supported.min.rawValue),
-                    "feature_level_max": Int(LevelRange.supported.max.rawValue),
+                    "feature_level_min": Int(Version.levels.min.rawValue),
+                    "feature_level_max": Int(Version.levels.max.rawValue),
                 ])
             case .text:
                 Terminal.say(Terminal.safe(check.summary))
                 Terminal.say(
-                    "This binary: wiber \(Version.current), feature levels \(LevelRange.supported),"
+                    "This binary: wiber \(Version.current), feature levels \(Version.levels),"
                         + " protocol between nodes \(WireVersions.supported)"
                 )
                 for problem in check.problems { Terminal.say("Problem: \(Terminal.safe(problem))") }

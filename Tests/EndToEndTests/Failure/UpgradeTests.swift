@@ -16,12 +16,23 @@ extension EndToEnd {
             let nodes: [Node]
         }
 
+        /// A launcher that enables the test-only feature level 2.
+        private static let launcher = ["/usr/bin/env", "WIBER_TEST_FEATURE_LEVEL=1"]
+
+        private func start(more: String = "") throws -> Cluster {
+            let cluster = try Cluster(nodes: 3, more: more)
+            for node in cluster.nodes { node.launcher = Self.launcher }
+            try cluster.startAll()
+            return cluster
+        }
+
         private func report(_ node: Node) throws -> Report {
             try HTTP.json(Report.self, "/api/cluster", port: node.httpPort)
         }
 
         private func wiber(_ node: Node, _ arguments: String...) throws -> Command {
-            try Command.wiber(arguments + ["--server", "nats://127.0.0.1:\(node.port)"])
+            let server = ["--server", "nats://127.0.0.1:\(node.port)"]
+            return try Command.run(Self.launcher + [try Settings.binary()] + arguments + server)
         }
 
         private func waitForLevel(_ level: Int, on cluster: Cluster) throws {
@@ -35,12 +46,12 @@ extension EndToEnd {
         @Test func `a rolling upgrade loses nothing, and ends with the next feature level`() throws
         {
             let held = "feature_level_max: 1\n"
-            let cluster = try Cluster.started(nodes: 3, more: held)
+            let cluster = try start(more: held)
             let first = cluster.nodes[0]
             #expect(try report(first).featureLevel == 1)
             let check = try wiber(first, "upgrade", "check")
             #expect(check.isSuccess, "\(check.output)\(check.errors)")
-            #expect(check.output.contains("feature level rises from 1 to 5"), "\(check.output)")
+            #expect(check.output.contains("feature level rises from 1 to 2"), "\(check.output)")
 
             try cluster.configure("")
             try Load.run("A rolling upgrade", on: cluster) { load in
@@ -58,18 +69,18 @@ extension EndToEnd {
                         try wiber(other, "upgrade", "check").isSuccess
                     }
                 }
-                try waitForLevel(5, on: cluster)
+                try waitForLevel(2, on: cluster)
                 try load.waitForMore(200)
                 if Settings.isStrict { #expect(load.log.longestGap <= .milliseconds(300)) }
             }
             let metrics = try HTTP.get("/metrics", port: first.httpPort).text
-            #expect(metrics.contains("\nwiber_feature_level 5\n"))
-            #expect(try wiber(first, "cluster", "status").output.contains("feature level 5"))
+            #expect(metrics.contains("\nwiber_feature_level 2\n"))
+            #expect(try wiber(first, "cluster", "status").output.contains("feature level 2"))
         }
 
         @Test func `while one node is held down the level stays, and all can go back`() throws {
             let held = "feature_level_max: 1\n"
-            let cluster = try Cluster.started(nodes: 3, more: held)
+            let cluster = try start(more: held)
             try Load.run("A rolling upgrade and back", on: cluster) { load in
                 try cluster.configure("")
                 for node in cluster.nodes.prefix(2) {
@@ -86,7 +97,7 @@ extension EndToEnd {
                     "\(status)"
                 )
                 try load.waitForMore(200)
-                #expect(try report(node).nodes.map(\.featureLevelMax) == [5, 5, 1])
+                #expect(try report(node).nodes.map(\.featureLevelMax) == [2, 2, 1])
                 try cluster.configure(held)
                 for node in cluster.nodes.prefix(2) {
                     #expect(try node.terminate() == .code(0), "\(node.logTail)")
@@ -97,8 +108,8 @@ extension EndToEnd {
         }
 
         @Test func `a downgrade below the cluster's level is refused with what to do`() throws {
-            let cluster = try Cluster.started(nodes: 3)
-            try waitForLevel(5, on: cluster)
+            let cluster = try start()
+            try waitForLevel(2, on: cluster)
             let node = cluster.nodes[1]
             try node.terminate()
             try cluster.configure("feature_level_max: 1\n")
@@ -107,8 +118,8 @@ extension EndToEnd {
             #expect(node.process?.poll() == .code(1))
             let words =
                 "wiber: The data directory of n2 was written by wiber 0.1.0 at feature level"
-                + " 5, but this binary (0.1.0) supports only 1 because of its configuration."
-                + " The level cannot be lowered. Set feature_level_max to 5 or higher, or"
+                + " 2, but this binary (0.1.0) supports only 1 because of its configuration."
+                + " The level cannot be lowered. Set feature_level_max to 2 or higher, or"
                 + " remove it."
             #expect(node.log.contains(words), "\(node.logTail)")
             try cluster.nodes[0].client().store("notes", "hello")
@@ -128,7 +139,7 @@ extension EndToEnd {
             try eventually("/healthz says why") {
                 let health = try HTTP.get("/healthz", port: node.httpPort)
                 return health.status == 503
-                    && health.text.contains("The cluster is at feature level 5, but node n2")
+                    && health.text.contains("The cluster is at feature level 2, but node n2")
             }
             try eventually("others say that they refused it") {
                 cluster.nodes.contains { $0.log.contains("peer handshake rejected") }

@@ -4,10 +4,10 @@ import WiberBase
 @Suite("Feature levels and versions of the protocol between nodes")
 struct LevelTests {
     private let one = LevelRange(.base, .base)
-    private let two = LevelRange(.base, .software)
+    private let two = LevelRange(.base, .test)
 
     @Test func `a range is read as it was written, and one that is none is refused`() throws {
-        for range in [one, two, LevelRange(.software, FeatureLevel(rawValue: .max))] {
+        for range in [one, two, LevelRange(.test, FeatureLevel(rawValue: .max))] {
             var bytes: [UInt8] = []
             range.encode(into: &bytes)
             #expect(
@@ -31,7 +31,7 @@ struct LevelTests {
         #expect(two.held(to: nil) == two)
         #expect(two.held(to: .base) == one)
         #expect(two.held(to: FeatureLevel(rawValue: 9)) == two)
-        #expect(LevelRange(.software, .software).held(to: .base).max == .software)
+        #expect(LevelRange(.test, .test).held(to: .base).max == .test)
     }
 
     @Test func `two nodes use the highest version that both speak`() {
@@ -46,15 +46,15 @@ struct LevelTests {
         let text = WireVersions.conflict("n1", WireVersions(6, 7), "n2", WireVersions(5, 5))
         #expect(text.contains("Node n1 supports peer protocol version 6 to 7"))
         #expect(text.contains("node n2 supports version 5. Start n2 with a newer release"))
-        let conflict = LevelConflict(node: "n3", software: "0.1", levels: one, at: .software)
+        let conflict = LevelConflict(node: "n3", software: "0.1", levels: one, at: .test)
         #expect(
             conflict?.description
                 == "The cluster is at feature level 2, but node n3 (wiber 0.1) supports"
                 + " only 1. The level cannot be lowered. Start n3 with a release that"
                 + " supports level 2."
         )
-        #expect(LevelConflict(node: "n3", software: "", levels: two, at: .software) == nil)
-        let newer = LevelRange(.software, .software)
+        #expect(LevelConflict(node: "n3", software: "", levels: two, at: .test) == nil)
+        let newer = LevelRange(.test, .test)
         #expect(
             LevelConflict(node: "n3", software: "", levels: newer, at: .base)?.description
                 .contains("an older release that supports level 1") == true
@@ -63,7 +63,7 @@ struct LevelTests {
             node: "n3",
             software: "",
             levels: one,
-            at: .software,
+            at: .test,
             isHeld: true
         )
         #expect(held?.description.contains("feature_level_max") == true)

@@ -9,11 +9,12 @@ struct LevelTests {
     private static func identity(_ levels: LevelRange, _ software: String) -> LogIdentity {
         var identity = LogDriver.identity
         identity.levels = levels
+        identity.releaseLevels = .testing
         identity.software = software
         return identity
     }
 
-    private let new = Self.identity(LevelRange(.base, .software), "0.2")
+    private let new = Self.identity(LevelRange(.base, .test), "0.2")
     private let old = Self.identity(LevelRange(.base, .base), "0.1")
 
     private func format(of disk: MemoryDisk) -> UInt64 {
@@ -37,7 +38,7 @@ struct LevelTests {
         var (store, _) = try LogStore.open(disk, identity: new)
         store.raise(to: .base)
         #expect(!store.hasUnwritten)
-        store.raise(to: .software)
+        store.raise(to: .test)
         let next = store.nextJob()
         let job = try #require(next)
         try job.run(on: disk)
@@ -49,7 +50,7 @@ struct LevelTests {
         #expect(text.contains("(0.1) supports only 1 because of its configuration"), "\(text)")
         #expect(text.contains("feature_level_max to 2 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
-        #expect(again.superblock.level == .software)
+        #expect(again.superblock.level == .test)
         #expect(findings(disk) == [])
     }
 
@@ -57,10 +58,10 @@ struct LevelTests {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: new)
         var bytes = Array(disk.bytes(Superblock.path).prefix(Superblock.slotSize))
-        bytes.setInteger(UInt64(2), at: 16)
+        bytes.setInteger(UInt64(3), at: 16)
         bytes.setInteger(CRC32C.checksum(bytes, in: 8..<bytes.count), at: 4)
         disk.set(Superblock.path, bytes + bytes)
-        #expect(refusal(disk, new).contains("has format 2, which was never released"))
+        #expect(refusal(disk, new).contains("has format 3, which was never released"))
     }
 
     private func findings(_ disk: MemoryDisk) -> [String] {
@@ -83,7 +84,7 @@ struct LevelTests {
     @Test func `a release that knows no level so low is refused too`() throws {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: old)
-        let next = Self.identity(LevelRange(.software, .software), "0.9")
+        let next = Self.identity(LevelRange(.test, .test), "0.9")
         #expect(refusal(disk, next).contains("run a release that supports level 1"))
     }
 
@@ -108,7 +109,7 @@ struct LevelTests {
             let disk = MemoryDisk()
             var (store, _) = try LogStore.open(disk, identity: new)
             store.register(GroupID(4), name: "news")
-            store.raise(to: .software)
+            store.raise(to: .test)
             let chunk = LogDriver.chunk(GroupID(4), after: nil, term: Term(1), messages: 1)
             store.append(GroupID(4), [chunk], tag: Term(1))
             let next = store.nextJob()
@@ -118,7 +119,7 @@ struct LevelTests {
             let left = disk.afterPowerCut(seed: UInt64(operation))
             let (after, recovery) = try LogStore.open(left, identity: new)
             guard recovery.groups.contains(where: { $0.last.index > .zero }) else { continue }
-            #expect(after.superblock.level == .software, "crash at operation \(operation)")
+            #expect(after.superblock.level == .test, "crash at operation \(operation)")
         }
     }
 }

@@ -20,9 +20,9 @@ struct MetaCommandTests {
         .createTopic(restored, replicas: [NodeID(1)]), .restored(GroupID(9)),
         .tagNode(NodeID(2), tags: ["ssd", "zone:a"]), .tagNode(NodeID(2), tags: []),
         .createTopic(limited, replicas: [NodeID(1)]),
-        .announce(NodeID(2), LevelRange(.base, .software), software: nil),
+        .announce(NodeID(2), LevelRange(.base, .test), software: nil),
         .announce(NodeID(2), LevelRange(.base, .base), software: "0.2.0-rc.1"),
-        .raise(.software), .recovered(from: sampleCluster), .lostTopic(full),
+        .raise(.test), .recovered(from: sampleCluster), .lostTopic(full), .markTestLevel,
         .claimTopic(GroupID(9), TopicClaim(term: Term(3), round: 2)),
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),
     ]
@@ -104,55 +104,11 @@ struct MetaCommandTests {
 
     @Test func `another version is refused, and so is a command from the future`() {
         #expect(throws: CodecError.invalid(field: "version", value: 6)) { try decoded([6, 1]) }
-        #expect(throws: CodecError.invalid(field: "command", value: 19)) { try decoded([1, 19]) }
+        #expect(throws: CodecError.invalid(field: "version", value: 4)) { try decoded([4, 1]) }
+        #expect(throws: CodecError.invalid(field: "command", value: 19)) { try decoded([5, 19]) }
     }
 
-    @Test func `topics of older versions have no limits that those did not have`() throws {
-        var bytes = encoded(.createTopic(topic("plain"), replicas: [NodeID(1)]))
-        removePlacement(&bytes)
-        // Before the count of replicas and one of them: the default time to live, and the floor.
-        var place = bytes.count - 16 - 4 - 8
-        #expect(bytes[place..<place + 16].allSatisfy { $0 == 0xff })
-        bytes.removeSubrange(place..<place + 16)
-        bytes[0] = 4
-        #expect(try decoded(bytes) == .createTopic(topic("plain"), replicas: [NodeID(1)]))
-        // And before those: the limit a subject and the flags.
-        place = bytes.count - 9 - 4 - 8
-        #expect(bytes[place..<place + 8].allSatisfy { $0 == 0xff })
-        bytes.removeSubrange(place..<place + 9)
-        bytes[0] = 2
-        #expect(try decoded(bytes) == .createTopic(topic("plain"), replicas: [NodeID(1)]))
-        // And before those when it is deleted for being idle.
-        place = bytes.count - 8 - 4 - 8
-        #expect(bytes[place..<place + 8].allSatisfy { $0 == 0xff })
-        bytes.removeSubrange(place..<place + 8)
-        bytes[0] = 1
-        #expect(try decoded(bytes) == .createTopic(topic("plain"), replicas: [NodeID(1)]))
-    }
-
-    @Test func `an update of version 2 changes whatever there is`() throws {
-        let command = MetaCommand.updateTopic(GroupID(9), from: nil, to: topic("orders"))
-        var bytes = encoded(command)
-        let length = (bytes.count - 10) / 2
-        bytes.removeSubrange(10..<10 + length)
-        bytes.removeLast(9 + 16 + Self.placementLength)
-        bytes[0] = 2
-        #expect(try decoded(bytes) == command)
-    }
-
-    @Test func `a topic of version 3 is not being restored, whatever its flags say`() throws {
-        let command = MetaCommand.createTopic(topic("orders"), replicas: [NodeID(1)])
-        var bytes = encoded(command)
-        removePlacement(&bytes)
-        bytes.removeSubrange(bytes.count - 12 - 16..<bytes.count - 12)
-        bytes[bytes.count - 13] = 6
-        bytes[0] = 3
-        #expect(try decoded(bytes) == command)
-        bytes[0] = 4
-        #expect(throws: CodecError.self) { try decoded(bytes) }
-    }
-
-    @Test func `a topic behind its version is read, and so is one of an earlier version`() throws {
+    @Test func `a topic behind its version is read, and another version is refused`() throws {
         func read(_ bytes: [UInt8]) throws -> TopicConfiguration {
             try bytes.withUnsafeBytes { raw in
                 var reader = ByteReader(raw)
@@ -161,13 +117,11 @@ struct MetaCommandTests {
         }
         let bytes = MetaCommand.encodeVersioned(Self.restored)
         #expect(try read(bytes) == Self.restored)
-        let old = topic("plain")
-        #expect(try read([3] + MetaCommand.encode(old).dropLast(16)) == old)
         #expect(throws: CodecError.invalid(field: "version", value: 9)) { try read([9] + bytes) }
     }
 
     @Test func `a count is checked before it is believed`() {
-        var bytes: [UInt8] = [1, 1]
+        var bytes: [UInt8] = [5, 1]
         sampleCluster.encode(into: &bytes)
         bytes.appendInteger(UInt32.max)
         #expect(throws: CodecError.invalid(field: "count", value: UInt64(UInt32.max))) {
@@ -181,15 +135,6 @@ struct MetaCommandTests {
             try MetaCommand.decodeTopic(MetaCommand.encode(topic("no/slash")))
         }
         #expect(throws: CodecError.self) { try MetaCommand.decodeTopic([]) }
-    }
-
-    /// Where a topic may be and what it may hold, if that is anywhere and anything: new in version 5.
-    private static let placementLength = 4 + 4 + 8 + 8
-
-    /// Takes that out of a command that creates a topic on one node.
-    private func removePlacement(_ bytes: inout [UInt8]) {
-        let end = bytes.count - 4 - 8
-        bytes.removeSubrange(end - Self.placementLength..<end)
     }
 
     private func encoded(_ command: MetaCommand) -> [UInt8] {

@@ -5,7 +5,7 @@ import WiberMeta
 @Suite("The cluster's feature level in the meta log")
 struct LevelStateTests {
     private let old = LevelRange(.base, .base)
-    private let new = LevelRange(.base, .software)
+    private let new = LevelRange(.base, .test)
 
     /// Three nodes whose stores are known.
     private var bound: MetaState {
@@ -29,8 +29,7 @@ struct LevelStateTests {
         state.apply(.announce(NodeID(node), levels, software: software), at: LogIndex(20))
     }
 
-    private func raise(_ state: inout MetaState, _ level: FeatureLevel = .software) -> [MetaChange]
-    {
+    private func raise(_ state: inout MetaState, _ level: FeatureLevel = .test) -> [MetaChange] {
         state.apply(.raise(level), at: LogIndex(30))
     }
 
@@ -42,16 +41,16 @@ struct LevelStateTests {
         #expect(announce(&state, 1, new) == [], "the same again")
         #expect(announce(&state, 2, new).count == 1)
         #expect(announce(&state, 3, old).count == 1)
-        #expect(state.nodes(without: .software).map(\.id) == [NodeID(3)])
+        #expect(state.nodes(without: .test).map(\.id) == [NodeID(3)])
         #expect(state.levelOfAll == .base)
         #expect(raise(&state) == [])
         #expect(announce(&state, 3, new).count == 1)
-        #expect(state.levelOfAll == .software)
+        #expect(state.levelOfAll == .test)
         #expect(raise(&state, FeatureLevel(rawValue: 3)) == [], "nobody knows that one")
-        #expect(raise(&state) == [.levelRaised(.software)])
+        #expect(raise(&state) == [.levelRaised(.test)])
         #expect(raise(&state) == [], "it was raised")
         #expect(raise(&state, .base) == [], "it never falls")
-        #expect(state.level == .software)
+        #expect(state.level == .test)
     }
 
     @Test func `who says less than the level is not heard, and who leaves is not waited for`() {
@@ -70,41 +69,19 @@ struct LevelStateTests {
             state.apply(.addNode(other, replacing: NodeID(3)), at: LogIndex(25)).count == 2,
             "another one comes for n3"
         )
-        #expect(raise(&state) == [.levelRaised(.software)], "who never came does not count")
+        #expect(raise(&state) == [.levelRaised(.test)], "who never came does not count")
         #expect(state.node(NodeID(4))?.levels == nil)
     }
 
-    @Test func `a name of a release comes with level 2`() {
-        #expect(MetaCommand.announce(NodeID(1), new, software: nil).level == .base)
-        #expect(MetaCommand.announce(NodeID(1), new, software: "0.2").level == .software)
-        #expect(MetaCommand.raise(.software).level == .base, "whoever is left behind must see it")
+    @Test func `only the test marker needs the test level`() {
+        #expect(MetaCommand.markTestLevel.level == .test)
+        #expect(MetaCommand.raise(.test).level == .base, "an old node must be able to read it")
+    }
+
+    @Test func `an announcement records the node's release`() {
         var state = bound
         _ = announce(&state, 1, new, "0.2")
         #expect(state.node(NodeID(1))?.software == "0.2")
-    }
-
-    @Test func `compression of a topic comes with level 3`() {
-        let plain = TopicConfiguration(name: "orders", replicas: 1)
-        var small = plain
-        small.compression = .zstd
-        #expect(MetaCommand.createTopic(plain, replicas: []).level == .base)
-        #expect(MetaCommand.createTopic(small, replicas: []).level == .compression)
-        let group = GroupID(9)
-        #expect(MetaCommand.updateTopic(group, from: plain, to: plain).level == .base)
-        #expect(MetaCommand.updateTopic(group, from: nil, to: plain).level == .base)
-        #expect(MetaCommand.updateTopic(group, from: plain, to: small).level == .compression)
-        #expect(MetaCommand.updateTopic(group, from: small, to: plain).level == .compression)
-    }
-
-    @Test func `an archived topic comes with level 4`() {
-        let plain = TopicConfiguration(name: "orders", replicas: 1)
-        var archived = plain
-        archived.isArchived = true
-        archived.compression = .zstd
-        let group = GroupID(9)
-        #expect(MetaCommand.createTopic(archived, replicas: []).level == .archive)
-        #expect(MetaCommand.updateTopic(group, from: plain, to: archived).level == .archive)
-        #expect(MetaCommand.updateTopic(group, from: archived, to: plain).level == .archive)
     }
 
     @Test func `a name that is none, and flags of a later version, are refused`() {

@@ -13,7 +13,6 @@ struct ArchiveTests {
         options.seed = seed
         options.topics = [topic]
         options.hasArchive = hasArchive
-        options.release = .newest
         options.limits.archiveWait = .milliseconds(200)
         options.limits.archivePause = .milliseconds(100)
         let lab = NodeLab(options)

@@ -10,12 +10,11 @@ struct RestoreTests {
     /// A topic with ids, subjects, and messages that are gone from front, middle and end.
     private func source(
         seed: UInt64 = 1,
-        release: Release = .new,
         _ change: (inout TopicConfiguration) -> Void = { _ in }
     )
         throws -> NodeLab
     {
-        let lab = NodeLab.news(seed: seed, release: release, change)
+        let lab = NodeLab.news(seed: seed, change)
         lab.fill("news", rounds: 30)
         for number in 0..<30 {
             lab.ask(node: number % 3, "PUBID news id\(number) with an id", "PUB news.eu \(number)")
@@ -146,7 +145,7 @@ struct RestoreTests {
     }
 
     @Test func `until it is whole it takes no publish and no purge, and nothing leaves`() throws {
-        let lab = try source(release: .newest) {
+        let lab = try source {
             $0.retention.maxAge = 3_600_000_000_000
             $0.deleteAfterIdle = 30_000_000_000
         }

@@ -12,7 +12,6 @@ struct EraseTests {
 
     private func lab(
         seed: UInt64 = 1,
-        release: Release = .newest,
         _ change: (inout TopicConfiguration) -> Void = { _ in }
     ) -> NodeLab {
         var topic = TopicConfiguration(name: "news", replicas: 3)
@@ -20,16 +19,8 @@ struct EraseTests {
         var options = NodeLab.Options()
         options.seed = seed
         options.topics = [topic]
-        options.release = release
         let lab = NodeLab(options)
-        #expect(
-            lab.run {
-                lab.isSettled("news")
-                    && (0..<3).allSatisfy {
-                        lab.machines[$0].core?.level == release.levels.max
-                    }
-            }
-        )
+        #expect(lab.run { lab.isSettled("news") })
         return lab
     }
 
@@ -160,17 +151,6 @@ struct EraseTests {
         #expect(lab.ask(node: 1, "PUBID news one again") == ["OK 1 duplicate"])
         #expect(lab.run(within: .seconds(60)) { isDone(lab) })
         #expect(holders(lab) == [])
-    }
-
-    @Test func `below its level nothing is erased, with words`() throws {
-        let lab = lab(release: .new)
-        #expect(lab.publish(node: 0, "news", "text") == 1)
-        guard case .refused(let text)? = erase(lab, 1) else {
-            Issue.record("it was erased")
-            return
-        }
-        #expect(text.contains("Erasing needs feature level 3, but the cluster is at level 2"))
-        #expect(lab.messages("news", 0).count == 1)
     }
 
     @Test func `a backup that is under way is waited for`() throws {

@@ -17,14 +17,12 @@ extension NodeLab {
     /// Three nodes that hold the topic `news`, all well.
     static func news(
         seed: UInt64 = 1,
-        release: Release = .new,
         _ change: (inout TopicConfiguration) -> Void = { _ in }
     ) -> NodeLab {
         var topic = TopicConfiguration(name: "news", replicas: 3)
         change(&topic)
         var options = Options()
         options.seed = seed
-        options.release = release
         options.topics = [topic]
         let lab = NodeLab(options)
         #expect(lab.run { lab.isSettled("news") })

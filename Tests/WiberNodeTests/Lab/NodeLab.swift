@@ -26,7 +26,7 @@ final class NodeLab {
         /// Whether the nodes have an archive.
         var hasArchive = false
         /// What the first nodes run at first.
-        var release = Release.new
+        var release = Release.current
         /// Milliseconds that a job of the log thread takes at most.
         var slowestJob: UInt64 = 3
     }
@@ -152,6 +152,7 @@ final class NodeLab {
             bootID: machine.bootID
         )
         identity.levels = machine.release.levels
+        identity.releaseLevels = machine.release.levels
         identity.software = machine.release.name
         do throws(LogError) {
             let (store, recovery) = try LogStore.open(
@@ -208,6 +209,7 @@ final class NodeLab {
         configuration.memory = options.memory
         configuration.hasArchive = options.hasArchive
         configuration.levels = machines[place].release.levels
+        configuration.releaseLevels = machines[place].release.levels
         configuration.wire = machines[place].release.wire
         return configuration
     }
@@ -439,9 +441,9 @@ struct Release: Equatable {
     var levels: LevelRange
     var wire = WireVersions.supported
 
-    static let old = Release(name: "0.1", levels: LevelRange(.base, .base))
-    static let new = Release(name: "0.2", levels: LevelRange(.base, .software))
-    static let newest = Release(name: "0.3", levels: .supported)
+    static let old = Release(name: "0.1", levels: .supported)
+    static let new = Release(name: "0.2", levels: .testing)
+    static let current = Release(name: "0.2", levels: .supported)
 }
 
 /// A machine of the lab: a disk that stays, and at times a process.
@@ -455,7 +457,7 @@ final class Machine {
     /// What its configuration says that it has.
     var tags: [String] = []
     var forcesBootstrap = false
-    var release = Release.new
+    var release = Release.current
     var disk = MemoryDisk()
     var core: ShardCore?
     /// Grows with each start and end of the process.

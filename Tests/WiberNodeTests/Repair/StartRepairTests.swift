@@ -36,7 +36,6 @@ struct StartRepairTests {
         options.log.segmentSize = 8 << 10
         options.limits.scrubDelay = .seconds(1)
         options.limits.scrubInterval = .seconds(2)
-        options.release = compression == .none ? .old : .newest
         let lab = NodeLab(options)
         #expect(lab.run { lab.isSettled("news") })
         let isTrimmed = (0..<20).contains { _ in

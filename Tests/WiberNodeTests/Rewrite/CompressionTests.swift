@@ -18,7 +18,6 @@ struct CompressionTests {
         var options = NodeLab.Options()
         options.seed = seed
         options.topics = [topic]
-        options.release = .newest
         options.limits.scrubDelay = .seconds(1)
         options.limits.scrubInterval = .seconds(2)
         let lab = NodeLab(options)
@@ -150,25 +149,5 @@ struct CompressionTests {
         lab.cutPower(2)
         lab.start(2)
         expectWhole(lab, log, "\(harm)")
-    }
-
-    @Test func `below level 3 nothing is compressed, and a command that asks for it is refused`()
-        throws
-    {
-        var options = NodeLab.Options()
-        options.release = .new
-        var topic = TopicConfiguration(name: "news", replicas: 3)
-        topic.compression = .zstd
-        options.topics = [topic]
-        let lab = NodeLab(options)
-        #expect(lab.run(within: .seconds(30)) { lab.isSettled("news") })
-        lab.fill("news", rounds: 120)
-        lab.run(for: .seconds(5))
-        #expect(compressed(lab, 0).isEmpty)
-        var changes = TopicChanges()
-        changes.compression = .zstd
-        guard case .refused(let text) = lab.administer(at: 0, .updateTopic(name: "news", changes))
-        else { return #expect(Bool(false), "it is not refused") }
-        #expect(text.contains("feature level 3"), "\(text)")
     }
 }

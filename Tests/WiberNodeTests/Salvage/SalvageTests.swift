@@ -11,7 +11,7 @@ struct SalvageTests {
     private func stopped(
         isCompressed: Bool = false
     ) -> (lab: NodeLab, messages: [NodeLab.Stored]) {
-        let lab = NodeLab.news(release: .newest) { $0.compression = isCompressed ? .zstd : .none }
+        let lab = NodeLab.news { $0.compression = isCompressed ? .zstd : .none }
         lab.fill("news")
         #expect(lab.publish(node: 0, "news", "the last message") != nil)
         lab.run(for: .seconds(isCompressed ? 30 : 1))
@@ -43,7 +43,7 @@ struct SalvageTests {
     }
 
     @Test func `an export restores like a backup, without the deleted messages`() throws {
-        let lab = NodeLab.news(release: .newest)
+        let lab = NodeLab.news()
         lab.fill("news")
         #expect(lab.administer(at: 0, .purge(topic: "news", before: Sequence(400))) == .done)
         #expect(lab.administer(at: 0, .remove(topic: "news", Sequence(500))) == .done)

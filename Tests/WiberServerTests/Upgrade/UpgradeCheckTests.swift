@@ -9,7 +9,7 @@ struct UpgradeCheckTests {
         _ id: String,
         _ state: String = "alive",
         leaving: Bool = false,
-        levels: String = #""feature_level_min":1,"feature_level_max":\#(LevelRange.supported.max)"#,
+        levels: String = #""feature_level_min":1,"feature_level_max":\#(LevelRange.testing.max)"#,
         wire: String = #""wire_version_min":5,"wire_version_max":5"#
     ) -> String {
         #"{"id":"\#(id)","state":"\#(state)","leaving":\#(leaving),"version":"0.1.0",\#(levels),\#(wire)}"#
@@ -32,7 +32,7 @@ struct UpgradeCheckTests {
     }
 
     private func check(_ cluster: String, _ topics: String = "[]") throws -> UpgradeCheck {
-        try UpgradeCheck(cluster: cluster, topics: topics, software: "0.2.0")
+        try UpgradeCheck(cluster: cluster, topics: topics, levels: .testing, software: "0.2.0")
     }
 
     private var three: [String] { ["n1", "n2", "n3"].map { node($0) } }
@@ -43,7 +43,7 @@ struct UpgradeCheckTests {
         #expect(check.isReady)
         #expect(check.summary == "Cluster demo: 3 nodes, feature level 1")
         #expect(check.notes.count == 1)
-        let highest = LevelRange.supported.max
+        let highest = LevelRange.testing.max
         #expect(
             check.notes[0].contains("feature level rises from 1 to \(highest)"),
             "\(check.notes)"
@@ -75,14 +75,14 @@ struct UpgradeCheckTests {
     }
 
     @Test func `a level that this binary does not know is in the way, in both directions`() throws {
-        let level = LevelRange.supported.max.rawValue + 1
+        let level = LevelRange.testing.max.rawValue + 1
         let above = try check(cluster(three, level: #""feature_level":\#(level),"#))
         #expect(above.problems.first?.contains("The level cannot be lowered") == true)
         let report = cluster(three)
         let later = try UpgradeCheck(
             cluster: report,
             topics: "[]",
-            levels: LevelRange(.software, .software)
+            levels: LevelRange(.test, .test)
         )
         #expect(
             later.problems.first?.contains("an intermediate release that supports both") == true
@@ -106,11 +106,6 @@ struct UpgradeCheckTests {
         )
         let odd = #""wire_version_min":9,"wire_version_max":300"#
         #expect(try self.check(cluster([node("n1", wire: odd)])).problems == [])
-    }
-
-    @Test func `a release from before levels needs all nodes to stop`() throws {
-        let check = try check(cluster(three, level: ""))
-        #expect(check.problems.first?.contains("Stop all nodes") == true)
     }
 
     @Test func `something else than a node's answer is refused`() {

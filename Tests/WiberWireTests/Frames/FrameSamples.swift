@@ -13,8 +13,7 @@ enum FrameSamples {
         .readIndexRequest(ReadIndexRequest(request: 17, group: GroupID(3))),
         .readIndexReply(ReadIndexReply(request: 17, group: GroupID(3), index: LogIndex(99))),
         .readIndexReply(ReadIndexReply(request: 17, group: GroupID(3), index: nil)),
-        .createTopic(CreateTopic(request: 18, topic: [1, 2, 3])),
-        .createTopicReply(CreateTopicReply(request: 18, text: "three nodes are needed – né?")),
+        .createTopic([1, 2, 3]),
         .topicReport(report(replicas: 0)), .topicReport(report(replicas: 3)),
         .lostEntriesRequest(
             LostEntriesRequest(
@@ -110,7 +109,7 @@ enum FrameSamples {
             wall: Timestamp(1_795_394_164_000_000_001),
             isDiskStalled: isDiskStalled,
             formation: isDiskStalled ? .committed : .inLog,
-            level: .software,
+            level: .test,
             echo: 999,
             echoAge: 12
         )
@@ -172,7 +171,6 @@ struct Lane {
     private var reader = FrameReader()
     private(set) var frames: [Frame] = []
     var damage: CodecError? { reader.damage }
-    var foreignVersion: UInt8? { reader.foreignVersion }
     var pendingByteCount: Int { reader.pendingByteCount }
 
     init(version: UInt8 = WireVersions.supported.highest) { reader.version = version }

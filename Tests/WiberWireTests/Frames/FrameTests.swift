@@ -102,16 +102,14 @@ struct FrameTests {
         #expect(bytes[5] == WireVersions.greeting)
         var lane = Lane.receiving(bytes)
         #expect(lane.frames == [greeting])
-        #expect(lane.foreignVersion == 6)
+        #expect(lane.damage == .invalid(field: "version", value: 6))
         lane = Lane(version: 6)
         lane.receive(bytes)
         #expect(lane.frames == [greeting, .goodbye])
-        #expect(lane.foreignVersion == nil)
+        #expect(lane.damage == nil)
     }
 
-    @Test func `a refusal of a later version is one, and one for version 4 is as that has it`()
-        throws
-    {
+    @Test func `a refusal with an unknown code is still a refusal`() {
         var reply = HelloReply(
             refusal: .version,
             text: "no",
@@ -120,11 +118,6 @@ struct FrameTests {
             store: UniqueID(high: 3, low: 4),
             incarnation: 5
         )
-        var bytes: [UInt8] = []
-        FrameWriter.writeForVersion4(reply, into: &bytes)
-        #expect(bytes[5] == 4)
-        // Code, text, cluster, node, store, incarnation, nodes: nothing more.
-        #expect(bytes.count == FrameHeader.size + 1 + 6 + 16 + 6 + 16 + 8 + 4)
         var body = Array(FrameSamples.bytes([.helloReply(reply)])[FrameHeader.size...])
         #expect(body[0] == HelloRefusal.version.rawValue)
         body[0] = 77
@@ -151,7 +144,7 @@ struct FrameTests {
         }
         #expect(damage(length: 1 << 24) == .invalid(field: "length", value: 1 << 24))
         #expect(damage(version: 9) == .invalid(field: "version", value: 9))
-        var sample = FrameSamples.bytes([.createTopic(CreateTopic(request: 1, topic: []))])
+        var sample = FrameSamples.bytes([.createTopic([])])
         sample[FrameHeader.size] ^= 1
         #expect(Lane.receiving(sample).damage == .checksumMismatch(field: "frame"))
         sample[6] ^= 1

@@ -37,7 +37,7 @@ struct ExplorationTests {
         let misbehaviour = Misbehaviour.hardStateDurableTooEarly
         let report = Exploration.run(misbehaviour.bounds, misbehaviour: misbehaviour)
         let violation = try #require(report.violation)
-        #expect(violation.promise == "1 votes for 1 and 2 in term 1")
+        #expect(violation.invariant == "1 votes for 1 and 2 in term 1")
         let actions = violation.trace.filter { $0.first?.isNumber ?? false }
         #expect(actions.count == 5)
         #expect(actions.first == "1. 1 times out, asks 2 for a pre-vote")
@@ -52,12 +52,12 @@ extension Misbehaviour {
             return .takeover
         case .previousNotChecked:
             var bounds = ExplorationBounds.takeover
-            bounds.lettersMax = 2
+            bounds.envelopesMax = 2
             return bounds
         case .hardStateDurableTooEarly, .hardStateForgotten, .voteForgotten:
             var bounds = ExplorationBounds.newCluster
             bounds.crashesMax = 1
-            bounds.lettersMax = 3
+            bounds.envelopesMax = 3
             return bounds
         }
     }

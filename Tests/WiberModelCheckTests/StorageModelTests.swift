@@ -32,7 +32,7 @@ struct StorageModelTests {
     @Test func `a repair that is cut short is not forgotten with its hole`() throws {
         let report = StorageModel.run(.repairs, breaking: .holeMarkedUntilSynced)
         let violation = try #require(report.violation)
-        #expect(violation.promise.hasSuffix("which was acknowledged"))
+        #expect(violation.invariant.hasSuffix("which was acknowledged"))
         let actions = violation.trace.filter { $0.first?.isNumber ?? false }
         #expect(actions.contains { $0.hasSuffix("1 repairs its holes from 2") }, "\(violation)")
     }

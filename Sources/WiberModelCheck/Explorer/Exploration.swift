@@ -1,6 +1,12 @@
-/// A bounded, exhaustive walk through everything that can happen to a small cluster of cores.
+/// A bounded, exhaustive search of the states of a small cluster that runs the real Raft code.
 package enum Exploration {
-    /// Explores within bounds, breadth first; the same bounds give the same report.
+    /// Searches breadth first within `bounds`.
+    ///
+    /// The same bounds always give the same report.
+    ///
+    /// - Parameter bounds: The limits of the search.
+    /// - Parameter misbehaviour: A driver bug to inject, which the search is expected to find.
+    /// - Returns: The size of the search, and the first violation if there is one.
     package static func run(
         _ bounds: ExplorationBounds,
         misbehaviour: Misbehaviour? = nil

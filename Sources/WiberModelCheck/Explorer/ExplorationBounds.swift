@@ -1,52 +1,65 @@
-/// How far an exploration of the core goes.
+/// The limits of an exploration of Raft.
+///
+/// Fault counts apply to each path from the initial state.
 package struct ExplorationBounds: Equatable, Sendable {
-    /// The nodes, all of them voters.
+    /// The number of nodes.
+    ///
+    /// All of them are voters.
     package var nodes = 3
-    /// Nobody campaigns in a higher term.
+    /// The highest term in which a node may campaign.
     package var termMax: UInt64 = 2
-    /// The longest log to which something is proposed; a new leader's own entry may go over it.
+    /// The log length at which leaders stop accepting proposals.
+    ///
+    /// A new leader's no-op entry may exceed it.
     package var entriesMax = 3
-    /// The most messages on their way; what is sent beyond that is lost.
-    package var lettersMax = 4
-    /// How often a node ends.
+    /// The maximum number of messages in flight.
+    ///
+    /// Further messages are lost.
+    package var envelopesMax = 4
+    /// The maximum number of crashes.
     package var crashesMax = 1
-    /// How often a message is lost, besides those that simply never arrive.
+    /// The maximum number of explicitly dropped messages.
+    ///
+    /// Any message may also stay undelivered.
     package var dropsMax = 0
-    /// How often a message arrives and stays on its way.
+    /// The maximum number of times that a message is delivered and also stays in flight.
     package var duplicatesMax = 1
-    /// How often an election times out, in all.
+    /// The maximum number of election timeouts, across all nodes.
     package var timeoutsMax = 3
-    /// How often a leader does not find its quorum and steps down.
+    /// The maximum number of times that a leader steps down because it has lost its quorum.
     package var resignationsMax = 1
-    /// How often a leader asks again who did not answer.
+    /// The maximum number of times that a leader resends to followers that have not answered.
     package var retriesMax = 1
-    /// Messages from one node to another arrive in the order in which they were sent, as on a
-    /// connection; otherwise in any order.
+    /// Whether messages between two nodes arrive in the order sent, as on a TCP connection.
     package var isInOrder = false
-    /// Begins when node 1 leads term 1 and its first entry is committed and on every disk.
+    /// Whether the search starts with node 1 as leader of term 1, and its first entry committed and
+    /// on every disk.
     package var isEstablished = false
-    /// Pre-votes are asked for and answered in one go, of one node: they change no promise, and
-    /// take most of the states otherwise.
+    /// Whether a pre-vote request to one node and its response form a single action.
+    ///
+    /// Pre-votes do not affect safety, and would otherwise account for most of the states.
     package var isPreVoteAtOnce = true
-    /// A reference follows each step of each core.
+    /// Whether the reference implementation validates every Raft step.
     package var isFollowed = false
-    /// Every node votes, always.
+    /// Whether the set of voters never changes.
     package var isMembershipFixed = true
-    /// After so many states it is given up.
+    /// The number of distinct states after which the search stops.
     package var statesMax = 1_000_000
 
-    /// The defaults.
+    /// Creates the default bounds.
     package init() {}
 }
 
-/// The explorations that are run; each sees everything within its bounds.
+/// The standard scenarios.
+///
+/// Each is small enough to be searched completely.
 extension ExplorationBounds {
-    /// All of them, by name.
+    /// All scenarios, with the names that `./dev explore` accepts.
     package static var named: [(name: String, bounds: Self)] {
         [("new-cluster", newCluster), ("takeover", takeover), ("disorder", disorder)]
     }
 
-    /// A new cluster elects, twice.
+    /// A new cluster holds two elections.
     package static var newCluster: Self {
         var bounds = quiet
         bounds.entriesMax = 1
@@ -54,7 +67,7 @@ extension ExplorationBounds {
         return bounds
     }
 
-    /// A leader replicates, another takes over, and a node crashes at any moment of that.
+    /// A leader replicates, another node takes over, and one node crashes at any point.
     package static var takeover: Self {
         var bounds = quiet
         bounds.isEstablished = true
@@ -64,14 +77,15 @@ extension ExplorationBounds {
         return bounds
     }
 
-    /// The same without the crash, but messages arrive in any order, one of them twice and one
-    /// never, and the leader may give up.
+    /// Like ``takeover``, but with an unreliable network instead of the crash.
+    ///
+    /// Messages arrive in any order, one is duplicated and one is lost. The leader may step down.
     package static var disorder: Self {
         var bounds = quiet
         bounds.isEstablished = true
         bounds.isInOrder = false
         bounds.entriesMax = 2
-        bounds.lettersMax = 2
+        bounds.envelopesMax = 2
         bounds.timeoutsMax = 1
         bounds.resignationsMax = 1
         bounds.duplicatesMax = 1
@@ -79,7 +93,7 @@ extension ExplorationBounds {
         return bounds
     }
 
-    /// Messages in order, and nothing fails.
+    /// Ordered delivery and no faults.
     private static var quiet: Self {
         var bounds = Self()
         bounds.isInOrder = true

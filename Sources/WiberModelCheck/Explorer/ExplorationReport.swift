@@ -1,17 +1,17 @@
-/// What an exploration saw; how long it took is for the caller to know.
+/// The result of an exploration.
 package struct ExplorationReport: Equatable, Sendable, CustomStringConvertible {
-    /// Different states, the first one included.
+    /// The number of distinct states, including the initial state.
     package var states = 0
-    /// Things that happened, also those that led to a state that was known.
+    /// The number of actions performed, including those that led to a known state.
     package var transitions = 0
-    /// The most things that happened one after the other.
+    /// The length of the longest path searched, in actions.
     package var depth = 0
-    /// Whether everything within the bounds was seen.
+    /// Whether the search visited every state within the bounds.
     package var isComplete = false
-    /// `nil` if all promises held.
+    /// The first violation, or `nil` if all invariants held.
     package var violation: ExplorationViolation?
 
-    /// Two lines at most, and the trace of a violation.
+    /// A line of counts, followed by the violation and its trace if there is one.
     package var description: String {
         let extent = isComplete ? "complete" : "incomplete"
         let counts =
@@ -21,13 +21,13 @@ package struct ExplorationReport: Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// A broken promise and a shortest way to it.
+/// A violated invariant and a shortest path to it.
 package struct ExplorationViolation: Equatable, Sendable, CustomStringConvertible {
-    /// What does not hold.
-    package var promise: String
-    /// What happened, a numbered line each, and what that changed.
+    /// A description of how the invariant was violated.
+    package var invariant: String
+    /// One numbered line for each action, followed by the changes that the action caused.
     package var trace: [String]
 
-    /// The promise, then the trace.
-    package var description: String { ([promise] + trace).joined(separator: "\n") }
+    /// The violated invariant, followed by the trace.
+    package var description: String { ([invariant] + trace).joined(separator: "\n") }
 }

@@ -1,19 +1,21 @@
-/// What a driver can do wrong around a core that is right; an exploration must find each.
+/// A bug in the driver around a correct Raft state machine.
+///
+/// The exploration must detect each one.
 package enum Misbehaviour: CaseIterable, Sendable {
-    /// Says that entries are durable as soon as they wait for the disk.
+    /// Reports entries as durable as soon as they are queued for the disk.
     case logDurableTooEarly
-    /// Says that term and vote are durable as soon as they wait for the disk.
+    /// Reports the term and vote as durable as soon as they are queued for the disk.
     case hardStateDurableTooEarly
-    /// Starts again with term 0 and no vote.
+    /// Restarts with term 0 and no vote.
     case hardStateForgotten
-    /// Starts again with its term, but without its vote.
+    /// Restarts with the term but without the vote.
     case voteForgotten
-    /// Starts again without the last entry on its disk.
+    /// Restarts without the last entry on the disk.
     case lastEntryForgotten
-    /// Lets every candidate's log look up to date.
+    /// Makes every candidate's log appear up to date.
     case upToDateCheckSkipped
-    /// Tells a follower that all that is sent to it is committed.
+    /// Tells a follower that every entry sent to it is committed.
     case commitTooHigh
-    /// Lets an append fit behind whatever the follower has there.
+    /// Makes an append's previous term match the entry that the follower has at that index.
     case previousNotChecked
 }

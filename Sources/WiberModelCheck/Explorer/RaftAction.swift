@@ -1,24 +1,30 @@
-/// Something that happens to a cluster of cores; nodes by their place, letters by their place in
-/// the network.
+/// A transition of a ``RaftWorld``.
+///
+/// Nodes and in-flight messages are identified by their array indexes.
 package enum RaftAction: Equatable, Sendable {
-    /// A message arrives.
-    case deliver(letter: Int)
-    /// A message arrives, and may arrive again.
-    case duplicate(letter: Int)
+    /// A message is delivered.
+    case deliver(envelope: Int)
+    /// A message is delivered and stays in flight, so it may be delivered again.
+    case duplicate(envelope: Int)
     /// A message is lost.
-    case drop(letter: Int)
-    /// The first thing that waits for a node's disk is on it, and the node is told.
+    case drop(envelope: Int)
+    /// A node's oldest queued disk write completes, and the node is notified.
     case write(node: Int)
-    /// A node's election times out; where pre-votes are given at once, the one of `asking`.
+    /// A node's election timeout expires.
+    ///
+    /// With ``ExplorationBounds/isPreVoteAtOnce``, node `asking` answers the pre-vote immediately.
     case timeout(node: Int, asking: Int?)
-    /// A leader does not find its quorum.
+    /// A leader finds that it has lost its quorum.
     case resign(node: Int)
-    /// A leader asks again who did not answer.
+    /// A leader resends to followers that have not answered.
     case retry(node: Int)
-    /// A leader takes an entry.
+    /// A leader accepts a proposal.
     case propose(node: Int)
-    /// A node ends; of what waited for its disk the first so many appends and hard states are on it.
+    /// A node crashes.
+    ///
+    /// Of its queued writes, the first `appends` appends and the first `hardStates` hard states
+    /// reach the disk.
     case crash(node: Int, appends: Int, hardStates: Int)
-    /// A node starts with what its disk has.
+    /// A node restarts from its disk.
     case restart(node: Int)
 }

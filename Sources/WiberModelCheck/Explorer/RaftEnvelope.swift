@@ -1,13 +1,13 @@
 import WiberBase
 import WiberRaft
 
-/// A message on its way, with the entries that travel beside it.
-struct RaftLetter: Equatable, Sendable {
+/// A message in flight, with the entries that it carries.
+struct RaftEnvelope: Equatable, Sendable {
     let from: Int
     let to: Int
     let message: RaftMessage
     let entries: [RaftEntry]
-    /// Equal letters have equal hashes.
+    /// Covers all other fields.
     let hash: StateHash
 
     init(from: Int, to: Int, message: RaftMessage, entries: [RaftEntry] = []) {
@@ -23,15 +23,15 @@ struct RaftLetter: Equatable, Sendable {
         hash = StateHash(encoder.bytes)
     }
 
-    /// Whether both go from the same node to the same.
-    func isOnSameWay(as other: RaftLetter) -> Bool { from == other.from && to == other.to }
+    /// Whether both envelopes have the same sender and the same receiver.
+    func hasSameRoute(as other: RaftEnvelope) -> Bool { from == other.from && to == other.to }
 
-    /// `1→2 vote request term=1 last=0/0`.
+    /// A line for traces, such as `1→2 vote request term=1 last=0/0`.
     var summary: String { "\(from + 1)→\(to + 1) \(message.summary)" }
 }
 
 extension RaftMessage {
-    /// What a trace shows of it.
+    /// The message as it appears in a trace.
     var summary: String {
         switch self {
         case .voteRequest(let request):

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberRaft
 
-/// What was promised so far, as somebody saw who sees all nodes, also before they crashed.
+/// Every election, vote and commit so far, including those of nodes that have since crashed.
 struct RaftHistory {
     struct Vote: Equatable {
         var term: Term
@@ -10,46 +10,46 @@ struct RaftHistory {
     }
     struct Committed: Equatable {
         var entry: RaftEntry
-        /// The term in which the first node knew it.
+        /// The term of the node that first saw the entry committed.
         var by: Term
     }
 
-    /// By term, ascending.
+    /// Sorted by term.
     private(set) var leaders: [(term: Term, node: NodeID)] = []
-    /// By term and voter, ascending.
+    /// Sorted by term, then by voter.
     private(set) var votes: [Vote] = []
-    /// The entry at index 1 first.
+    /// The committed log, starting at index 1.
     private(set) var committed: [Committed] = []
 
-    /// - Returns: what is wrong with it.
+    /// Records an election, and returns a violation or `nil`.
     mutating func elected(_ node: NodeID, in term: Term) -> String? {
         if let other = leaders.first(where: { $0.term == term })?.node {
             return other == node
                 ? "\(node) is elected twice in term \(term)"
                 : "\(other) and \(node) lead term \(term)"
         }
-        let place = leaders.firstIndex { $0.term > term } ?? leaders.count
-        leaders.insert((term, node), at: place)
+        let position = leaders.firstIndex { $0.term > term } ?? leaders.count
+        leaders.insert((term, node), at: position)
         return nil
     }
 
-    /// - Returns: what is wrong with it.
+    /// Records a vote, and returns a violation or `nil`.
     mutating func voted(_ voter: NodeID, for candidate: NodeID, in term: Term) -> String? {
         if let before = votes.first(where: { $0.term == term && $0.voter == voter }) {
             return before.candidate == candidate
                 ? nil : "\(voter) votes for \(before.candidate) and \(candidate) in term \(term)"
         }
-        let place =
+        let position =
             votes.firstIndex { ($0.term, $0.voter) > (term, voter) } ?? votes.count
-        votes.insert(Vote(term: term, voter: voter, candidate: candidate), at: place)
+        votes.insert(Vote(term: term, voter: voter, candidate: candidate), at: position)
         return nil
     }
 
-    /// - Returns: what is wrong with it.
+    /// Records a commit, and returns a violation or `nil`.
     mutating func committed(_ entry: RaftEntry, at index: LogIndex, by term: Term) -> String? {
-        let place = Int(index.rawValue) - 1
-        if place < committed.count {
-            return committed[place].entry == entry ? nil : "two entries are committed at \(index)"
+        let position = Int(index.rawValue) - 1
+        if position < committed.count {
+            return committed[position].entry == entry ? nil : "two entries are committed at \(index)"
         }
         committed.append(Committed(entry: entry, by: term))
         return nil

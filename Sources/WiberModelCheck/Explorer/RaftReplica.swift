@@ -1,16 +1,18 @@
 import WiberBase
 import WiberRaft
 
-/// An entry as the explorer knows it: who made it stands for its bytes.
+/// A log entry in the explorer.
+///
+/// The ID of the leader that created it stands in for the payload.
 struct RaftEntry: Equatable, Sendable {
     var term: Term
     var kind: EntryKind
     var maker: NodeID
 }
 
-/// A core, what its driver keeps in memory, and its disk.
+/// A Raft state machine, the in-memory state of its driver, and its disk.
 struct RaftReplica {
-    /// Something on its way to the disk.
+    /// A queued disk write.
     enum DiskWork: Equatable, Sendable {
         case append(from: LogIndex, [RaftEntry], tag: Term)
         case persist(HardState)
@@ -18,11 +20,13 @@ struct RaftReplica {
 
     let id: NodeID
     let voters: [NodeID]
-    /// `nil` while it is down.
+    /// `nil` while the node is down.
     var raft: Raft?
     var log: [RaftEntry] = []
     var commit = LogIndex.zero
-    /// Oldest first; lost in a crash.
+    /// Queued writes, oldest first.
+    ///
+    /// A crash discards them.
     var queue: [DiskWork] = []
     var diskLog: [RaftEntry] = []
     var diskHardState = HardState()
@@ -32,22 +36,23 @@ struct RaftReplica {
         self.voters = voters
     }
 
-    /// Starts with what the disk has.
+    /// Starts the node from the contents of its disk.
     mutating func start(now: Instant) {
         log = diskLog
         commit = .zero
         var runs: [EntryID] = []
-        for (place, entry) in log.enumerated() where runs.last?.term != entry.term {
-            runs.append(EntryID(index: LogIndex(UInt64(place + 1)), term: entry.term))
+        for (position, entry) in log.enumerated() where runs.last?.term != entry.term {
+            runs.append(EntryID(index: LogIndex(UInt64(position + 1)), term: entry.term))
         }
-        let configurations = log.enumerated().compactMap { place, entry in
+        let configurations = log.enumerated().compactMap { position, entry in
             if case .configuration(let configuration) = entry.kind {
-                return (LogIndex(UInt64(place + 1)), configuration)
+                return (LogIndex(UInt64(position + 1)), configuration)
             }
             return nil
         }
         var options = RaftOptions(seed: 1)
-        // Time only jumps here, and no jump is to end a leadership for its slow disk.
+        // Every action advances time by a large jump, which must not make a leader step down for a
+        // stalled disk.
         options.stallTimeout = Instant.Span(nanoseconds: .max)
         raft = Raft(
             id: id,
@@ -64,7 +69,7 @@ struct RaftReplica {
         )
     }
 
-    /// Changes the disk.
+    /// Applies a write to the disk.
     mutating func write(_ work: DiskWork) {
         switch work {
         case .append(let from, let entries, _):
@@ -79,7 +84,7 @@ struct RaftReplica {
         index.rawValue <= diskLog.count && diskLog[Int(index.rawValue) - 1] == entry
     }
 
-    /// Everything in one line.
+    /// The node's state as one line of a trace.
     var summary: String {
         let disk = "disk \(diskHardState) log=\(Self.terms(diskLog))"
         guard let raft else { return "\(id): down, \(disk)" }
@@ -93,7 +98,7 @@ struct RaftReplica {
 }
 
 extension RaftReplica {
-    /// Writes everything down that decides.
+    /// Encodes all state that affects the node's future behaviour.
     func encode(into encoder: inout StateEncoder) {
         encoder.flag(raft != nil)
         if let raft {
@@ -128,7 +133,7 @@ extension [RaftEntry] {
     }
 }
 
-/// A replica that worlds share until one changes it; a copy of a world costs a few counts.
+/// A copy-on-write replica, so that copying a world only increments a few reference counts.
 struct SharedReplica {
     private final class Box {
         var replica: RaftReplica
@@ -148,7 +153,7 @@ struct SharedReplica {
         }
     }
 
-    /// Reckoned once a change.
+    /// Cached until the replica changes.
     var hash: StateHash {
         if let hash = box.hash { return hash }
         var encoder = StateEncoder()

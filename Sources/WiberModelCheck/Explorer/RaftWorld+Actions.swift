@@ -1,72 +1,73 @@
 import WiberBase
 import WiberRaft
 
-/// What can happen, and how.
+/// Listing and performing actions.
 extension RaftWorld {
     package var actions: [RaftAction] {
         var actions: [RaftAction] = []
-        for place in replicas.indices {
-            guard let raft = replicas[place].value.raft else {
-                actions.append(.restart(node: place))
+        for nodeIndex in replicas.indices {
+            guard let raft = replicas[nodeIndex].value.raft else {
+                actions.append(.restart(node: nodeIndex))
                 continue
             }
-            if !replicas[place].value.queue.isEmpty { actions.append(.write(node: place)) }
+            if !replicas[nodeIndex].value.queue.isEmpty { actions.append(.write(node: nodeIndex)) }
             if raft.role == .leader {
-                listLeadership(place, raft, &actions)
+                listLeadership(nodeIndex, raft, &actions)
             } else {
-                listTimeouts(place, raft, &actions)
+                listTimeouts(nodeIndex, raft, &actions)
             }
-            if spent.crashes < bounds.crashesMax { listCrashes(place, &actions) }
+            if spent.crashes < bounds.crashesMax { listCrashes(nodeIndex, &actions) }
         }
-        for (place, letter) in letters.enumerated()
-        where replicas[letter.to].value.raft != nil && isNext(place) {
-            actions.append(.deliver(letter: place))
-            if spent.duplicates < bounds.duplicatesMax { actions.append(.duplicate(letter: place)) }
+        for (position, envelope) in envelopes.enumerated()
+        where replicas[envelope.to].value.raft != nil && isNext(position) {
+            actions.append(.deliver(envelope: position))
+            if spent.duplicates < bounds.duplicatesMax { actions.append(.duplicate(envelope: position)) }
         }
         if spent.drops < bounds.dropsMax {
-            for place in letters.indices { actions.append(.drop(letter: place)) }
+            for position in envelopes.indices { actions.append(.drop(envelope: position)) }
         }
         return actions
     }
 
-    /// Whether nothing has to arrive before it.
-    private func isNext(_ place: Int) -> Bool {
-        !bounds.isInOrder || place == 0 || !letters[place - 1].isOnSameWay(as: letters[place])
+    /// Whether the ordering rules allow this message to be delivered now.
+    private func isNext(_ position: Int) -> Bool {
+        !bounds.isInOrder || position == 0 || !envelopes[position - 1].hasSameRoute(as: envelopes[position])
     }
 
-    private func listLeadership(_ place: Int, _ raft: Raft, _ actions: inout [RaftAction]) {
-        if spent.resignations < bounds.resignationsMax { actions.append(.resign(node: place)) }
+    private func listLeadership(_ nodeIndex: Int, _ raft: Raft, _ actions: inout [RaftAction]) {
+        if spent.resignations < bounds.resignationsMax { actions.append(.resign(node: nodeIndex)) }
         if spent.retries < bounds.retriesMax, raft.isRetryAwaited {
-            actions.append(.retry(node: place))
+            actions.append(.retry(node: nodeIndex))
         }
-        if replicas[place].value.log.count < bounds.entriesMax, raft.refusal == nil {
-            actions.append(.propose(node: place))
+        if replicas[nodeIndex].value.log.count < bounds.entriesMax, raft.refusal == nil {
+            actions.append(.propose(node: nodeIndex))
         }
     }
 
-    private func listTimeouts(_ place: Int, _ raft: Raft, _ actions: inout [RaftAction]) {
+    private func listTimeouts(_ nodeIndex: Int, _ raft: Raft, _ actions: inout [RaftAction]) {
         guard spent.timeouts < bounds.timeoutsMax, raft.currentTerm.rawValue < bounds.termMax else {
             return
         }
         guard bounds.isPreVoteAtOnce else {
-            return actions.append(.timeout(node: place, asking: nil))
+            return actions.append(.timeout(node: nodeIndex, asking: nil))
         }
-        // New nodes are all alike: let the first that times out be node 1, and ask node 2.
+        // New nodes are symmetric, so fix the first timeout: node 1 asks node 2.
         let isFirst = spent.timeouts == 0 && !bounds.isEstablished
-        for other in replicas.indices where other != place && replicas[other].value.raft != nil {
-            if isFirst, place != 0 || other != 1 { continue }
-            actions.append(.timeout(node: place, asking: other))
+        for other in replicas.indices where other != nodeIndex && replicas[other].value.raft != nil {
+            if isFirst, nodeIndex != 0 || other != 1 { continue }
+            actions.append(.timeout(node: nodeIndex, asking: other))
         }
     }
 
-    /// Log and hard state are different files: any beginning of each may have got there.
-    private func listCrashes(_ place: Int, _ actions: inout [RaftAction]) {
-        let queue = replicas[place].value.queue
+    /// The log and the hard state are separate files, so any prefix of the writes to each may
+    /// survive.
+    private func listCrashes(_ nodeIndex: Int, _ actions: inout [RaftAction]) {
+        let queue = replicas[nodeIndex].value.queue
         let appends = queue.count { $0.isAppend }
         for appendsKept in 0...appends {
             for hardStatesKept in 0...(queue.count - appends) {
                 actions.append(
-                    .crash(node: place, appends: appendsKept, hardStates: hardStatesKept)
+                    .crash(node: nodeIndex, appends: appendsKept, hardStates: hardStatesKept)
                 )
             }
         }
@@ -75,47 +76,47 @@ extension RaftWorld {
     package mutating func perform(_ action: RaftAction) {
         now = now + Self.jump
         switch action {
-        case .deliver(let place): deliver(letters.remove(at: place))
-        case .duplicate(let place):
+        case .deliver(let position): deliver(envelopes.remove(at: position))
+        case .duplicate(let position):
             spent.duplicates += 1
-            deliver(letters[place])
-        case .drop(let place):
+            deliver(envelopes[position])
+        case .drop(let position):
             spent.drops += 1
-            letters.remove(at: place)
-        case .write(let place): write(place)
-        case .timeout(let place, let other):
+            envelopes.remove(at: position)
+        case .write(let nodeIndex): write(nodeIndex)
+        case .timeout(let nodeIndex, let other):
             spent.timeouts += 1
-            timeout(place, asking: other)
-        case .resign(let place):
+            timeout(nodeIndex, asking: other)
+        case .resign(let nodeIndex):
             spent.resignations += 1
-            step(place, .deadline)
-        case .retry(let place):
+            step(nodeIndex, .deadline)
+        case .retry(let nodeIndex):
             spent.retries += 1
-            retry(place)
-        case .propose(let place): propose(place)
-        case .crash(let place, let appends, let hardStates):
+            retry(nodeIndex)
+        case .propose(let nodeIndex): propose(nodeIndex)
+        case .crash(let nodeIndex, let appends, let hardStates):
             spent.crashes += 1
-            crash(place, appends, hardStates)
-        case .restart(let place): restart(place)
+            crash(nodeIndex, appends, hardStates)
+        case .restart(let nodeIndex): restart(nodeIndex)
         }
-        dropDeadLetters()
+        dropStaleResponses()
         check()
     }
 
     package func describe(_ action: RaftAction) -> String {
         switch action {
-        case .deliver(let place): "deliver \(letters[place].summary)"
-        case .duplicate(let place): "deliver and keep \(letters[place].summary)"
-        case .drop(let place): "lose \(letters[place].summary)"
-        case .write(let place): "\(place + 1) finishes a disk write"
-        case .timeout(let place, let other):
-            "\(place + 1) times out" + (other.map { ", asks \($0 + 1) for a pre-vote" } ?? "")
-        case .resign(let place): "\(place + 1) finds no quorum"
-        case .retry(let place): "\(place + 1) retries"
-        case .propose(let place): "\(place + 1) accepts a proposal"
-        case .crash(let place, let appends, let hardStates):
-            "\(place + 1) crashes, \(appends) appends and \(hardStates) hard states reached the disk"
-        case .restart(let place): "\(place + 1) restarts"
+        case .deliver(let position): "deliver \(envelopes[position].summary)"
+        case .duplicate(let position): "deliver and keep \(envelopes[position].summary)"
+        case .drop(let position): "lose \(envelopes[position].summary)"
+        case .write(let nodeIndex): "\(nodeIndex + 1) finishes a disk write"
+        case .timeout(let nodeIndex, let other):
+            "\(nodeIndex + 1) times out" + (other.map { ", asks \($0 + 1) for a pre-vote" } ?? "")
+        case .resign(let nodeIndex): "\(nodeIndex + 1) finds no quorum"
+        case .retry(let nodeIndex): "\(nodeIndex + 1) retries"
+        case .propose(let nodeIndex): "\(nodeIndex + 1) accepts a proposal"
+        case .crash(let nodeIndex, let appends, let hardStates):
+            "\(nodeIndex + 1) crashes, \(appends) appends and \(hardStates) hard states reached the disk"
+        case .restart(let nodeIndex): "\(nodeIndex + 1) restarts"
         }
     }
 }

@@ -1,7 +1,9 @@
 import WiberBase
 import WiberRaft
 
-/// What holds in every state, beside what ``RaftHistory`` notices as it happens (Raft, figure 3).
+/// Invariants of every state (Raft, figure 3).
+///
+/// ``RaftHistory`` checks the invariants of single events.
 extension RaftWorld {
     mutating func check() {
         if bounds.isMembershipFixed { checkCommitted() }
@@ -11,10 +13,10 @@ extension RaftWorld {
         }
     }
 
-    /// Whatever is committed is on the disks of a majority, now and for ever.
+    /// Every committed entry stays on the disks of a majority.
     private mutating func checkCommitted() {
-        for (place, known) in history.committed.enumerated() {
-            let index = LogIndex(UInt64(place + 1))
+        for (position, known) in history.committed.enumerated() {
+            let index = LogIndex(UInt64(position + 1))
             let copies = replicas.count { $0.value.hasDurably(known.entry, at: index) }
             if copies <= replicas.count / 2 {
                 return fail("\(index) is committed, but on \(copies) disks only")
@@ -22,26 +24,26 @@ extension RaftWorld {
         }
     }
 
-    /// A leader has everything that was committed in an earlier term (leader completeness).
+    /// A leader has every entry that was committed in an earlier term (leader completeness).
     private mutating func checkLeaders() {
         for replica in replicas {
             guard let raft = replica.value.raft, raft.role == .leader else { continue }
             let log = replica.value.log
-            for (place, known) in history.committed.enumerated() where known.by < raft.currentTerm {
-                if place >= log.count || log[place] != known.entry {
-                    return fail("leader \(raft.id) of \(raft.currentTerm) lacks \(place + 1)")
+            for (position, known) in history.committed.enumerated() where known.by < raft.currentTerm {
+                if position >= log.count || log[position] != known.entry {
+                    return fail("leader \(raft.id) of \(raft.currentTerm) lacks \(position + 1)")
                 }
             }
         }
     }
 
-    /// Equal index and term mean an equal entry, and so do all before (log matching).
+    /// If two logs have the same term at an index, they are equal up to that index (log matching).
     private mutating func checkMatching(_ one: Int, _ other: Int) {
         let (left, right) = (replicas[one].value.log, replicas[other].value.log)
         var last = min(left.count, right.count)
         while last > 0, left[last - 1].term != right[last - 1].term { last -= 1 }
-        for place in 0..<last where left[place] != right[place] {
-            return fail("\(one + 1) and \(other + 1) agree on \(last) but not on \(place + 1)")
+        for position in 0..<last where left[position] != right[position] {
+            return fail("\(one + 1) and \(other + 1) agree on \(last) but not on \(position + 1)")
         }
     }
 }

@@ -1,55 +1,57 @@
 import WiberBase
 import WiberRaft
 
-/// Messages: any order, any delay, and some never.
+/// The network, which can reorder, delay and lose messages.
 extension RaftWorld {
     mutating func post(
         _ message: RaftMessage,
         _ entries: [RaftEntry],
-        _ place: Int,
+        _ nodeIndex: Int,
         _ node: NodeID
     ) {
-        noteVote(message, place, node)
-        guard let to = self.place(of: node) else { return }
-        let letter = RaftLetter(from: place, to: to, message: message, entries: entries)
-        if bounds.isPreVoteAtOnce, message.isPreVote { return carryAtOnce(letter) }
-        guard let slot = slot(of: letter) else { return }
-        if letters.count < bounds.lettersMax { letters.insert(letter, at: slot) }
+        noteVote(message, nodeIndex, node)
+        guard let to = self.index(of: node) else { return }
+        let envelope = RaftEnvelope(from: nodeIndex, to: to, message: message, entries: entries)
+        if bounds.isPreVoteAtOnce, message.isPreVote { return carryAtOnce(envelope) }
+        guard let insertionIndex = insertionIndex(of: envelope) else { return }
+        if envelopes.count < bounds.envelopesMax { envelopes.insert(envelope, at: insertionIndex) }
     }
 
-    /// Where the letter belongs; `nil` if one like it is on its way.
-    private func slot(of letter: RaftLetter) -> Int? {
-        if letters.contains(where: { $0.hash == letter.hash }) { return nil }
-        for (place, other) in letters.enumerated() {
-            if letter.isOnSameWay(as: other) {
-                if !bounds.isInOrder, letter.hash < other.hash { return place }
-            } else if (letter.from, letter.to) < (other.from, other.to) {
-                return place
+    /// The index at which to insert the envelope, or `nil` if an equal one is already in flight.
+    private func insertionIndex(of envelope: RaftEnvelope) -> Int? {
+        if envelopes.contains(where: { $0.hash == envelope.hash }) { return nil }
+        for (position, other) in envelopes.enumerated() {
+            if envelope.hasSameRoute(as: other) {
+                if !bounds.isInOrder, envelope.hash < other.hash { return position }
+            } else if (envelope.from, envelope.to) < (other.from, other.to) {
+                return position
             }
         }
-        return letters.count
+        return envelopes.count
     }
 
-    /// Takes answers away that nobody waits for any more, and never will.
-    mutating func dropDeadLetters() {
-        letters.removeAll { letter in
-            let receiver = replicas[letter.to].value
-            return letter.message.isAnswer
-                && letter.message.term <= receiver.diskHardState.term
-                && !receiver.awaitsAnswers(in: letter.message.term)
+    /// Removes responses that the receiver would ignore in every future state.
+    mutating func dropStaleResponses() {
+        envelopes.removeAll { envelope in
+            let receiver = replicas[envelope.to].value
+            return envelope.message.isAnswer
+                && envelope.message.term <= receiver.diskHardState.term
+                && !receiver.awaitsAnswers(in: envelope.message.term)
         }
     }
 
-    private mutating func carryAtOnce(_ letter: RaftLetter) {
+    private mutating func carryAtOnce(_ envelope: RaftEnvelope) {
         guard let (candidate, voter) = preVote else { return }
-        let isRequest = letter.from == candidate && letter.to == voter
-        let isAnswer = letter.from == voter && letter.to == candidate
-        if isRequest || isAnswer { preVoteLetters.append(letter) }
+        let isRequest = envelope.from == candidate && envelope.to == voter
+        let isAnswer = envelope.from == voter && envelope.to == candidate
+        if isRequest || isAnswer { preVoteEnvelopes.append(envelope) }
     }
 
-    /// A vote counts from when it is told.
-    private mutating func noteVote(_ message: RaftMessage, _ place: Int, _ node: NodeID) {
-        let id = replicas[place].value.id
+    /// Records a vote in the history.
+    ///
+    /// A vote counts from the moment that it is sent.
+    private mutating func noteVote(_ message: RaftMessage, _ nodeIndex: Int, _ node: NodeID) {
+        let id = replicas[nodeIndex].value.id
         switch message {
         case .voteRequest(let request):
             if !request.isPreVote { fail(history.voted(id, for: id, in: request.term)) }
@@ -61,19 +63,20 @@ extension RaftWorld {
         }
     }
 
-    mutating func deliver(_ letter: RaftLetter) {
-        let from = replicas[letter.from].value.id
+    mutating func deliver(_ envelope: RaftEnvelope) {
+        let from = replicas[envelope.from].value.id
         step(
-            letter.to,
-            .received(bent(letter), from: from),
-            entries: letter.entries,
-            asSent: .received(letter.message, from: from)
+            envelope.to,
+            .received(asReceived(envelope), from: from),
+            entries: envelope.entries,
+            asSent: .received(envelope.message, from: from)
         )
     }
 
-    /// The message as it arrives: as it was sent, unless the driver misbehaves.
-    private func bent(_ letter: RaftLetter) -> RaftMessage {
-        switch (letter.message, misbehaviour) {
+    /// The message as the receiver sees it, which differs from the sent one only if the driver
+    /// misbehaves.
+    private func asReceived(_ envelope: RaftEnvelope) -> RaftMessage {
+        switch (envelope.message, misbehaviour) {
         case (.voteRequest(var request), .upToDateCheckSkipped):
             request.last = EntryID(index: LogIndex(1 << 40), term: Term(1 << 40))
             return .voteRequest(request)
@@ -83,18 +86,18 @@ extension RaftWorld {
             return .append(request)
         case (.append(var request), .previousNotChecked):
             let index = request.previous.index
-            let term = replicas[letter.to].value.raft?.log.term(at: index)
+            let term = replicas[envelope.to].value.raft?.log.term(at: index)
             request.previous.term = min(term ?? request.previous.term, request.term)
             return .append(request)
         case (.voteRequest, _), (.voteResponse, _), (.append, _), (.appendResponse, _),
             (.timeoutNow, _), (.stepDown, _), (.confirm, _), (.confirmed, _):
-            return letter.message
+            return envelope.message
         }
     }
 }
 
 extension RaftReplica {
-    /// Whether it stands for election in that term, or leads it.
+    /// Whether the node is a candidate or the leader in `term`.
     fileprivate func awaitsAnswers(in term: Term) -> Bool {
         guard let raft, raft.currentTerm == term else { return false }
         switch raft.role {
@@ -105,7 +108,9 @@ extension RaftReplica {
 }
 
 extension RaftMessage {
-    /// Whether only the candidate or leader of its very term cares; of a pre-vote nobody knows.
+    /// Whether the message matters only to the candidate or leader of its own term.
+    ///
+    /// A pre-vote response may matter in any term.
     fileprivate var isAnswer: Bool {
         switch self {
         case .voteResponse(let response): !response.isPreVote

@@ -1,12 +1,12 @@
 import WiberBase
 import WiberRaft
 
-/// A cluster of real cores as a value, in which everything that can happen is an action.
+/// A cluster of real Raft state machines, as a value that changes only through actions.
 ///
-/// Time jumps by ten seconds with every action: whoever waits for a deadline has always passed it,
-/// nobody is protected by having heard from a leader, and so clocks need not be part of the state.
+/// Every action advances time by ten seconds. All deadlines have then passed, and no node has heard
+/// from a leader recently. Clocks therefore need not be part of the state.
 package struct RaftWorld: StateSpace {
-    /// What was used up of the bounds.
+    /// The faults used so far, which count against the bounds.
     struct Spent {
         var crashes = 0
         var drops = 0
@@ -22,21 +22,24 @@ package struct RaftWorld: StateSpace {
     let misbehaviour: Misbehaviour?
     var now = Instant.zero + jump
     var replicas: [SharedReplica] = []
-    /// By sender and receiver, then by age or, where any order is possible, by hash.
+    /// The messages in flight, sorted by sender and receiver, then by age, or by hash if delivery
+    /// is unordered.
     ///
-    /// Each once: a message that is sent twice is one that may be duplicated.
-    var letters: [RaftLetter] = []
+    /// There are no duplicates. The action `duplicate` covers a message that is sent twice.
+    var envelopes: [RaftEnvelope] = []
     var history = RaftHistory()
     var spent = Spent()
-    /// Who asks whom for a pre-vote in the action at hand.
+    /// The two nodes of the pre-vote in the current action.
     var preVote: (candidate: Int, voter: Int)?
-    /// Who follows each step, if anybody does; no part of the state.
+    /// The reference implementation that validates each step, if enabled.
+    ///
+    /// It is not part of the state hash.
     var references: ReferenceCluster?
-    /// Pre-votes that are carried before the action ends.
-    var preVoteLetters: [RaftLetter] = []
+    /// Pre-vote messages that are delivered before the current action ends.
+    var preVoteEnvelopes: [RaftEnvelope] = []
     package var violation: String?
 
-    /// A new cluster.
+    /// Creates the initial state for `bounds`.
     package init(bounds: ExplorationBounds, misbehaviour: Misbehaviour? = nil) {
         self.bounds = bounds
         self.misbehaviour = misbehaviour
@@ -50,19 +53,19 @@ package struct RaftWorld: StateSpace {
         if bounds.isEstablished { establish() }
     }
 
-    /// Lets node 1 win an election of which everything arrives.
+    /// Makes node 1 the leader by delivering every message and completing every write.
     private mutating func establish() {
         now = now + Self.jump
         timeout(0, asking: replicas.count > 1 ? 1 : nil)
         var hasWork = true
         while hasWork {
             hasWork = false
-            for place in replicas.indices where !replicas[place].value.queue.isEmpty {
-                write(place)
+            for nodeIndex in replicas.indices where !replicas[nodeIndex].value.queue.isEmpty {
+                write(nodeIndex)
                 hasWork = true
             }
-            if !letters.isEmpty {
-                deliver(letters.removeFirst())
+            if !envelopes.isEmpty {
+                deliver(envelopes.removeFirst())
                 hasWork = true
             }
         }
@@ -77,32 +80,32 @@ package struct RaftWorld: StateSpace {
         encoder.count(spent.timeouts)
         encoder.count(spent.resignations)
         encoder.count(spent.retries)
-        encoder.count(letters.count)
+        encoder.count(envelopes.count)
         var hash = StateHash(encoder.bytes)
         for replica in replicas { hash.combine(replica.hash) }
-        for letter in letters { hash.combine(letter.hash) }
+        for envelope in envelopes { hash.combine(envelope.hash) }
         return hash
     }
 
     package func changes(since before: RaftWorld) -> [String] {
         var lines: [String] = []
-        for (place, replica) in replicas.enumerated()
-        where replica.hash != before.replicas[place].hash {
+        for (nodeIndex, replica) in replicas.enumerated()
+        where replica.hash != before.replicas[nodeIndex].hash {
             lines.append(replica.value.summary)
         }
-        for letter in letters where !before.letters.contains(letter) {
-            lines.append("sent \(letter.summary)")
+        for envelope in envelopes where !before.envelopes.contains(envelope) {
+            lines.append("sent \(envelope.summary)")
         }
         return lines
     }
 
-    mutating func fail(_ promise: String?) {
-        if let promise, violation == nil { violation = promise }
+    mutating func fail(_ invariant: String?) {
+        if let invariant, violation == nil { violation = invariant }
     }
 
-    /// A node by its number.
-    func place(of node: NodeID) -> Int? {
-        let place = Int(clamping: node.rawValue) - 1
-        return replicas.indices.contains(place) ? place : nil
+    /// The index of a node in ``replicas``, or `nil` for an unknown node.
+    func index(of node: NodeID) -> Int? {
+        let index = Int(clamping: node.rawValue) - 1
+        return replicas.indices.contains(index) ? index : nil
     }
 }

@@ -1,10 +1,11 @@
-/// 128 bits that stand for a state: among a million states, two that are not equal share theirs
-/// with a probability of about 10⁻²⁷.
+/// A 128-bit fingerprint of a state.
+///
+/// Among a million states, the probability of a collision is about 10⁻²⁷.
 package struct StateHash: Hashable, Comparable, Sendable {
     private var high: UInt64
     private var low: UInt64
 
-    /// The hash of bytes that describe a state.
+    /// Hashes the encoded form of a state.
     package init(_ bytes: [UInt8]) {
         var first: UInt64 = 0x243f_6a88_85a3_08d3
         var second: UInt64 = 0x1319_8a2e_0370_7344
@@ -24,18 +25,20 @@ package struct StateHash: Hashable, Comparable, Sendable {
         low = Self.finish(second &+ first)
     }
 
-    /// Puts another hash behind this one; the order matters.
+    /// Mixes another hash into this one.
+    ///
+    /// The order of calls matters.
     package mutating func combine(_ other: StateHash) {
         Self.mix(other.high, &high, &low)
         Self.mix(other.low, &low, &high)
     }
 
-    /// Orders by number, so that a set of states has one order.
+    /// Compares numerically, which gives a set of states a canonical order.
     package static func < (left: Self, right: Self) -> Bool {
         (left.high, left.low) < (right.high, right.low)
     }
 
-    /// Half of the bits are random enough for a table.
+    /// Feeds the low 64 bits to `hasher`, which is enough for a hash table.
     package func hash(into hasher: inout Hasher) { hasher.combine(low) }
 
     private static func mix(_ word: UInt64, _ first: inout UInt64, _ second: inout UInt64) {

@@ -1,27 +1,29 @@
-/// Breadth first through a state space, so that the way to a violation is a shortest one.
+/// A breadth-first search of a state space, which finds a shortest path to a violation.
 package struct StateSearch<Space: StateSpace> {
     /// How a state was first reached.
     private struct Step {
-        /// The number of the state before it; the start has none.
+        /// The number of the preceding state.
         var parent: Int
         var action: Space.Action
     }
 
     private let start: Space
     private let statesMax: Int
-    /// By state number, from 1 on; the start is number 0.
+    /// The step that reached state `n` is at index `n - 1`.
+    ///
+    /// The initial state is number 0.
     private var steps: [Step] = []
     private var seen: Set<StateHash>
     private var report = ExplorationReport()
 
-    /// A search from `start` that gives up after `statesMax` different states.
+    /// Creates a search from `start` that stops after `statesMax` distinct states.
     package init(from start: Space, statesMax: Int) {
         self.start = start
         self.statesMax = statesMax
         seen = [start.stateHash]
     }
 
-    /// Searches until a promise is broken, everything was seen, or the limit is reached.
+    /// Searches until an invariant is violated, all states are visited, or the limit is reached.
     package mutating func run() -> ExplorationReport {
         report.states = 1
         var frontier = [(number: 0, space: start)]
@@ -35,7 +37,7 @@ package struct StateSearch<Space: StateSpace> {
         return report
     }
 
-    /// - Returns: whether to go on.
+    /// Visits the successors of a state, and returns whether the search continues.
     private mutating func expand(
         _ number: Int,
         _ space: Space,
@@ -48,7 +50,7 @@ package struct StateSearch<Space: StateSpace> {
             if let violation = successor.violation {
                 steps.append(Step(parent: number, action: action))
                 report.violation = ExplorationViolation(
-                    promise: violation,
+                    invariant: violation,
                     trace: trace(to: steps.count)
                 )
                 return false
@@ -62,7 +64,7 @@ package struct StateSearch<Space: StateSpace> {
         return true
     }
 
-    /// Walks the way to a state once more, and tells it.
+    /// Replays the path to a state, and describes each action.
     private func trace(to last: Int) -> [String] {
         var actions: [Space.Action] = []
         var number = last
@@ -72,8 +74,8 @@ package struct StateSearch<Space: StateSpace> {
         }
         var lines: [String] = []
         var space = start
-        for (place, action) in actions.reversed().enumerated() {
-            lines.append("\(place + 1). \(space.describe(action))")
+        for (position, action) in actions.reversed().enumerated() {
+            lines.append("\(position + 1). \(space.describe(action))")
             let before = space
             space.perform(action)
             for line in space.changes(since: before) { lines.append("     \(line)") }

@@ -1,21 +1,24 @@
-/// A world of which everything that can happen next can be listed: what an explorer walks through.
+/// A system state that can list all of its possible transitions.
 ///
-/// A value: to try two things, copy it.
+/// Conforming types must have value semantics, because the search copies a state to try each
+/// action.
 package protocol StateSpace {
-    /// Something that can happen.
+    /// A transition between states.
     associatedtype Action
 
-    /// Everything that can happen now, in an order that depends on the state only.
+    /// All actions that are possible now, in an order that depends only on the state.
     var actions: [Action] { get }
-    /// Equal for states from which the same can happen, and only for those.
+    /// A hash that is equal for two states exactly if they have the same possible futures.
     var stateHash: StateHash { get }
-    /// The first promise that was broken; `nil` while all hold.
+    /// The first violated invariant, or `nil` while all hold.
     var violation: String? { get }
 
-    /// Lets `action`, one of ``actions``, happen.
+    /// Performs `action`, which must be one of ``actions``.
     mutating func perform(_ action: Action)
-    /// What `action` is, in words, before it happens.
+    /// Describes `action` for a trace.
+    ///
+    /// Call it before the action is performed.
     func describe(_ action: Action) -> String
-    /// The state, a line for each part that has changed.
+    /// Returns one line for each part of the state that differs from `before`.
     func changes(since before: Self) -> [String]
 }

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberRaft
 
-/// Raft's promises, looked at after every event by somebody who sees all nodes (Raft, figure 3).
+/// Checks Raft's safety properties after every event, with a view of all nodes (Raft, figure 3).
 struct HarnessChecks {
     private struct Committed {
         var entry: RaftHarness.Entry
@@ -29,9 +29,9 @@ struct HarnessChecks {
         if violations.count < 20 { violations.append(text) }
     }
 
-    /// After every step of a node: its core and its driver have the same log.
-    mutating func check(_ harness: RaftHarness, _ place: Int) {
-        let node = harness.nodes[place]
+    /// Checks after every step that a node's Raft state agrees with its driver's log and disk.
+    mutating func check(_ harness: RaftHarness, _ nodeIndex: Int) {
+        let node = harness.nodes[nodeIndex]
         guard let raft = node.raft else { return }
         if Int(raft.lastIndex.rawValue) < node.log.count {
             fail("node \(node.id): core ends at \(raft.lastIndex), log at \(node.log.count)")
@@ -41,10 +41,9 @@ struct HarnessChecks {
         }
     }
 
-    /// At most one leader a term, and it has everything committed before (election safety,
-    /// leader completeness).
-    mutating func elected(_ harness: RaftHarness, _ place: Int) {
-        let node = harness.nodes[place]
+    /// Checks election safety and leader completeness for a new leader.
+    mutating func elected(_ harness: RaftHarness, _ nodeIndex: Int) {
+        let node = harness.nodes[nodeIndex]
         guard let raft = node.raft else { return }
         elections += 1
         let term = raft.currentTerm
@@ -68,9 +67,10 @@ struct HarnessChecks {
         votes[term, default: [:]][voter] = candidate
     }
 
-    /// Entries with one index and term are one, and so is all before them (log matching).
-    mutating func appended(_ harness: RaftHarness, _ place: Int, from first: LogIndex) {
-        let node = harness.nodes[place]
+    /// Checks log matching: entries with the same index and term have the same payload and
+    /// predecessor.
+    mutating func appended(_ harness: RaftHarness, _ nodeIndex: Int, from first: LogIndex) {
+        let node = harness.nodes[nodeIndex]
         var index = first
         while let entry = node.entry(index) {
             let origin = Origin(
@@ -84,14 +84,14 @@ struct HarnessChecks {
         }
     }
 
-    /// What is committed stays, is the same everywhere, and is on the disks of a quorum.
+    /// Checks that committed entries are equal on all nodes, and on the disks of a quorum.
     mutating func committed(
         _ harness: RaftHarness,
-        _ place: Int,
+        _ nodeIndex: Int,
         from first: LogIndex,
         through last: LogIndex
     ) {
-        let node = harness.nodes[place]
+        let node = harness.nodes[nodeIndex]
         var index = first
         while index <= last {
             guard let entry = node.entry(index) else {
@@ -124,14 +124,14 @@ struct HarnessChecks {
         if !isOnQuorum { fail("\(index) is committed but not on a quorum of disks") }
     }
 
-    /// Nothing is told that is not on the disk.
+    /// Checks that a message reports only state that is on the sender's disk.
     mutating func sending(
         _ harness: RaftHarness,
         _ message: RaftMessage,
-        from place: Int,
+        from nodeIndex: Int,
         to: NodeID
     ) {
-        let node = harness.nodes[place]
+        let node = harness.nodes[nodeIndex]
         let disk = node.diskHardState
         switch message {
         case .voteResponse(let response):
@@ -162,16 +162,16 @@ struct HarnessChecks {
 
     mutating func readBegan(_ context: UInt64) { readsBegan[context] = committed.count }
 
-    /// A read sees all that was committed when it began.
+    /// Checks that a read sees every entry that was committed when the read began.
     mutating func readReady(_ context: UInt64, _ index: LogIndex) {
         readsDone += 1
         guard let began = readsBegan[context] else { return fail("read \(context) from nowhere") }
         if index.rawValue < began { fail("read \(context) at \(index), committed was \(began)") }
     }
 
-    /// A restart forgets no promise.
-    mutating func restarted(_ harness: RaftHarness, _ place: Int) {
-        let node = harness.nodes[place]
+    /// Checks that a restarted node still has the terms and votes that it has sent.
+    mutating func restarted(_ harness: RaftHarness, _ nodeIndex: Int) {
+        let node = harness.nodes[nodeIndex]
         guard let raft = node.raft else { return }
         for (term, voters) in votes {
             guard let candidate = voters[node.id] else { continue }

@@ -1,47 +1,47 @@
 import WiberBase
 import WiberRaft
 
-/// What goes wrong, and what gets well again.
+/// Fault injection and healing.
 extension RaftHarness {
-    /// Ends a node's process.
+    /// Crashes a node.
     ///
-    /// Of what was on its way to the disk, the first `keeping` got there, or any number.
-    func crash(_ place: Int, keeping: Int? = nil) {
-        guard nodes[place].raft != nil else { return }
-        let queue = nodes[place].diskQueue
+    /// The first `keeping` queued writes reach the disk. The default is a random number of them.
+    func crash(_ nodeIndex: Int, keeping: Int? = nil) {
+        guard nodes[nodeIndex].raft != nil else { return }
+        let queue = nodes[nodeIndex].diskQueue
         let survivors = keeping ?? Int(random.next() % UInt64(queue.count + 1))
-        for work in queue.prefix(survivors) { nodes[place].write(work) }
-        nodes[place].raft = nil
-        nodes[place].diskQueue = []
-        for other in nodes.indices where other != place && !isCut(place, other) {
-            schedule(.laneEnded(at: other, of: place), after: pick(500_000...2_000_000))
-            schedule(.laneRefused(at: other, of: place), after: pick(10_000_000...50_000_000))
+        for work in queue.prefix(survivors) { nodes[nodeIndex].write(work) }
+        nodes[nodeIndex].raft = nil
+        nodes[nodeIndex].diskQueue = []
+        for other in nodes.indices where other != nodeIndex && !isCut(nodeIndex, other) {
+            schedule(.laneEnded(at: other, of: nodeIndex), after: pick(500_000...2_000_000))
+            schedule(.laneRefused(at: other, of: nodeIndex), after: pick(10_000_000...50_000_000))
         }
     }
 
-    func restart(_ place: Int) {
-        guard nodes[place].raft == nil else { return }
-        nodes[place].isDiskStalled = false
-        nodes[place].start(now)
-        checks.restarted(self, place)
-        // Not before everybody has noticed that the last process's connections ended.
-        for other in nodes.indices where other != place {
-            schedule(.reconnect(place, other), after: pick(2_000_000...50_000_000))
+    func restart(_ nodeIndex: Int) {
+        guard nodes[nodeIndex].raft == nil else { return }
+        nodes[nodeIndex].isDiskStalled = false
+        nodes[nodeIndex].start(now)
+        checks.restarted(self, nodeIndex)
+        // Reconnect only after all peers have noticed that the old connections closed.
+        for other in nodes.indices where other != nodeIndex {
+            schedule(.reconnect(nodeIndex, other), after: pick(2_000_000...50_000_000))
         }
     }
 
-    /// Ends a node's process and begins one that is another member, with an empty disk.
-    func renew(_ place: Int, since entry: LogIndex) {
-        crash(place)
-        nodes[place].renew(since: entry)
-        restart(place)
+    /// Restarts a node as a new member with an empty disk.
+    func renew(_ nodeIndex: Int, since entry: LogIndex) {
+        crash(nodeIndex)
+        nodes[nodeIndex].renew(since: entry)
+        restart(nodeIndex)
     }
 
     private func isCut(_ one: Int, _ other: Int) -> Bool {
         blocked.contains([one, other]) || blocked.contains([other, one])
     }
 
-    /// Opens the lanes between two nodes, if they reach each other.
+    /// Opens the peer links between two nodes, if they can reach each other.
     func reconnect(_ one: Int, _ other: Int) {
         guard nodes[one].raft != nil, nodes[other].raft != nil, !isCut(one, other) else { return }
         for (at, of) in [(one, other), (other, one)] {
@@ -53,7 +53,9 @@ extension RaftHarness {
 
     func block(from: Int, to: Int) { blocked.insert([from, to]) }
 
-    /// Lets everything through again; connections that stood still are found dead and replaced.
+    /// Removes all partitions.
+    ///
+    /// The stalled connections are closed and reopened.
     func heal() {
         let pairs = Set(blocked.map { $0.sorted() })
         let cut = pairs.sorted { ($0[0], $0[1]) < ($1[0], $1[1]) }
@@ -65,7 +67,7 @@ extension RaftHarness {
         }
     }
 
-    /// Splits the nodes: only within a part anything gets through.
+    /// Partitions the network, so that messages pass only within each part.
     func partition(_ parts: [[Int]]) {
         heal()
         for (number, part) in parts.enumerated() {
@@ -80,44 +82,45 @@ extension RaftHarness {
         }
     }
 
-    /// Makes everybody forget having heard of anybody, so that this node's election can be won.
-    func loseContact(_ place: Int) {
-        for place in nodes.indices {
-            nodes[place].liveness = Liveness()
-            nodes[place].raft?.forgetContact()
+    /// Clears every node's record of recent contact and expires this node's election timeout, so
+    /// that it can win the election.
+    func loseContact(_ nodeIndex: Int) {
+        for nodeIndex in nodes.indices {
+            nodes[nodeIndex].liveness = Liveness()
+            nodes[nodeIndex].raft?.forgetContact()
         }
-        nodes[place].raft?.expectElection(at: now)
+        nodes[nodeIndex].raft?.expectElection(at: now)
     }
 
-    /// Whoever leads in the highest term.
+    /// The index of the leader with the highest term.
     var leaderIndex: Int? {
         nodes.indices
             .filter { nodes[$0].raft?.role == .leader }
             .max { leadTerm($0) < leadTerm($1) }
     }
 
-    private func leadTerm(_ place: Int) -> Term { nodes[place].raft?.currentTerm ?? .zero }
+    private func leadTerm(_ nodeIndex: Int) -> Term { nodes[nodeIndex].raft?.currentTerm ?? .zero }
 
-    /// Proposes at a leader; `false` if it takes nothing.
+    /// Proposes an entry, and returns `false` if the node refuses it.
     @discardableResult
-    func propose(_ place: Int) -> Bool {
-        guard let raft = nodes[place].raft, raft.refusal == nil else { return false }
+    func propose(_ nodeIndex: Int) -> Bool {
+        guard let raft = nodes[nodeIndex].raft, raft.refusal == nil else { return false }
         payload += 1
         let entry = Entry(term: raft.currentTerm, kind: .normal, payload: payload)
-        nodes[place].log.append(entry)
-        checks.appended(self, place, from: raft.lastIndex.next)
+        nodes[nodeIndex].log.append(entry)
+        checks.appended(self, nodeIndex, from: raft.lastIndex.next)
         let work = HarnessNode.DiskWork.append(
             from: raft.lastIndex.next,
             [entry],
             tag: raft.currentTerm
         )
-        nodes[place].diskQueue.append(work)
-        step(place, .proposed(kind: .normal, bytes: 100))
+        nodes[nodeIndex].diskQueue.append(work)
+        step(nodeIndex, .proposed(kind: .normal, bytes: 100))
         return true
     }
 
-    func read(_ place: Int, _ context: UInt64) {
+    func read(_ nodeIndex: Int, _ context: UInt64) {
         checks.readBegan(context)
-        step(place, .readIndex(context: context))
+        step(nodeIndex, .readIndex(context: context))
     }
 }

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberRaft
 
-/// What traces print.
+/// Trace output.
 extension RaftHarness {
     func show(_ line: @autoclosure () -> String) {
         if lines != nil { lines?.append(line()) }
@@ -43,7 +43,7 @@ extension RaftHarness {
         }
     }
 
-    /// One line a node: role, term, log and what it knows about it.
+    /// Prints one line for each node, with its role, term, leader, commit index and log.
     func showState() {
         for node in nodes {
             guard let raft = node.raft else {

@@ -1,10 +1,11 @@
 import WiberBase
 import WiberRaft
 
-/// A cluster of cores on one clock, with disks and a network that can be made bad; one seed, one
-/// run, always the same.
+/// A cluster of Raft state machines with one clock, and with faulty disks and a faulty network.
+///
+/// The seed determines the entire run.
 final class RaftHarness {
-    /// An entry with what stands for its bytes.
+    /// A log entry with a number that stands in for its payload.
     struct Entry: Equatable {
         var term: Term
         var kind: EntryKind
@@ -15,9 +16,9 @@ final class RaftHarness {
         }
     }
 
-    /// Something that happens later.
+    /// A scheduled event.
     enum Event {
-        case deliver(Letter)
+        case deliver(Envelope)
         case diskDone(node: Int, incarnation: Int)
         case collected(node: Int, incarnation: Int, Collection)
         case laneEnded(at: Int, of: Int)
@@ -26,18 +27,18 @@ final class RaftHarness {
         case beat
     }
 
-    /// A message on its way, with the payloads of its entries.
-    struct Letter {
+    /// A message in flight, with the payloads of its entries.
+    struct Envelope {
         var from: Int
         var to: Int
-        /// The members that the two nodes were.
+        /// The member IDs of the two nodes when the message was sent.
         var sender: NodeID
         var receiver: NodeID
         var message: RaftMessage
         var payloads: [UInt64]
     }
 
-    /// What a core asked to be collected.
+    /// A range of entries that Raft asked the driver to read and send.
     struct Collection {
         var to: NodeID
         var request: AppendRequest
@@ -45,11 +46,11 @@ final class RaftHarness {
         var through: LogIndex
     }
 
-    /// How bad the world is.
+    /// Delays in nanoseconds, and fault rates.
     struct Conditions {
         var latency: ClosedRange<UInt64> = 1_000_000...1_000_000
         var diskTime: ClosedRange<UInt64> = 1_000_000...1_000_000
-        /// In thousandths.
+        /// These four rates are in thousandths.
         var dropped: UInt64 = 0
         var duplicated: UInt64 = 0
         var slowReads: UInt64 = 0
@@ -64,14 +65,15 @@ final class RaftHarness {
     var events: [(at: Instant, number: UInt64, event: Event)] = []
     var eventNumber: UInt64 = 0
     var payload: UInt64 = 0
-    /// From → to, when nothing gets through.
+    /// The `[sender, receiver]` pairs whose messages are dropped.
     var blocked: Set<[Int]> = []
     var checks = HarnessChecks()
-    /// What a trace shows; `nil` when nobody reads it.
+    /// The trace, or `nil` if tracing is off.
     var lines: [String]?
     var showsMessages = true
 
-    /// A cluster whose first `voters` nodes vote; the next `learners` learn.
+    /// Creates a cluster whose first `voters` nodes are voters, and whose next `learners` nodes are
+    /// learners.
     init(count: Int, voters: Int? = nil, learners: Int = 0, seed: UInt64) {
         random = RandomSource(seed: seed)
         let voters = voters ?? count
@@ -79,12 +81,12 @@ final class RaftHarness {
             voters: (1...max(1, voters)).map { NodeID(UInt64($0)) },
             learners: (0..<learners).map { NodeID(UInt64(voters + 1 + $0)) }
         )
-        for place in 0..<count {
-            let id = NodeID(UInt64(place + 1))
+        for nodeIndex in 0..<count {
+            let id = NodeID(UInt64(nodeIndex + 1))
             let initial =
                 configuration.contains(id) ? configuration : Configuration(voters: [])
             nodes.append(HarnessNode(id: id, initial: initial, seed: random.next()))
-            nodes[place].start(now)
+            nodes[nodeIndex].start(now)
         }
         schedule(.beat, after: 0)
     }
@@ -100,12 +102,12 @@ final class RaftHarness {
     func schedule(_ event: Event, after nanoseconds: UInt64) {
         eventNumber += 1
         let at = now + Instant.Span(nanoseconds: nanoseconds)
-        var place = events.count
-        while place > 0, events[place - 1].at <= at { place -= 1 }
-        events.insert((at, eventNumber, event), at: place)
+        var position = events.count
+        while position > 0, events[position - 1].at <= at { position -= 1 }
+        events.insert((at, eventNumber, event), at: position)
     }
 
-    /// Lets everything happen that is due within `milliseconds`.
+    /// Advances the clock, and handles all events and deadlines that become due.
     func run(milliseconds: UInt64) {
         let end = now + .milliseconds(milliseconds)
         while let next = nextMoment(), next <= end {
@@ -132,13 +134,13 @@ final class RaftHarness {
     }
 
     private func fireDeadline() {
-        for place in nodes.indices {
-            guard let raft = nodes[place].raft, raft.nextDeadline <= now else { continue }
+        for nodeIndex in nodes.indices {
+            guard let raft = nodes[nodeIndex].raft, raft.nextDeadline <= now else { continue }
             let deadline = raft.nextDeadline
-            step(place, .deadline)
-            if let after = nodes[place].raft?.nextDeadline, after <= now, after == deadline {
-                checks.fail("node \(place + 1) has a deadline that never passes")
-                nodes[place].raft = nil
+            step(nodeIndex, .deadline)
+            if let after = nodes[nodeIndex].raft?.nextDeadline, after <= now, after == deadline {
+                checks.fail("node \(nodeIndex + 1) has a deadline that never passes")
+                nodes[nodeIndex].raft = nil
             }
             return
         }
@@ -146,7 +148,7 @@ final class RaftHarness {
 
     private func handle(_ event: Event) {
         switch event {
-        case .deliver(let letter): deliver(letter)
+        case .deliver(let envelope): deliver(envelope)
         case .diskDone(let node, let incarnation):
             if nodes[node].incarnation == incarnation { diskDone(node) }
         case .collected(let node, let incarnation, let collection):
@@ -162,9 +164,9 @@ final class RaftHarness {
     }
 }
 
-/// A node: its core, what its driver keeps in memory, and its disk.
+/// A Raft state machine, the in-memory state of its driver, and its disk.
 struct HarnessNode {
-    /// Something on its way to the disk.
+    /// A queued disk write.
     enum DiskWork {
         case append(from: LogIndex, [RaftHarness.Entry], tag: Term)
         case persist(HardState)
@@ -180,14 +182,14 @@ struct HarnessNode {
     var log: [RaftHarness.Entry] = []
     var commit = LogIndex.zero
     var liveness = Liveness()
-    /// What the disk has.
+    /// The contents of the disk.
     var diskLog: [RaftHarness.Entry] = []
     var diskHardState = HardState()
     var diskQueue: [DiskWork] = []
-    /// How many of the queue are being written.
+    /// The number of queued writes that are in progress.
     var diskBusy = 0
     var isDiskStalled = false
-    /// By node: the incarnation that the last connection reached.
+    /// The incarnation of each peer at the last connection, by node index.
     var knownIncarnations: [Int: Int] = [:]
 
     init(id: NodeID, initial: Configuration, seed: UInt64) {
@@ -196,7 +198,7 @@ struct HarnessNode {
         self.seed = seed
     }
 
-    /// Becomes another member, with nothing on its disk, as a node does that left a group.
+    /// Becomes a new member with an empty disk, like a node that rejoins a group.
     mutating func renew(since entry: LogIndex) {
         id = NodeID(id.node, since: entry)
         initial = Configuration(voters: [])
@@ -204,7 +206,7 @@ struct HarnessNode {
         diskHardState = HardState()
     }
 
-    /// Starts with what the disk has.
+    /// Starts the node from the contents of its disk.
     mutating func start(_ now: Instant) {
         incarnation += 1
         log = diskLog
@@ -214,8 +216,8 @@ struct HarnessNode {
         diskBusy = 0
         var runs: [EntryID] = []
         var configurations: [(LogIndex, Configuration)] = []
-        for (place, entry) in log.enumerated() {
-            let index = LogIndex(UInt64(place + 1))
+        for (position, entry) in log.enumerated() {
+            let index = LogIndex(UInt64(position + 1))
             if runs.last?.term != entry.term {
                 runs.append(EntryID(index: index, term: entry.term))
             }
@@ -240,7 +242,7 @@ struct HarnessNode {
         )
     }
 
-    /// The entry at an index, as this node has it in memory.
+    /// The entry at `index` in the in-memory log.
     func entry(_ index: LogIndex) -> RaftHarness.Entry? {
         index > .zero && index.rawValue <= log.count ? log[Int(index.rawValue) - 1] : nil
     }

@@ -1,16 +1,18 @@
 import WiberBase
 import WiberRaft
 
-/// A cluster with faults at random, then a time to heal.
+/// A run of a Raft cluster with random faults, followed by a liveness check after healing.
 package final class RandomRun {
     let harness: RaftHarness
     let seed: UInt64
     private let changesMembers: Bool
     private var context: UInt64 = 0
-    /// How many changes of members were begun.
+    /// The number of membership changes that were started.
     private(set) var changes = 0
 
-    /// A run of `count` nodes; of those whose members change, the first three vote at first.
+    /// Creates a run of `count` nodes.
+    ///
+    /// If `changesMembers` is set, only the first three start as voters.
     package init(count: Int, changesMembers: Bool, seed: UInt64) {
         self.seed = seed
         self.changesMembers = changesMembers
@@ -24,12 +26,12 @@ package final class RandomRun {
         harness.conditions.entriesPerAppend = harness.pick(1...8)
     }
 
-    /// What did not hold.
+    /// The violated properties, at most 20.
     package var violations: [String] { harness.checks.violations }
 
-    /// Lets everything happen.
+    /// Injects faults, heals the cluster, and checks that it converges.
     package func go() {
-        // In a storm, leaders come and go before they have replicated much (Raft, figure 8).
+        // In a stormy run, leaders are replaced before they have replicated much (Raft, figure 8).
         let isStormy = harness.roll(500)
         if isStormy {
             harness.conditions.latency = 200_000...2_000_000
@@ -37,45 +39,45 @@ package final class RandomRun {
         }
         for _ in 0..<Int(harness.pick(20...120)) where harness.checks.violations.isEmpty {
             act()
-            if isStormy, harness.roll(500) { harness.loseContact(anyPlace()) }
+            if isStormy, harness.roll(500) { harness.loseContact(randomNodeIndex()) }
             if changesMembers, harness.roll(250) { changeMembers() }
             harness.run(milliseconds: harness.pick(0...(isStormy ? 60 : 200)))
         }
         recover()
     }
 
-    private func anyPlace() -> Int { Int(harness.pick(0...UInt64(harness.nodes.count - 1))) }
+    private func randomNodeIndex() -> Int { Int(harness.pick(0...UInt64(harness.nodes.count - 1))) }
 
     private func act() {
-        let place = anyPlace()
+        let nodeIndex = randomNodeIndex()
         switch harness.pick(0...19) {
         case 0...6:
-            for place in harness.nodes.indices {
-                for _ in 0...Int(harness.pick(0...5)) { harness.propose(place) }
+            for nodeIndex in harness.nodes.indices {
+                for _ in 0...Int(harness.pick(0...5)) { harness.propose(nodeIndex) }
             }
-        case 7...8: harness.crash(harness.roll(600) ? harness.leaderIndex ?? place : place)
-        case 9...10: harness.restart(place)
+        case 7...8: harness.crash(harness.roll(600) ? harness.leaderIndex ?? nodeIndex : nodeIndex)
+        case 9...10: harness.restart(nodeIndex)
         case 11: harness.partition(split())
-        case 12: harness.block(from: place, to: anyPlace())
+        case 12: harness.block(from: nodeIndex, to: randomNodeIndex())
         case 13...14: harness.heal()
-        case 15: harness.nodes[place].isDiskStalled.toggle()
+        case 15: harness.nodes[nodeIndex].isDiskStalled.toggle()
         case 16:
             guard let leader = harness.leaderIndex else { return }
-            let target = harness.roll(500) ? nil : harness.nodes[place].id
+            let target = harness.roll(500) ? nil : harness.nodes[nodeIndex].id
             harness.step(leader, .transfer(to: target))
         case 17...18:
             context += 1
-            harness.read(harness.roll(800) ? harness.leaderIndex ?? place : place, context)
+            harness.read(harness.roll(800) ? harness.leaderIndex ?? nodeIndex : nodeIndex, context)
         default:
-            let other = anyPlace()
-            guard other != place else { return }
-            harness.step(place, .laneEnded(NodeID(UInt64(other + 1))))
-            harness.schedule(.reconnect(place, other), after: harness.pick(1_000_000...50_000_000))
+            let other = randomNodeIndex()
+            guard other != nodeIndex else { return }
+            harness.step(nodeIndex, .laneEnded(NodeID(UInt64(other + 1))))
+            harness.schedule(.reconnect(nodeIndex, other), after: harness.pick(1_000_000...50_000_000))
         }
-        for place in harness.nodes.indices { harness.startDisk(place) }
+        for nodeIndex in harness.nodes.indices { harness.startDisk(nodeIndex) }
     }
 
-    /// Asks some leader for any configuration.
+    /// Asks the leader to change to a random configuration.
     private func changeMembers() {
         guard let leader = harness.leaderIndex, let raft = harness.nodes[leader].raft else {
             return
@@ -83,13 +85,13 @@ package final class RandomRun {
         var target = Configuration.Target(voters: [])
         var newcomers: [Int] = []
         let known = harness.nodes[leader].log.lastIndex { $0.configuration != nil } ?? -1
-        for place in harness.nodes.indices {
-            var id = harness.nodes[place].id
+        for nodeIndex in harness.nodes.indices {
+            var id = harness.nodes[nodeIndex].id
             let choice = harness.pick(0...3)
             if choice < 3, !raft.configuration.contains(id) {
                 guard !isWanted(id, after: known + 1) else { continue }
                 id = NodeID(id.node, since: LogIndex(UInt64(changes + 1)))
-                newcomers.append(place)
+                newcomers.append(nodeIndex)
             }
             switch choice {
             case 0...1: target.voters.append(id)
@@ -99,15 +101,15 @@ package final class RandomRun {
         }
         if raft.refusal(of: target) == nil {
             changes += 1
-            for place in newcomers { harness.renew(place, since: LogIndex(UInt64(changes))) }
+            for nodeIndex in newcomers { harness.renew(nodeIndex, since: LogIndex(UInt64(changes))) }
         }
         harness.step(leader, .changeConfiguration(target))
     }
 
-    /// Whether some log has a member in a configuration that may still come into force.
+    /// Whether any log names the member in a configuration that may still take effect.
     ///
-    /// A node that left comes back as another member (``NodeID/since``): it would otherwise take for its
-    /// leader who led when it left, and refuse the others its vote as long as that one lives.
+    /// A removed node returns as a new member (``NodeID/since``). Otherwise it would still follow
+    /// its old leader, and refuse to vote for as long as that node is alive.
     private func isWanted(_ id: NodeID, after count: Int) -> Bool {
         harness.nodes.contains { node in
             [node.log, node.diskLog].contains { log in
@@ -118,25 +120,25 @@ package final class RandomRun {
 
     private func split() -> [[Int]] {
         var parts: [[Int]] = [[], []]
-        for place in harness.nodes.indices { parts[harness.roll(400) ? 0 : 1].append(place) }
+        for nodeIndex in harness.nodes.indices { parts[harness.roll(400) ? 0 : 1].append(nodeIndex) }
         return parts
     }
 
-    /// Everything gets well: a leader must come, and every node must catch up with it.
+    /// Heals all faults, and checks that a leader is elected and that every member catches up.
     private func recover() {
         harness.conditions = RaftHarness.Conditions()
         harness.heal()
-        for place in harness.nodes.indices {
-            harness.nodes[place].isDiskStalled = false
-            harness.restart(place)
-            harness.startDisk(place)
+        for nodeIndex in harness.nodes.indices {
+            harness.nodes[nodeIndex].isDiskStalled = false
+            harness.restart(nodeIndex)
+            harness.startDisk(nodeIndex)
         }
         harness.run(milliseconds: 10_000)
         guard let leader = harness.leaderIndex, harness.propose(leader) else {
             return harness.checks.fail("no leader after healing: \(summary)")
         }
         harness.run(milliseconds: 3_000)
-        // A change may have been finished only now, and the leader may have left.
+        // A membership change may have completed just now, and may have removed the leader.
         guard let leader = harness.leaderIndex, let raft = harness.nodes[leader].raft else {
             return harness.checks.fail("no leader after a proposal: \(summary)")
         }

@@ -2,19 +2,19 @@ import WiberBase
 import WiberRaft
 import WiberSim
 
-/// A reference for each core of a ``RaftWorld``.
+/// One ``ReferenceRaft`` for each node of a ``RaftWorld``.
 struct ReferenceCluster: Sendable {
     private var servers: [ReferenceRaft]
     private let mutation: ObservationMutation?
-    /// Nothing is followed any more after the first refusal.
+    /// Set at the first refusal, after which no more steps are validated.
     private var isOver = false
-    /// How many steps were followed.
+    /// The number of validated steps.
     private(set) var steps = 0
-    /// How often an observation was falsified.
+    /// The number of falsified observations.
     private(set) var mutations = 0
-    /// How many leaders were elected.
+    /// The number of elected leaders.
     private(set) var elections = 0
-    /// How often a commit index rose.
+    /// The number of times that a commit index advanced.
     private(set) var commits = 0
 
     init(_ nodes: [NodeID], mutation: ObservationMutation? = nil) {
@@ -23,22 +23,22 @@ struct ReferenceCluster: Sendable {
         self.mutation = mutation
     }
 
-    /// - Returns: what figure 2 does not allow.
+    /// Validates a step, and returns a refusal if it violates figure 2 of the Raft paper.
     mutating func observe(
-        _ place: Int,
+        _ nodeIndex: Int,
         _ input: Input,
         _ effects: [Effect],
         _ raft: Raft
     ) -> RaftRefusal? {
         guard !isOver else { return nil }
-        let server = servers[place]
+        let server = servers[nodeIndex]
         var step = RaftObservation(input: input, effects: effects, after: RaftView(raft))
         steps += 1
         if step.after.role == .leader, server.role != .leader { elections += 1 }
         if step.after.commitIndex > server.commitIndex { commits += 1 }
         if let mutation, mutation.falsify(&step, after: server) { mutations += 1 }
         do throws(RaftRefusal) {
-            try servers[place].observe(step)
+            try servers[nodeIndex].observe(step)
             return nil
         } catch {
             isOver = true
@@ -46,20 +46,20 @@ struct ReferenceCluster: Sendable {
         }
     }
 
-    mutating func started(_ place: Int, _ raft: Raft) -> RaftRefusal? {
+    mutating func started(_ nodeIndex: Int, _ raft: Raft) -> RaftRefusal? {
         do throws(RaftRefusal) {
-            try servers[place].started(RaftView(raft))
+            try servers[nodeIndex].started(RaftView(raft))
             return nil
         } catch {
             return error
         }
     }
 
-    mutating func wrote(_ place: Int, _ work: RaftReplica.DiskWork) {
+    mutating func wrote(_ nodeIndex: Int, _ work: RaftReplica.DiskWork) {
         switch work {
         case .append(let from, let entries, _):
-            servers[place].wrote(entries.map { ($0.term, $0.kind) }, from: from)
-        case .persist(let state): servers[place].wrote(state)
+            servers[nodeIndex].wrote(entries.map { ($0.term, $0.kind) }, from: from)
+        case .persist(let state): servers[nodeIndex].wrote(state)
         }
     }
 }

@@ -2,26 +2,27 @@ import WiberBase
 import WiberRaft
 package import WiberSim
 
-/// A random walk of real cores over a network that loses, repeats and reorders, in which a reference
-/// follows each step of each core; the same seed gives the same walk.
+/// A random walk of a ``RaftWorld`` in which the reference implementation validates every step.
+///
+/// The network loses, duplicates and reorders messages. The seed determines the entire walk.
 package struct ReferenceWalk {
-    /// What a walk saw.
+    /// The result of a walk.
     package struct Report: Equatable, Sendable, CustomStringConvertible {
-        /// Steps of cores that were followed.
+        /// The number of validated Raft steps.
         package var steps = 0
-        /// Leaders that were elected.
+        /// The number of elected leaders.
         package var elections = 0
-        /// How often a commit index rose.
+        /// The number of times that a commit index advanced.
         package var commits = 0
-        /// How often an observation was falsified.
+        /// The number of falsified observations.
         package var mutations = 0
-        /// What was refused; `nil` if nothing was.
+        /// The first violation, or `nil` if there was none.
         package var refusal: String?
 
-        /// Nothing yet.
+        /// Creates an empty report.
         package init() {}
 
-        /// One line.
+        /// The counts and the violation, on one line.
         package var description: String {
             "\(steps) steps, \(elections) elections, \(commits) commits, \(mutations) falsified"
                 + (refusal.map { ": \($0)" } ?? "")
@@ -41,7 +42,7 @@ package struct ReferenceWalk {
         bounds.nodes = nodes
         bounds.termMax = 1 << 40
         bounds.entriesMax = 1 << 40
-        bounds.lettersMax = 12 * nodes
+        bounds.envelopesMax = 12 * nodes
         bounds.crashesMax = .max
         bounds.dropsMax = .max
         bounds.duplicatesMax = .max
@@ -58,7 +59,7 @@ package struct ReferenceWalk {
         random = RandomSource(seed: seed)
     }
 
-    /// Walks until so many things have happened or something is refused.
+    /// Performs `actions` random actions, or stops at the first violation.
     package static func run(
         seed: UInt64,
         nodes: Int,
@@ -84,39 +85,41 @@ package struct ReferenceWalk {
         return report
     }
 
-    /// Something happens: most often something useful.
+    /// Performs one random action.
+    ///
+    /// Actions that make progress are the most likely.
     private mutating func act() {
-        let wish = Wish(random.draw(0...999))
-        let place = random.place(world.replicas.count)
-        switch wish {
-        case .transfer: world.step(place, .transfer(to: nil))
-        case .read: world.step(place, .readIndex(context: random.next()))
-        case .change: changeConfiguration(place)
+        let kind = ActionKind(random.draw(0...999))
+        let nodeIndex = random.place(world.replicas.count)
+        switch kind {
+        case .transfer: world.step(nodeIndex, .transfer(to: nil))
+        case .read: world.step(nodeIndex, .readIndex(context: random.next()))
+        case .change: changeConfiguration(nodeIndex)
         case .deliver, .write, .propose, .timeout, .retry, .lose, .crash, .resign, .restart:
             let actions = world.actions
-            let wanted = actions.filter { wish == Wish($0) }
+            let wanted = actions.filter { kind == ActionKind($0) }
             guard let action = random.pick(wanted) else {
-                guard let letter = random.pick(actions.filter { Wish($0) == .deliver }) else {
+                guard let envelope = random.pick(actions.filter { ActionKind($0) == .deliver }) else {
                     return
                 }
-                return world.perform(letter)
+                return world.perform(envelope)
             }
             world.perform(action)
         }
     }
 
-    private mutating func changeConfiguration(_ place: Int) {
+    private mutating func changeConfiguration(_ nodeIndex: Int) {
         let voters = world.replicas.map(\.value.id).filter { _ in random.chance(perMille: 700) }
         let target = Configuration.Target(voters: voters)
         guard !world.bounds.isMembershipFixed,
-            world.replicas[place].value.raft?.refusal(of: target) == nil
+            world.replicas[nodeIndex].value.raft?.refusal(of: target) == nil
         else { return }
-        world.step(place, .changeConfiguration(target))
+        world.step(nodeIndex, .changeConfiguration(target))
     }
 }
 
-/// What a walk would like to happen next.
-private enum Wish: Equatable {
+/// The kind of action that the walk tries next.
+private enum ActionKind: Equatable {
     case deliver
     case write
     case propose
@@ -130,7 +133,7 @@ private enum Wish: Equatable {
     case read
     case change
 
-    /// By a number below a thousand.
+    /// Maps a random number from 0 to 999 to a kind of action.
     init(_ number: UInt64) {
         switch number {
         case 0..<480: self = .deliver

@@ -1,50 +1,57 @@
-/// An entry as the write-ahead log holds it; one leader a term, so index and term name its bytes.
+/// An entry in the WAL.
+///
+/// Each term has one leader, so the index and term identify the payload.
 struct ModelRecord: Equatable, Sendable {
     var index: Int
     var term: Int
-    /// Whether its bytes can be read; a record without them marks a hole.
+    /// Whether the payload can be read.
+    ///
+    /// An unreadable record marks a hole.
     var isReadable = true
 }
 
-/// What is written and synced together.
+/// Records that are written and synced together.
 struct ModelBatch: Equatable, Sendable {
-    /// Where its bytes are.
-    enum Place: Equatable, Sendable {
-        /// In the page cache, to be written by the next fsync.
+    /// Where the bytes of a batch are.
+    enum Location: Equatable, Sendable {
+        /// Dirty in the page cache.
+        ///
+        /// The next fsync writes it.
         case cache
-        /// In the page cache only, and clean: an fsync has failed.
+        /// Only in the page cache, but marked clean because an fsync failed.
         case cleanCache
-        /// On the disk by chance; nobody was told.
+        /// On the disk without a completed fsync, so it was never acknowledged.
         case disk
         /// On the disk, after an fsync.
         case synced
     }
     enum Damage: Equatable, Sendable {
-        /// The write was cut short.
+        /// The write was interrupted.
         case torn
-        /// The table cannot be read, so that nobody knows what was in it.
+        /// The table of entries is unreadable, so the contents of the batch are unknown.
         case table
     }
 
     var records: [ModelRecord]
-    /// Whether it begins a file with everything that the log holds.
-    var isWholeTail = false
-    var place = Place.cache
+    /// Whether the batch starts a new file with a copy of the entire log.
+    var isFullTail = false
+    var location = Location.cache
     var damage: Damage?
-    /// Whether one of its records has rotted; the mark of a hole is a record that never could be
-    /// read, and no damage.
+    /// Whether bit rot has damaged one of the records.
+    ///
+    /// A record that was written as a hole marker is unreadable too, but does not count as damage.
     var isRotten = false
-    /// Whether a durable point says that it is durable.
+    /// Whether a seal records the batch as durable.
     var isSealed = false
 
-    var isInCache: Bool { place == .cache || place == .cleanCache }
+    var isInCache: Bool { location == .cache || location == .cleanCache }
     var isDamaged: Bool { damage != nil || isRotten }
 }
 
-/// Term and vote.
+/// The hard state: a term and a vote.
 struct ModelVote: Equatable, Sendable {
     var term = 0
-    /// The candidate's number, from 1 on; 0 is nobody.
+    /// The candidate's number, starting at 1, or 0 for no vote.
     var candidate = 0
 
     func isNewer(than other: ModelVote) -> Bool {
@@ -52,13 +59,13 @@ struct ModelVote: Equatable, Sendable {
     }
 }
 
-/// One of the two places for the hard state.
+/// One of the two copies of the hard state.
 struct ModelSlot: Equatable, Sendable {
-    /// `nil` if it cannot be read.
+    /// `nil` if the copy on the disk is unreadable.
     var disk: ModelVote? = ModelVote()
-    /// What the page cache has instead.
+    /// A newer value that is only in the page cache.
     var cache: ModelVote?
-    /// Whether the page is clean, though the disk has something else: an fsync has failed.
+    /// Whether a failed fsync has marked the page clean although the disk has a different value.
     var isClean = false
 
     var content: ModelVote? { cache ?? disk }
@@ -75,43 +82,47 @@ struct ModelSlot: Equatable, Sendable {
     }
 }
 
-/// A replica's disk, and its page cache.
+/// A replica's disk and page cache.
 struct ModelDisk: Equatable, Sendable {
     var wal: [ModelBatch] = []
-    /// What a recycled file still holds, behind what is written to it next.
+    /// Stale batches in a recycled WAL file, located after the newly written ones.
     var recycled: [ModelBatch] = []
     var slots = [ModelSlot(), ModelSlot()]
     var isSuspect = false
     /// Whether the power has failed since the last start.
     var isBootNew = false
 
-    /// What becomes of something that only the page cache had.
+    /// The effect of a power cut on data that was only in the page cache.
     enum Fate: Equatable, Sendable {
         case lost
         case torn
         case kept
     }
 
-    /// Makes everything in the log durable that still can be.
+    /// Syncs all dirty batches.
+    ///
+    /// Batches that a failed fsync marked clean are not written.
     mutating func syncLog(isSealing: Bool) {
-        for place in wal.indices where wal[place].place == .cache {
-            wal[place].place = .synced
-            wal[place].isSealed = isSealing
+        for index in wal.indices where wal[index].location == .cache {
+            wal[index].location = .synced
+            wal[index].isSealed = isSealing
         }
     }
 
-    /// An fsync of the log fails: the pages are clean, the disk has what it had.
+    /// Fails an fsync of the log, which marks the pages clean without writing them.
     mutating func failSync() {
-        for place in wal.indices where wal[place].place == .cache {
-            wal[place].place = .cleanCache
+        for index in wal.indices where wal[index].location == .cache {
+            wal[index].location = .cleanCache
         }
     }
 
-    /// All that a power cut can do: a fate for each batch and then each slot that is in the cache.
+    /// All possible outcomes of a power cut.
+    ///
+    /// Each lists a fate for every cached batch, and then for every cached slot.
     var powerCuts: [[Fate]] {
         var outcomes: [[Fate]] = [[]]
         for batch in wal where batch.isInCache {
-            let fates: [Fate] = batch.place == .cache ? [.torn, .kept] : [.torn]
+            let fates: [Fate] = batch.location == .cache ? [.torn, .kept] : [.torn]
             outcomes = outcomes.flatMap { outcome in fates.map { outcome + [$0] } }
         }
         for slot in slots where slot.cache != nil {
@@ -123,19 +134,19 @@ struct ModelDisk: Equatable, Sendable {
 
     mutating func cutPower(_ fates: [Fate]) {
         var fates = fates[...]
-        for place in wal.indices where wal[place].isInCache {
+        for index in wal.indices where wal[index].isInCache {
             let isKept = fates.popFirst() == .kept
-            wal[place].place = .disk
-            if !isKept { wal[place].damage = .torn }
+            wal[index].location = .disk
+            if !isKept { wal[index].damage = .torn }
         }
-        for place in slots.indices where slots[place].cache != nil {
+        for index in slots.indices where slots[index].cache != nil {
             switch fates.popFirst() {
-            case .kept: slots[place].disk = slots[place].cache
-            case .torn: slots[place].disk = nil
+            case .kept: slots[index].disk = slots[index].cache
+            case .torn: slots[index].disk = nil
             case .lost, nil: break
             }
-            slots[place].cache = nil
-            slots[place].isClean = false
+            slots[index].cache = nil
+            slots[index].isClean = false
         }
         isBootNew = true
     }

@@ -1,6 +1,6 @@
 import WiberRaft
 
-/// Writes small numbers down, so that equal states have equal bytes.
+/// Encodes the model's state canonically, so that equal states have equal bytes.
 struct ModelEncoder {
     private var encoder = StateEncoder()
 
@@ -27,8 +27,8 @@ struct ModelEncoder {
     }
 
     mutating func batch(_ batch: ModelBatch) {
-        let place =
-            switch batch.place {
+        let location =
+            switch batch.location {
             case .cache: 0
             case .cleanCache: 1
             case .disk: 2
@@ -40,8 +40,8 @@ struct ModelEncoder {
             case .torn: 1
             case .table: 2
             }
-        encoder.count(place * 4 + damage)
-        encoder.flag(batch.isWholeTail)
+        encoder.count(location * 4 + damage)
+        encoder.flag(batch.isFullTail)
         encoder.flag(batch.isSealed)
         encoder.flag(batch.isRotten)
         encoder.count(batch.records.count)

@@ -1,15 +1,15 @@
-/// What a start finds on a disk, by the rules or by all but one of them.
+/// The result of recovering a disk at startup, optionally with one storage rule broken.
 struct ModelRecovery {
     /// An entry of the log in memory.
     struct Entry: Equatable, Sendable {
         var term: Int
-        /// Whether its bytes are missing.
+        /// Whether the payload is missing.
         var isHole = false
     }
 
-    /// The log; the entry at index 1 first.
+    /// The recovered log, starting at index 1.
     private(set) var log: [Entry] = []
-    /// Whether there may have been entries of which nothing is known.
+    /// Whether the log may have lost entries whose index and term are unknown.
     private(set) var isSuspect = false
     /// `nil` if neither slot can be read.
     let vote: ModelVote?
@@ -39,13 +39,13 @@ struct ModelRecovery {
         return isFirst ? first : second
     }
 
-    /// A whole tail makes all before it superfluous, once it is there.
+    /// Drops the batches before the last intact or sealed copy of the entire log.
     private static func needed(_ wal: [ModelBatch]) -> [ModelBatch] {
-        let start = wal.lastIndex { $0.isWholeTail && (!$0.isDamaged || $0.isSealed) }
+        let start = wal.lastIndex { $0.isFullTail && (!$0.isDamaged || $0.isSealed) }
         return Array(wal[(start ?? 0)...])
     }
 
-    /// What was cut short is cut off: only at the end, and only above every durable point.
+    /// Discards torn writes: damaged batches at the end of the log that are not sealed.
     private static func cutTail(_ batches: inout [ModelBatch], breaking broken: StorageRule?) {
         if broken == .rotNotCut {
             guard let bad = batches.firstIndex(where: \.isDamaged) else { return }
@@ -54,9 +54,11 @@ struct ModelRecovery {
         while let last = batches.last, last.isDamaged, !last.isSealed { batches.removeLast() }
     }
 
-    /// A record at an index discards what came before it from there on.
+    /// Replays a batch.
     ///
-    /// - Returns: whether what follows may be replayed too.
+    /// A record at index `i` replaces all earlier records from `i` on.
+    ///
+    /// - Returns: Whether later batches may be replayed too.
     private mutating func replay(_ batch: ModelBatch) -> Bool {
         for record in batch.records {
             guard record.index <= log.count + 1 else {

@@ -1,32 +1,37 @@
-/// A replica: its process, if it runs, and its disk.
+/// A replica's process state and disk.
 struct ModelReplica: Equatable, Sendable {
     enum Role: Equatable, Sendable {
-        /// No process.
+        /// The process is not running.
         case down
-        /// Has read its disk, and writes again what has to be.
+        /// The process has read its disk, and is rewriting data that may not be durable.
         case starting
-        /// Found no hard state, and will not start again.
+        /// The process found no valid hard state, and refuses to start.
         case refused
         case follower
-        /// With the votes so far, a bit for each replica.
+        /// `votes` has one bit for each replica that has voted for this one.
         case candidate(votes: Int)
-        /// With what each replica has of its log, as far as it was told, and what a suspect must
-        /// have of it to be one no more.
+        /// `match` is the log length that each replica has acknowledged.
+        ///
+        /// `barrier` is the log length that each replica must reach to stop being suspect.
         case leader(match: [Int], barrier: [Int])
     }
 
     var role = Role.follower
     var disk = ModelDisk()
-    /// Term and vote as the process has them.
+    /// The term and vote in memory.
     var vote = ModelVote()
     var log: [ModelRecovery.Entry] = []
-    /// So much of the log may be acknowledged: synced, or written if that suffices.
+    /// The log length that may be acknowledged.
+    ///
+    /// These entries are synced, or only written if the replica acknowledges early.
     var durable = 0
-    /// The first index that waits until what is being written is synced; 0 if none does.
+    /// The first index that waits for the current write to be synced, or 0 if none waits.
     var waiting = 0
-    /// How many fsyncs the hard state still needs; each but the last two is before any writing.
+    /// The number of fsyncs that the hard state still needs.
+    ///
+    /// Each of the last two follows the write of one slot. A third one comes before any write.
     var slotsToSync = 0
-    /// The slot that is written, or was last.
+    /// The slot that is being written, or was written last.
     var slot = 0
     var isSuspect = false
 
@@ -49,7 +54,7 @@ struct ModelReplica: Equatable, Sendable {
         return false
     }
 
-    var isWriting: Bool { disk.wal.contains { $0.place == .cache } }
+    var isWriting: Bool { disk.wal.contains { $0.location == .cache } }
     var hasHole: Bool { log.contains(where: \.isHole) }
     var lastTerm: Int { log.last?.term ?? 0 }
 
@@ -58,7 +63,7 @@ struct ModelReplica: Equatable, Sendable {
         (lastTerm, log.count) >= (other.lastTerm, other.log.count)
     }
 
-    /// So many entries at the beginning are the same as in `other`.
+    /// The length of the prefix that this log shares with that of `other`.
     func agreement(with other: ModelReplica) -> Int {
         var count = 0
         while count < log.count, count < other.log.count,
@@ -69,7 +74,7 @@ struct ModelReplica: Equatable, Sendable {
         return count
     }
 
-    /// So many entries at the beginning are durable, readable, and the same as in `leader`.
+    /// The length of the prefix that is durable, readable, and equal to the log of `leader`.
     func match(with leader: ModelReplica, stopsAtHole: Bool) -> Int {
         let count = min(durable, agreement(with: leader))
         guard stopsAtHole, let hole = log.firstIndex(where: \.isHole) else { return count }
@@ -78,7 +83,7 @@ struct ModelReplica: Equatable, Sendable {
 
     // MARK: Writing
 
-    /// Records of the log from an index on.
+    /// The WAL records for the entries from `index` on.
     func records(from index: Int) -> [ModelRecord] {
         (index...max(index, log.count)).compactMap { index in
             guard index <= log.count else { return nil }
@@ -87,7 +92,7 @@ struct ModelReplica: Equatable, Sendable {
         }
     }
 
-    /// Appends what the log has from `index` on, now or when the disk is free.
+    /// Writes the entries from `index` on, immediately or after the current write is synced.
     mutating func append(from index: Int, isAcknowledgedEarly: Bool) {
         durable = min(durable, index - 1)
         if isAcknowledgedEarly {
@@ -100,7 +105,7 @@ struct ModelReplica: Equatable, Sendable {
         }
     }
 
-    /// Takes what was written for durable, and writes what has waited for that.
+    /// Marks the written batches as durable, and starts the write that was waiting for them.
     mutating func synced(_ written: [ModelBatch]) {
         for record in written.flatMap(\.records)
         where record.isReadable && record.index <= log.count {
@@ -112,15 +117,15 @@ struct ModelReplica: Equatable, Sendable {
         waiting = 0
     }
 
-    /// Begins to make a term and a vote durable.
-    mutating func promise(_ vote: ModelVote) {
+    /// Starts to persist a term and vote.
+    mutating func persist(_ vote: ModelVote) {
         self.vote = vote
         slot = 0
         slotsToSync = 2
         disk.slots[0].write(vote)
     }
 
-    /// The slot that was written is taken for durable: on to the next.
+    /// Treats the written slot as durable, and writes the next one.
     mutating func slotSynced(skipsSecond: Bool) {
         slotsToSync = skipsSecond ? 0 : slotsToSync - 1
         if slotsToSync == 1 { slot = 1 - slot }
@@ -131,7 +136,7 @@ struct ModelReplica: Equatable, Sendable {
         }
     }
 
-    /// Ends the process.
+    /// Terminates the process, which discards its in-memory state.
     mutating func end() {
         role = .down
         vote = ModelVote()
@@ -174,10 +179,12 @@ extension ModelReplica: CustomStringConvertible {
 }
 
 extension ModelBatch: CustomStringConvertible {
-    /// `[1/1 2/1?]synced`: index and term, a question mark where the bytes cannot be read.
+    /// A form such as `[1/1 2/1?]synced`, with the index and term of each record.
+    ///
+    /// A question mark means that the payload is unreadable.
     var description: String {
         let text = records.map { "\($0.index)/\($0.term)\($0.isReadable ? "" : "?")" }
-        let state = damage.map { "\($0)" } ?? "\(place)"
-        return "\(isWholeTail ? "|" : "")[\(text.joined(separator: " "))]\(state)"
+        let state = damage.map { "\($0)" } ?? "\(location)"
+        return "\(isFullTail ? "|" : "")[\(text.joined(separator: " "))]\(state)"
     }
 }

@@ -1,35 +1,39 @@
-/// Something that happens to three replicas and their disks; all by place.
+/// A transition of a ``StorageWorld``.
+///
+/// Replicas are identified by their array indexes.
 enum StorageAction: Equatable, Sendable {
-    /// A replica stands for election.
+    /// A replica starts an election.
     case campaign(Int)
     /// A replica votes for a candidate.
     case vote(Int, for: Int)
-    /// The slot that was written is synced.
+    /// The fsync of a hard state slot completes.
     case syncSlot(Int)
-    /// A leader takes an entry.
+    /// A leader accepts a proposal.
     case propose(Int)
-    /// A leader sends all that a follower lacks, and learns what it has.
+    /// A leader sends a follower all missing entries, and receives its acknowledgement.
     case replicate(Int, to: Int)
-    /// What was written to the log is synced.
+    /// The fsync of the log completes.
     case syncLog(Int)
-    /// A replica writes its holes again with a peer's entries.
+    /// A replica fills its holes with a peer's entries.
     case repair(Int, from: Int)
-    /// A suspect has caught up.
+    /// A suspect replica has caught up, and clears its mark.
     case clear(Int)
-    /// A process starts, and writes what has to be written first.
+    /// A process starts, recovers its disk, and begins its startup writes.
     case start(Int)
-    /// That is synced, and the process takes part.
+    /// The startup writes are synced, and the replica joins the group.
     case finishStart(Int)
-    /// A process ends; the page cache stays.
+    /// A process crashes.
+    ///
+    /// The page cache survives.
     case crash(Int)
     /// The power fails.
     case cutPower(Int, [ModelDisk.Fate])
     /// An fsync of the log fails.
     case failLog(Int)
-    /// An fsync of the slots fails.
+    /// An fsync of the hard state fails.
     case failSlots(Int)
-    /// A record of a batch rots, or the table if `record` is `nil`.
+    /// Bit rot damages a record of a batch, or the batch's table if `record` is `nil`.
     case rot(Int, batch: Int, record: Int?)
-    /// A slot rots.
+    /// Bit rot damages a hard state slot.
     case rotSlot(Int, slot: Int)
 }

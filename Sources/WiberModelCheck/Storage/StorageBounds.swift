@@ -1,36 +1,47 @@
-/// How far a check of the storage rules goes.
+/// The limits of a check of the storage rules.
+///
+/// Fault counts apply to each path from the initial state.
 package struct StorageBounds: Equatable, Sendable {
-    /// Nobody campaigns in a higher term.
+    /// The highest term in which a replica may campaign.
     package var termMax = 2
-    /// The longest log to which something is proposed; a new leader's own entry may go over it.
+    /// The log length at which leaders stop accepting proposals.
     ///
-    /// If it is 0 there are no entries at all.
+    /// A new leader's first entry may exceed it. With 0, the logs stay empty.
     package var entriesMax = 2
-    /// Begins when replica 1 leads term 1 and so many entries are acknowledged, on 1 and 2.
+    /// The number of entries that are acknowledged in the initial state.
+    ///
+    /// Replica 1 then leads term 1, and replicas 1 and 2 have the entries.
     package var acknowledgedFirst = 1
-    /// How often a process ends and its page cache stays.
+    /// The maximum number of process crashes, which the page cache survives.
     package var crashesMax = 0
-    /// How often the power fails; what was not synced is lost, torn or there, in any combination.
+    /// The maximum number of power cuts.
+    ///
+    /// Each unsynced write is lost, torn or kept, in every combination.
     package var powerCutsMax = 0
-    /// How often something that was synced can be read no more.
+    /// The maximum number of times that synced data becomes unreadable.
     package var rotsMax = 0
-    /// How often an fsync fails: the pages are clean then, and the disk has what it had before.
+    /// The maximum number of failed fsyncs.
+    ///
+    /// A failed fsync marks pages clean without writing them.
     package var failedSyncsMax = 0
-    /// Whether a hard state can be interrupted while it is written, and rot; otherwise it is
-    /// durable at once.
+    /// Whether the hard state is subject to interrupted writes and bit rot.
+    ///
+    /// Otherwise it becomes durable immediately.
     package var hasSlotFaults = false
-    /// Entries are acknowledged once written, and synced at some later time.
+    /// Whether entries are acknowledged when they are written, and synced later.
     package var isInterval = false
-    /// After so many states it is given up.
+    /// The number of distinct states after which the search stops.
     package var statesMax = 4_000_000
 
-    /// The defaults.
+    /// Creates the default bounds.
     package init() {}
 }
 
-/// The checks that are run; each sees everything within its bounds.
+/// The standard scenarios.
+///
+/// Each is small enough to be searched completely.
 extension StorageBounds {
-    /// All of them, by name.
+    /// All scenarios, with the names that `./dev explore` accepts.
     package static var named: [(name: String, bounds: Self)] {
         [
             ("votes", votes), ("failed-votes", failedVotes), ("entries", entries),
@@ -39,7 +50,7 @@ extension StorageBounds {
         ]
     }
 
-    /// Votes, while the power fails and slots rot.
+    /// Elections with a crash, power cuts and bit rot in the hard state.
     package static var votes: Self {
         var bounds = Self()
         bounds.hasSlotFaults = true
@@ -50,7 +61,7 @@ extension StorageBounds {
         return bounds
     }
 
-    /// Votes, while an fsync fails.
+    /// Elections with a failed fsync.
     package static var failedVotes: Self {
         var bounds = votes
         bounds.powerCutsMax = 1
@@ -59,7 +70,7 @@ extension StorageBounds {
         return bounds
     }
 
-    /// Entries, while the power fails and a record rots.
+    /// Replication with a power cut and bit rot in a record.
     package static var entries: Self {
         var bounds = Self()
         bounds.powerCutsMax = 1
@@ -67,7 +78,7 @@ extension StorageBounds {
         return bounds
     }
 
-    /// What became of two entries that were acknowledged, while power fails again during repair.
+    /// Repair of two acknowledged entries, with a second power cut during the repair.
     package static var repairs: Self {
         var bounds = Self()
         bounds.acknowledgedFirst = 2
@@ -76,7 +87,7 @@ extension StorageBounds {
         return bounds
     }
 
-    /// Entries, while a process ends, and then the power fails.
+    /// Replication with a process crash and a power cut.
     package static var caches: Self {
         var bounds = Self()
         bounds.crashesMax = 1
@@ -84,7 +95,7 @@ extension StorageBounds {
         return bounds
     }
 
-    /// Entries, while an fsync fails, and then the power.
+    /// Replication with a failed fsync and a power cut.
     package static var failedSyncs: Self {
         var bounds = Self()
         bounds.failedSyncsMax = 1
@@ -92,7 +103,7 @@ extension StorageBounds {
         return bounds
     }
 
-    /// The relaxation: what was acknowledged may never have been synced.
+    /// Relaxed durability, in which an acknowledged entry may never have been synced.
     package static var interval: Self {
         var bounds = Self()
         bounds.isInterval = true

@@ -1,10 +1,10 @@
-/// What was promised so far, as somebody saw who sees all replicas, also before they crashed.
+/// Every election, vote and commit so far, including those of replicas that have since crashed.
 struct StorageHistory {
-    /// By term; −1 is nobody.
+    /// The leader of each term, or −1 for none.
     private var leaders: [Int] = []
-    /// By term and voter; −1 is nobody.
+    /// The chosen candidate by term and voter, or −1 for none.
     private var votes: [[Int]] = []
-    /// The terms of the acknowledged entries; that at index 1 first.
+    /// The terms of the acknowledged entries, starting at index 1.
     private(set) var committed: [Int] = []
 
     init(termMax: Int) {
@@ -12,16 +12,16 @@ struct StorageHistory {
         votes = Array(repeating: [-1, -1, -1], count: termMax + 1)
     }
 
-    /// - Returns: what is wrong with it.
-    mutating func elected(_ place: Int, in term: Int) -> String? {
+    /// Records an election, and returns a violation or `nil`.
+    mutating func elected(_ replicaIndex: Int, in term: Int) -> String? {
         guard leaders[term] < 0 else {
-            return "\(leaders[term] + 1) and \(place + 1) lead term \(term)"
+            return "\(leaders[term] + 1) and \(replicaIndex + 1) lead term \(term)"
         }
-        leaders[term] = place
+        leaders[term] = replicaIndex
         return nil
     }
 
-    /// - Returns: what is wrong with it.
+    /// Records a vote, and returns a violation or `nil`.
     mutating func voted(_ voter: Int, for candidate: Int, in term: Int) -> String? {
         let before = votes[term][voter]
         guard before < 0 || before == candidate else {
@@ -31,23 +31,23 @@ struct StorageHistory {
         return nil
     }
 
-    /// - Returns: what is wrong with it.
+    /// Records a commit, and returns a violation or `nil`.
     mutating func committed(_ log: [ModelRecovery.Entry], through index: Int) -> String? {
-        for place in 0..<index {
-            if place == committed.count {
-                committed.append(log[place].term)
-            } else if committed[place] != log[place].term {
-                return "two entries are acknowledged at index \(place + 1)"
+        for position in 0..<index {
+            if position == committed.count {
+                committed.append(log[position].term)
+            } else if committed[position] != log[position].term {
+                return "two entries are acknowledged at index \(position + 1)"
             }
         }
         return nil
     }
 
-    /// - Returns: what a leader lacks.
+    /// Describes the first acknowledged entry that a new leader's log lacks, or returns `nil`.
     func lack(of log: [ModelRecovery.Entry]) -> String? {
-        for (place, term) in committed.enumerated() {
-            guard place < log.count, log[place].term == term, !log[place].isHole else {
-                return "lacks entry \(place + 1) of term \(term), which was acknowledged"
+        for (position, term) in committed.enumerated() {
+            guard position < log.count, log[position].term == term, !log[position].isHole else {
+                return "lacks entry \(position + 1) of term \(term), which was acknowledged"
             }
         }
         return nil

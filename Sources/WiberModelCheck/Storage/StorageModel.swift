@@ -1,13 +1,18 @@
-/// A bounded, exhaustive check of the rules by which three replicas keep their promises on disks
-/// that forget, tear and rot.
+/// A bounded, exhaustive check of the storage rules, on three replicas with faulty disks.
 ///
-/// The promises: nothing acknowledged is lost, no vote is forgotten, nobody leads a term that
-/// another leads, and no replica refuses to start unless something has rotted.
+/// It checks four invariants. No acknowledged entry is lost. No vote is forgotten. No term has two
+/// leaders. No replica refuses to start unless its disk is corrupt.
 ///
-/// The disks, the recovery and the repair are those of the storage rules; elections and replication
-/// are Raft's in a simple, abstract form.
+/// The model covers disks, recovery and repair in detail, including lost writes, torn writes and
+/// bit rot. Elections and replication are a simplified form of Raft.
 package enum StorageModel {
-    /// Explores within bounds, breadth first; the same bounds give the same report.
+    /// Searches breadth first within `bounds`.
+    ///
+    /// The same bounds always give the same report.
+    ///
+    /// - Parameter bounds: The limits of the search.
+    /// - Parameter rule: A rule to break, to show which violation it prevents.
+    /// - Returns: The size of the search, and the first violation if there is one.
     package static func run(
         _ bounds: StorageBounds,
         breaking rule: StorageRule? = nil

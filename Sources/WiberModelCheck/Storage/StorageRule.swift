@@ -1,84 +1,96 @@
-/// A rule of storage that can be broken, to see what it is for.
+/// A storage rule that the model can break, to show which violation the rule prevents.
 package enum StorageRule: String, CaseIterable, Sendable {
     // MARK: The write-ahead log
 
-    /// A tail is copied in one batch; broken, its first entry gets one of its own.
+    /// The tail of the log is copied in one batch.
+    ///
+    /// If broken, the first entry gets its own batch.
     case tailInOneBatch
-    /// An old file is used again only once the copy of its tail is durable.
+    /// An old WAL file is reused only after the copy of its tail is durable.
     case oldFileKept
-    /// What a file holds of an earlier generation does not count as later.
+    /// Recovery ignores batches that a recycled file contains from an earlier generation.
     case generationChecked
-    /// At a start, what is in the page cache is written again before it counts.
+    /// At startup, data that may be only in the page cache is rewritten before it is relied on.
     case pageCacheDistrusted
-    /// Nothing is acknowledged before its fsync.
+    /// No entry is acknowledged before its fsync.
     case syncedBeforeAcknowledged
-    /// An fsync that fails ends the process; broken, it is tried again.
+    /// A failed fsync terminates the process.
+    ///
+    /// If broken, the fsync is retried.
     case failedSyncIsFatal
-    /// The durable end is recorded.
+    /// A seal records the durable end of the log.
     case durableEndSealed
-    /// Damage that no interrupted write explains is not cut off as if it were one.
+    /// Recovery truncates only damage that a torn write can explain.
     case rotNotCut
 
     // MARK: Hard state
 
-    /// Of two good slots the newer counts.
+    /// If both slots are valid, the newer one is used.
     ///
-    /// Broken, nothing is lost within the bounds: what only one slot has was not told to anybody.
+    /// Breaking it causes no violation within the bounds, because a vote that is in only one slot
+    /// has not been sent.
     case newerSlotWins
-    /// A vote is told only when both slots have it.
+    /// A vote is sent only after both slots have it.
     case bothSlotsBeforeAnswer
-    /// At a start, the slots are written again before anything is answered; broken, none is.
-    case slotsRewritten
-    /// At a start, both slots are written again even if they are equal.
+    /// At startup, the slots are rewritten before any message is answered.
     ///
-    /// What both seem to hold, one or both may have in the page cache only: after a crash between
-    /// the two fsyncs, or after an fsync that failed.
+    /// If broken, neither is.
+    case slotsRewritten
+    /// At startup, both slots are rewritten even if they are equal.
+    ///
+    /// After a crash between the two fsyncs, or after a failed fsync, the value may be only in the
+    /// page cache.
     case equalSlotsRewritten
-    /// At a start, what was read is synced before the other slot is written.
+    /// At startup, the slot that was read is synced before the other slot is written.
     ///
     /// Otherwise one power cut can tear both.
     case readSlotSynced
-    /// At a start, the slot that was not read is written first; broken, always the same one is.
+    /// At startup, the slot that was not used is written first.
     ///
-    /// The other may be torn: the only good one is not touched before it is whole again.
+    /// If broken, slot 0 always is.
+    ///
+    /// The unused slot may be torn. The only valid slot must not be overwritten until the other one
+    /// is repaired.
     case readSlotWrittenLast
-    /// Without a good slot a replica does not start.
+    /// A replica without a valid slot refuses to start.
     case refusedWithoutSlot
 
     // MARK: Holes
 
-    /// A replica with a hole votes by its true last entry.
+    /// A replica with a hole compares candidates with its real last entry, not the one before the
+    /// hole.
     case holeVotesByTrueLast
-    /// A replica with a hole does not lead.
+    /// A replica with a hole does not become leader.
     case holeDoesNotLead
-    /// A replica's match stops before its hole.
+    /// A replica acknowledges only the entries before its first hole.
     ///
-    /// Broken, nothing is lost within the bounds, in which one copy of an entry stays good: the
-    /// rule keeps a leader from counting on fewer good copies than a majority.
+    /// Breaking it causes no violation within the bounds, which leave one copy of each entry
+    /// intact. The rule prevents a commit with fewer intact copies than a majority.
     case holeEndsMatch
-    /// The copy of a tail says where the holes are.
+    /// A copy of the tail includes the hole markers.
     case holeMarkCopied
     /// A hole stays marked until its repair is synced.
     case holeMarkedUntilSynced
-    /// A repair writes the hole and all after it again, in one batch.
+    /// A repair rewrites the hole and all later entries, in one batch.
     case repairWritesTail
 
-    // MARK: Suspects
+    // MARK: Suspect logs
 
-    /// A suspect gives its vote to no other.
+    /// A suspect replica does not vote.
     case suspectDoesNotVote
-    /// A suspect does not campaign.
+    /// A suspect replica does not campaign.
     case suspectDoesNotCampaign
-    /// A suspect's acknowledgements do not count.
+    /// A suspect replica's acknowledgements do not count.
     ///
-    /// Broken, nothing is lost within the bounds: what it acknowledges it has, and while it does
-    /// not vote its next loss takes it out again.
+    /// Breaking it causes no violation within the bounds. The replica has every entry that it
+    /// acknowledges, and it cannot vote while it is suspect.
     case suspectDoesNotCount
-    /// The mark of a suspect survives a restart.
+    /// The suspect mark survives a restart.
     case suspectMarkDurable
-    /// A suspect is one until it has caught up with the leader of the current term.
+    /// A replica stays suspect until it has caught up with the leader of the current term.
     case suspectUntilCaughtUp
-    /// It has to catch up with all that the leader had when it first heard of the new process;
-    /// broken, with all that the leader's term began with.
+    /// A suspect replica must catch up to the leader's log as it was when the replica restarted.
+    ///
+    /// If broken, it needs only the log as it was at the start of the leader's term.
     case barrierSetAtRestart
 }

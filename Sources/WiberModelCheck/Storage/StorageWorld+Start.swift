@@ -1,23 +1,25 @@
-/// Ends and starts.
+/// Crashes and restarts.
 extension StorageWorld {
-    /// A leader hears of the new process before anything else of it, and forgets what the old one
-    /// had.
-    mutating func end(_ place: Int) {
-        replicas[place].end()
+    /// Terminates a process, and resets its match index on every leader.
+    ///
+    /// A real leader resets it in the handshake, before it receives any other message from the new
+    /// process.
+    mutating func end(_ replicaIndex: Int) {
+        replicas[replicaIndex].end()
         for other in replicas.indices {
             guard case .leader(var match, let barrier) = replicas[other].role else { continue }
-            match[place] = 0
+            match[replicaIndex] = 0
             replicas[other].role = .leader(match: match, barrier: barrier)
         }
     }
 
-    /// Reads the disk, and writes again what has to be.
-    mutating func start(_ place: Int) {
-        var replica = replicas[place]
+    /// Recovers the disk, and starts to rewrite data that may not be durable.
+    mutating func start(_ replicaIndex: Int) {
+        var replica = replicas[replicaIndex]
         let found = ModelRecovery(replica.disk, breaking: broken)
         guard let vote = found.vote ?? (keeps(.refusedWithoutSlot) ? nil : ModelVote()) else {
-            replicas[place].role = .refused
-            if spent.rots == 0 { fail("\(place + 1) refuses to start, but nothing is corrupted") }
+            replicas[replicaIndex].role = .refused
+            if spent.rots == 0 { fail("\(replicaIndex + 1) refuses to start, but nothing is corrupted") }
             return
         }
         replica.role = .starting
@@ -29,10 +31,10 @@ extension StorageWorld {
         replica.disk.isBootNew = false
         if bounds.hasSlotFaults { rewriteSlots(&replica, read: vote) }
         if keeps(.pageCacheDistrusted) { copyTail(&replica) }
-        replicas[place] = replica
+        replicas[replicaIndex] = replica
     }
 
-    /// Begins to write the slots again, after an fsync of what was read.
+    /// Starts to rewrite the slots, after an fsync of the value that was read.
     private func rewriteSlots(_ replica: inout ModelReplica, read vote: ModelVote) {
         let contents = replica.disk.slots.map(\.content)
         let differing = contents.firstIndex { $0 != vote }
@@ -48,7 +50,7 @@ extension StorageWorld {
         }
     }
 
-    /// Writes the whole log to a new file, its holes with it.
+    /// Copies the entire log to a new file, including its hole markers.
     private func copyTail(_ replica: inout ModelReplica) {
         if !keeps(.oldFileKept) { replica.disk.wal = [] }
         var records = replica.records(from: 1)
@@ -60,16 +62,16 @@ extension StorageWorld {
             replica.disk.wal.append(ModelBatch(records: [records.removeFirst()]))
             replica.disk.wal.append(ModelBatch(records: records))
         } else {
-            replica.disk.wal.append(ModelBatch(records: records, isWholeTail: true))
+            replica.disk.wal.append(ModelBatch(records: records, isFullTail: true))
         }
     }
 
-    /// All of that is durable: the old file may be used again, and the process takes part.
-    mutating func finishStart(_ place: Int) {
-        var replica = replicas[place]
+    /// Completes the startup writes, recycles the old WAL file, and makes the replica a follower.
+    mutating func finishStart(_ replicaIndex: Int) {
+        var replica = replicas[replicaIndex]
         if keeps(.pageCacheDistrusted) {
-            let old = replica.disk.wal.filter { $0.place != .cache }
-            replica.disk.wal.removeAll { $0.place != .cache }
+            let old = replica.disk.wal.filter { $0.location != .cache }
+            replica.disk.wal.removeAll { $0.location != .cache }
             if !keeps(.generationChecked) { replica.disk.recycled = old }
             replica.disk.syncLog(isSealing: keeps(.durableEndSealed))
         } else {
@@ -77,10 +79,10 @@ extension StorageWorld {
         }
         replica.durable = replica.log.count
         replica.role = .follower
-        replicas[place] = replica
+        replicas[replicaIndex] = replica
         for other in replicas.indices where keeps(.barrierSetAtRestart) {
             guard case .leader(let match, var barrier) = replicas[other].role else { continue }
-            barrier[place] = replicas[other].log.count
+            barrier[replicaIndex] = replicas[other].log.count
             replicas[other].role = .leader(match: match, barrier: barrier)
         }
     }

@@ -1,10 +1,10 @@
-/// Three replicas with their disks, in which everything that can happen is an action.
+/// Three replicas and their disks, as a value that changes only through actions.
 ///
-/// Messages arrive at once or never: what a late one could do, the same step does later. A replica
-/// that writes what nobody else has seen goes on first, or is stopped while it writes: until then
-/// no other can tell the difference.
+/// Two reductions keep the state space small. Messages arrive immediately or never, because a late
+/// message has the same effect as a later action. A replica with a write that no other replica
+/// knows about acts first, because the others cannot observe the order.
 struct StorageWorld: StateSpace {
-    /// What was used up of the bounds.
+    /// The faults used so far, which count against the bounds.
     struct Spent {
         var crashes = 0
         var powerCuts = 0
@@ -26,7 +26,8 @@ struct StorageWorld: StateSpace {
         establish()
     }
 
-    /// Lets replica 1 lead term 1 by the vote of 2, and acknowledge what both have.
+    /// Elects replica 1 in term 1 with the vote of replica 2, and commits the first entries on
+    /// both.
     private mutating func establish() {
         perform(.campaign(0))
         while replicas[0].slotsToSync > 0 { perform(.syncSlot(0)) }
@@ -41,10 +42,9 @@ struct StorageWorld: StateSpace {
         }
     }
 
-    /// Whether nothing is acknowledged that does not wait for its fsync.
+    /// Whether entries are acknowledged before their fsync.
     var isAcknowledgedEarly: Bool { bounds.isInterval || broken == .syncedBeforeAcknowledged }
 
-    /// Whether a rule is kept.
     func keeps(_ rule: StorageRule) -> Bool { broken != rule }
 
     var stateHash: StateHash {
@@ -57,8 +57,8 @@ struct StorageWorld: StateSpace {
 
     func changes(since before: StorageWorld) -> [String] {
         var lines: [String] = []
-        for (place, replica) in replicas.enumerated() where replica != before.replicas[place] {
-            lines.append("\(place + 1): \(replica)")
+        for (replicaIndex, replica) in replicas.enumerated() where replica != before.replicas[replicaIndex] {
+            lines.append("\(replicaIndex + 1): \(replica)")
         }
         if history.committed != before.history.committed {
             let terms = history.committed.map(String.init).joined(separator: ",")
@@ -67,7 +67,7 @@ struct StorageWorld: StateSpace {
         return lines
     }
 
-    mutating func fail(_ promise: String?) {
-        if let promise, violation == nil { violation = promise }
+    mutating func fail(_ invariant: String?) {
+        if let invariant, violation == nil { violation = invariant }
     }
 }

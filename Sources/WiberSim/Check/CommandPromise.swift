@@ -1,15 +1,15 @@
 import WiberBase
 
-/// What is committed, for good, once people are told that their command is done.
+/// A fact that must be committed before an admin command is reported as successful.
 enum CommandPromise {
-    /// The node was told to leave.
+    /// The node is marked as leaving.
     case leaves(NodeID)
-    /// These messages of a topic have gone.
+    /// These sequences of the topic are deleted.
     case gone(String, [Range<UInt64>])
 }
 
 extension SafetyChecker {
-    /// Somebody was told that a command is done.
+    /// Checks a command that was just reported as successful.
     func told(_ promise: CommandPromise, _ world: World) {
         let broken: String?
         switch promise {

@@ -1,9 +1,9 @@
 import WiberBase
 import WiberNode
 
-/// What was erased is in no file any more.
+/// Checks that no file still contains an erased message.
 extension World {
-    /// Looks through all files of the machines that say that they are done.
+    /// Searches the WAL and segment files of every machine that reports no pending erasure.
     func checkErasures() {
         guard let keys = ledger.topics["keys"], !keys.erased.isEmpty else { return }
         let bodies = keys.erased.sorted().compactMap { sequence in
@@ -26,16 +26,16 @@ extension World {
     }
 }
 
-/// Looks for many patterns at once.
+/// Searches for many byte patterns in one pass.
 struct PatternSearch {
     struct Pattern {
         var number: UInt64
         var bytes: [UInt8]
     }
 
-    /// By their first four bytes.
+    /// The patterns, by their first four bytes.
     private var patterns: [UInt32: [Pattern]] = [:]
-    /// Whether a pattern may begin with two bytes.
+    /// For each pair of bytes, whether any pattern starts with it.
     private var starts = [Bool](repeating: false, count: 1 << 16)
 
     init(_ list: [Pattern]) {
@@ -46,7 +46,7 @@ struct PatternSearch {
         }
     }
 
-    /// Where a pattern of eight bytes or more is, each place after the end of the one before.
+    /// The non-overlapping occurrences of a pattern, which must have at least eight bytes.
     static func places(of pattern: [UInt8], in bytes: [UInt8]) -> [Range<Int>] {
         guard pattern.count >= 8 else { return [] }
         let start = pattern.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
@@ -67,7 +67,7 @@ struct PatternSearch {
         }
     }
 
-    /// The first place where a pattern is.
+    /// The first occurrence of any pattern.
     func first(in bytes: [UInt8]) -> (number: UInt64, offset: Int)? {
         bytes.withUnsafeBytes { raw in
             var offset = 0
@@ -80,7 +80,7 @@ struct PatternSearch {
                 {
                     let found = raw[offset..<offset + pattern.bytes.count]
                     guard found.elementsEqual(pattern.bytes) else { continue }
-                    // Another text may begin with this one.
+                    // Ignore a match that is only the prefix of another message's text.
                     let next = found.endIndex < raw.count ? raw[found.endIndex] : 0
                     let goesOn = next == UInt8(ascii: ".") || (48...57).contains(next)
                     if !goesOn { return (pattern.number, offset) }

@@ -3,9 +3,10 @@ import WiberLog
 import WiberNode
 import WiberRaft
 
-/// After the last fault: the cluster works again, and every replica holds the same.
+/// Checks after the last fault that the cluster works again and that all replicas are equal.
 extension World {
-    /// Whether all sound machines have applied the same of every group, to the end of their logs.
+    /// Whether all healthy machines have applied their entire logs, up to the same index in each
+    /// group.
     var isSettled: Bool {
         if canMove, sound.contains(where: { $0.core?.needlesslyMisplaced != nil }) { return false }
         for (id, group) in checker.groups
@@ -16,7 +17,7 @@ extension World {
             where group.replicas.contains(where: { $0.node == machine.id }) || id == .meta {
                 guard let core = machine.core, let view = view(core, id) else { return false }
                 guard view.leader != nil else { return false }
-                // Who holds a topic has a vote, or a move would be over too early.
+                // A remaining learner means that a topic move has not finished.
                 if canMove, id != .meta, !view.configuration.learners.isEmpty { return false }
                 ends.formUnion([view.applied, view.last.index])
             }
@@ -26,7 +27,8 @@ extension World {
             && sound.allSatisfy { $0.core?.erasures ?? 0 == 0 }
     }
 
-    /// Whether the topic `keys` has deleted all that its limits and times to live ask for.
+    /// Whether the topic `keys` has deleted every message that its limits, TTLs and rollups
+    /// require.
     private var areLimitsKept: Bool {
         guard let place = leader(of: "keys"), let core = machines[place].core else { return true }
         let floor = core.keepFrom("keys")
@@ -44,7 +46,7 @@ extension World {
         return nil
     }
 
-    /// Reads every log from every disk, and compares it with what was committed
+    /// Reads every log from every disk, and compares it with the committed entries
     /// (docs/invariants.md, "Acknowledged messages", "Identical replicas").
     func checkLogs() {
         for machine in machines {
@@ -95,7 +97,8 @@ extension World {
         }
     }
 
-    /// A chunk's checksum says nothing of the bodies: these are compared with what was published.
+    /// Compares the bodies with the published messages, because a chunk's checksum does not cover
+    /// them.
     private func checkMessages(of chunk: Chunk, _ view: GroupView, _ machine: Machine) {
         guard chunk.header.kind == .messages else { return }
         checkErased(of: chunk, view, machine)
@@ -110,7 +113,7 @@ extension World {
         }
     }
 
-    /// Whose bodies are erased have left the topic.
+    /// Checks that every message with an erased body has been deleted from the topic.
     private func checkErased(of chunk: Chunk, _ view: GroupView, _ machine: Machine) {
         guard chunk.header.erasedCount > 0 else { return }
         var missing = chunk.header.baseSequence.rawValue
@@ -132,7 +135,7 @@ extension World {
 
     private func checkFirstSequences() {
         for topic in settings.topics {
-            // With too few nodes for a move, who is to hold the topic may still be catching up.
+            // With too few nodes to complete a move, a new replica may still be catching up.
             let voters = checker.id(named: topic).flatMap { checker.groups[$0]?.replicas } ?? []
             let holders = sound.filter { machine in
                 canMove || voters.contains { $0.node == machine.id }
@@ -146,7 +149,7 @@ extension World {
         }
     }
 
-    /// What has applied the same has the same statistics.
+    /// Checks that replicas with the same applied index report the same statistics.
     private func checkStatistics() {
         var known: [GroupID: [LogIndex: GroupView]] = [:]
         for core in sound.compactMap(\.core) {
@@ -164,7 +167,7 @@ extension World {
         }
     }
 
-    /// Every replica knows the same messages to be gone.
+    /// Checks that every replica treats the same messages as deleted.
     private func checkRemovals() {
         guard let keys = ledger.topics["keys"], keys.first <= keys.last else { return }
         for machine in sound where machine.core?.view(of: "keys") != nil {
@@ -180,7 +183,7 @@ extension World {
         }
     }
 
-    /// Whether every client has got all its replies, and every message of what it follows.
+    /// Whether every client has received all replies, and all messages of its subscriptions.
     var areClientsServed: Bool {
         for client in clients where client.link != nil {
             let isAnswered = client.pending.isEmpty || client.hasOnlyUnknownOutcomes(self)
@@ -190,13 +193,14 @@ extension World {
         return true
     }
 
-    /// Whether a client's next reply is about a topic that is not made before there are nodes for it.
+    /// Whether the client's next reply waits for a topic that cannot be created until more nodes
+    /// are available.
     private func waitsForPlace(_ client: SimClient) -> Bool {
         guard case .publish(let publish) = client.pending.first else { return false }
         return machines.contains { $0.core?.waitsForPlace(publish.topic) ?? false }
     }
 
-    /// Whether a subscription has had all that is there.
+    /// Whether a subscription has received every message in its topic.
     func isServed(_ subscription: SimClient.Subscription) -> Bool {
         let last = ledger.topics[subscription.topic]?.last ?? 0
         guard let next = subscription.next else { return true }

@@ -2,14 +2,15 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// Leaders that nobody hears must not go on (docs/invariants.md, "Heartbeats").
+/// Checks that a leader without contact to a quorum steps down (docs/invariants.md, "Heartbeats").
 extension World {
-    /// A leader has heard from a quorum within this time, in nanoseconds: several times of what a
-    /// leader waits.
+    /// A leader must have heard from a quorum within this time, in nanoseconds.
+    ///
+    /// It is several times the leader's own timeout.
     private static let silenceMax: UInt64 = 3_000_000_000
     private static let watchInterval: UInt64 = 200_000_000
 
-    /// Looks at all leaders, again and again.
+    /// Checks all leaders, and schedules the next check.
     func watchLeaders() {
         for machine in machines {
             guard let core = machine.core, !machine.isPaused,
@@ -18,7 +19,8 @@ extension World {
             for slot in 0..<core.groupCount {
                 guard let view = core.view(slot), view.role == .leader,
                     let elected = checker.groups[view.id]?.elections[view.term],
-                    // Votes may be as old as a disk was slow.
+                    // Skip a new leader, because a slow disk may have delayed its votes for any
+                    // length of time.
                     time(machine.place).now.since(elected.now).nanoseconds > Self.silenceMax
                 else { continue }
                 watch(view, machine)

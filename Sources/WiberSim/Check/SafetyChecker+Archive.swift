@@ -2,12 +2,15 @@ import WiberBackup
 import WiberBase
 import WiberTopic
 
-/// What limits let go is in the archive when that is committed, as it was committed, and nothing else is.
+/// Checks that an expired message is in the archive, unchanged, when its expiry is committed.
+///
+/// Deleted messages must not be archived.
 extension SafetyChecker {
-    /// Whether `short` has lost its messages from `start` up to `end` rightly.
+    /// Checks the archive for the messages `start..<end` of the topic `short`, which have just
+    /// expired.
     func checkArchive(_ view: GroupID, from start: UInt64, to end: UInt64, _ world: World) {
         guard world.settings.archives, let topic = world.ledger.topics["short"] else { return }
-        // What somebody purged waits for no archive.
+        // Purged messages are not archived.
         var next = max(start, world.purged.rawValue)
         while next < end {
             guard let found = world.archive.part(view, Sequence(next), before: Sequence(end)),

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
 
-/// The feature level: it never falls, and is in force nowhere before all nodes know it.
+/// Checks that the feature level never decreases, and is not active before all nodes support it.
 extension SafetyChecker {
     func checkLevel(of core: ShardCore, on machine: Machine, _ world: World) {
         guard machine.levelSeen != core.levelInForce || level != core.levelInForce else { return }
@@ -27,12 +27,13 @@ extension SafetyChecker {
         )
     }
 
-    /// Who belongs to the cluster has said that it knows the level, and has run a release that does.
+    /// Checks that every member has announced the new level, and has run a release that supports
+    /// it.
     private func raised(to view: LevelView, _ machine: Machine, _ world: World) {
         level = view.applied
         world.trace.record("level", node: machine.name, [("level", "\(level)")], world.now)
         for node in view.nodes where !node.isLeaving && node.hasCome {
-            // A machine that does not know yet which node it is has said what it knows all the same.
+            // A machine may have announced its level before it has learned its own node ID.
             let known = world.machine(node.id)?.levelKnown ?? level
             require(
                 node.told ?? .base >= level && known >= level,
@@ -44,7 +45,9 @@ extension SafetyChecker {
         }
     }
 
-    /// A disk says its level before anything on it needs it: an older release must find it there.
+    /// Checks that the level on disk covers the contents of the log.
+    ///
+    /// An older release relies on that level to refuse the disk.
     func startedAtLevel(_ core: ShardCore, on machine: Machine, _ world: World) {
         guard world.settings.levelsVary, !world.settings.network.losesFrames else { return }
         let needed = core.levelOfLog
@@ -56,7 +59,7 @@ extension SafetyChecker {
         )
     }
 
-    /// Whether a node that gives up has reason to: it runs a release that is too old.
+    /// Whether a node has rightly refused to run because its release is too old.
     func isLeftBehind(_ machine: Machine, _ reason: String) -> Bool {
         reason.contains("feature level") && machine.levels.max < level
     }

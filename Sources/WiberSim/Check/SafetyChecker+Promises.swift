@@ -4,35 +4,38 @@ import WiberNode
 import WiberRaft
 import WiberWire
 
-/// What a node's disk has promised: at each start, after each job, and before anything is sent.
+/// Tracks each node's durable state after every disk job, and checks it at each start and before
+/// each send.
 extension SafetyChecker {
-    /// A replica has left a node; how it voted stays there.
+    /// Records that a replica was removed from a node.
+    ///
+    /// The node keeps its term and vote.
     private func removed(_ group: GroupID, _ machine: Machine) {
         machine.durable[group]?.through = .zero
         machine.durable[group]?.logTerm = .zero
         machine.sealed[group] = machine.durable[group]
-        // A later replica begins anew.
+        // A later replica of the group starts from scratch.
         for slot in machine.seen.indices where machine.seen[slot].id == group {
             machine.seen[slot] = Machine.Seen()
             machine.seenInTotal = nil
         }
     }
 
-    /// A process starts: what its disk had promised is still there.
+    /// Checks at startup that the node has recovered everything that it had reported as durable.
     func recovered(_ recovery: Recovery, on machine: Machine, _ world: World) {
         for group in recovery.removed { removed(group, machine) }
-        if recovery.isNew {  // A wiped disk promises nothing; the cluster must not believe it.
+        if recovery.isNew {  // A wiped disk has no durable state.
             require(
                 machine.isDamaged || machine.durable.isEmpty,
                 "durable log",
                 "\(machine.name) starts with an empty disk"
             )
-            // What it had acknowledged may still be on its way, also that of the disk before the last.
+            // Acknowledgements from this disk, or from an earlier one, may still be in flight.
             machine.lost.merge(machine.durable.mapValues(\.through)) { _, new in new }
             machine.durable = [:]
             machine.sealed = [:]
         }
-        // What cannot be read for a moment is had from others, too.
+        // A temporary read error also leads to a repair from other replicas.
         require(
             machine.isDamaged || machine.disk.unreadable != nil || recovery.impaired.isEmpty
                 || machine.disk.isFull && recovery.impairedBy.isEmpty,
@@ -40,7 +43,7 @@ extension SafetyChecker {
             "\(machine.name) starts with damaged groups \(recovery.impaired), but no damage"
                 + " was injected: \(recovery.impairedBy)"
         )
-        // Groups that the process before made whole, and did not come to use.
+        // The groups that the previous process repaired but did not get to use.
         let healed = machine.impaired.intersection(recovery.groups.map(\.id))
         machine.impaired = Set(machine.durable.keys).union(recovery.impaired)
             .subtracting(recovery.groups.map(\.id))
@@ -88,8 +91,10 @@ extension SafetyChecker {
         machine.damageCount = 0
     }
 
-    /// A group that was damaged is whole again: what is committed and was acknowledged here must be
-    /// here, unless a majority has it without this replica.
+    /// Checks a repaired group.
+    ///
+    /// It must have every committed entry that it had acknowledged, unless a majority has the entry
+    /// without this replica.
     private func checkHealed(_ id: GroupID, _ last: EntryID, _ machine: Machine, _ world: World) {
         let before = machine.durable[id] ?? DurableState()
         let committed = LogIndex(UInt64(groups[id]?.entries.count ?? 0))
@@ -107,11 +112,11 @@ extension SafetyChecker {
         )
     }
 
-    /// A group that was damaged at the start comes into use.
+    /// Checks a group that was damaged at startup and is now back in service.
     func healed(_ view: GroupView, _ found: HardState?, on machine: Machine, _ world: World) {
         checkHealed(view.id, view.last, machine, world)
         let before = machine.durable[view.id] ?? DurableState()
-        // What the process before had written and not yet told counts, too, as at any start.
+        // As at any start, include state that the previous process wrote but never reported.
         let term = max(view.term, before.term)
         let known = HardState(term: before.term, votedFor: before.votedFor)
         let hardState = [found, known].lazy.compactMap(\.self).first { $0.term == term }
@@ -121,11 +126,11 @@ extension SafetyChecker {
             through: view.durable,
             logTerm: view.last.term
         )
-        // What it had lost and nobody had committed was sealed once, and is no part of it any more.
+        // Lost entries that were never committed are no longer part of the sealed log.
         machine.sealed[view.id] = machine.durable[view.id]
     }
 
-    /// A job of the log thread is complete: what it says is on the disk.
+    /// Records the state that a completed job of the log thread has made durable.
     func completed(_ job: LogJob, on machine: Machine) {
         if job.hasBatch { machine.sealed = machine.durable }
         for completion in job.completions {
@@ -143,7 +148,7 @@ extension SafetyChecker {
                 machine.durable[group, default: DurableState()].through = entry.index
                 machine.durable[group]?.logTerm = entry.term
                 if let before = machine.durable[group], entry.term > before.term {
-                    // The same write has raised it.
+                    // The same write has also raised the term.
                     machine.durable[group]?.term = entry.term
                     machine.durable[group]?.votedFor = .zero
                 }
@@ -153,8 +158,8 @@ extension SafetyChecker {
         }
     }
 
-    /// Nothing is sent that the sender's disk does not hold
-    /// (docs/invariants.md, "Durable before sent").
+    /// Checks that the sender's disk has all state that the frames report (docs/invariants.md,
+    /// "Durable before sent").
     func sent(_ bytes: [UInt8], by machine: Machine, to target: Int, _ world: World) {
         bytes.withUnsafeBytes { raw in
             FrameWalk.forEach(in: raw) { kind, _, body in
@@ -207,8 +212,9 @@ extension SafetyChecker {
         }
     }
 
-    /// What a process had acknowledged counts no more once the next one has greeted the leader, which
-    /// may have lost it (docs/invariants.md, "Incarnations").
+    /// Checks that a leader discards a follower's old acknowledgements at the handshake.
+    ///
+    /// The restarted follower may have lost those entries (docs/invariants.md, "Incarnations").
     func checkMatches(
         _ view: GroupView,
         of machine: Machine,

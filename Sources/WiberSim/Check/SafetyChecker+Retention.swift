@@ -4,7 +4,7 @@ import WiberNode
 /// Retention deletes messages only if they are too many, too large or too old
 /// (docs/invariants.md, "Log time").
 extension SafetyChecker {
-    /// The most that a body is longer than its text, in bytes.
+    /// The maximum size of a message body beyond its payload, in bytes.
     private static let bodySlack: UInt64 = 64
 
     func checkRetention(_ chunk: Chunk, _ view: GroupView, _ world: World) {

@@ -1,9 +1,10 @@
 import WiberBase
 import WiberWire
 
-/// Snapshots have nothing that is not committed (docs/invariants.md, "Committed snapshots").
+/// Checks that snapshots contain only committed entries (docs/invariants.md, "Committed
+/// snapshots").
 extension SafetyChecker {
-    /// A node sends the start of its log to another one.
+    /// Checks a snapshot that `machine` is sending.
     func check(_ snapshot: InstallSnapshot, _ machine: Machine) {
         let parts = [("entry", snapshot.first), ("configuration", snapshot.configuration)]
         for (what, bytes) in parts where !bytes.isEmpty {

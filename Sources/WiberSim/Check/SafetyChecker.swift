@@ -4,29 +4,29 @@ import WiberNode
 import WiberRaft
 import WiberWire
 
-/// What went wrong, and which check saw it.
+/// A failed check of the simulator.
 package struct Violation: Error, Equatable, Sendable {
-    /// The check.
+    /// The name of the check, such as `election safety`.
     package var check: String
-    /// What it saw.
+    /// A description of the observed behaviour.
     package var text: String
-    /// When, in nanoseconds of true time.
+    /// The time of the failure, in nanoseconds of true time.
     package var at: UInt64 = 0
 }
 
-/// Looks at every node after every turn, at every promise before it is sent, and at every entry when
+/// Checks every node after every turn, every Raft message before it is sent, and every entry when
 /// it is committed (docs/invariants.md, "Raft safety").
 final class SafetyChecker {
-    /// What is known about a group from all that was seen of it.
+    /// The observed history of one group, across all nodes.
     struct GroupRecord {
         var name: String
-        /// Who votes, by the newest committed configuration.
+        /// The voters of the newest committed configuration.
         var replicas: [NodeID]
-        /// The committed log: term and checksum of each entry, from index 1, and the term of the
-        /// node that was first seen to call it committed.
+        /// The committed log, from index 1. `committedIn` is the term of the first node that
+        /// reported the entry as committed.
         var entries: [(term: Term, checksum: UInt32, committedIn: Term)] = []
         var leaders: [Term: Int] = [:]
-        /// What each leader's clock showed when it was elected.
+        /// The clock reading of each term's leader at its election.
         var elections: [Term: ShardTime] = [:]
         var votes: [Term: [Int: Int]] = [:]
     }
@@ -37,14 +37,16 @@ final class SafetyChecker {
     var level = FeatureLevel.base
     var now: UInt64 = 0
     private var placements = PlacementAudit()
-    /// The groups of topics that ended because nobody used them.
+    /// The groups of topics that were deleted as idle.
     var ended: Set<GroupID> = []
     var causality = CausalityChecker()
     var expiry = ExpiryChecker()
     /// The committed messages of the topic with event times.
     var eventLog: [EventTimeModel.Row] = []
 
-    /// Notes a violation unless `condition` holds; the first one counts.
+    /// Records a violation unless `condition` holds.
+    ///
+    /// Only the first violation is kept.
     func require(_ condition: Bool, _ check: String, _ text: @autoclosure () -> String) {
         guard !condition, violation == nil else { return }
         violation = Violation(check: check, text: text(), at: now)
@@ -53,10 +55,10 @@ final class SafetyChecker {
     /// The entry of the meta log that formed the cluster, once it is committed.
     var formation: LogIndex? { placements.formation }
 
-    /// Whether a node belongs to the cluster, by all that is committed.
+    /// Whether the committed meta log lists the node.
     func hasNode(_ node: NodeID) -> Bool { placements.hasNode(node) }
 
-    /// Whether a node belongs to the cluster and was not told to leave, by all that is committed.
+    /// Whether the committed meta log lists the node, and does not mark it as leaving.
     func isStaying(_ node: NodeID) -> Bool { placements.isStaying(node) }
 
     func id(named topic: String) -> GroupID? { groups.first { $0.value.name == topic }?.key }
@@ -126,7 +128,7 @@ final class SafetyChecker {
         _ world: World
     ) {
         var before = machine.seen[slot]
-        // What a process starts with was applied before.
+        // Entries that are already applied at startup were checked in an earlier process.
         if before.stepCount == .max { before.applied = view.applied }
         if groups[view.id] == nil {
             groups[view.id] = GroupRecord(name: view.name, replicas: view.configuration.voters)
@@ -139,7 +141,7 @@ final class SafetyChecker {
         require(view.applied <= view.commit, "applied", "\(machine.name) applied \(view.applied)")
         if view.role == .leader {
             checkLeader(view, slot, core, machine, world)
-            // The others may have deleted what they had acknowledged.
+            // Skip deleted topics, because the other replicas may already have removed their logs.
             if view.commit > before.commit, !ended.contains(view.id) {
                 checkQuorum(view, before.configuration, machine, world)
             }
@@ -149,8 +151,10 @@ final class SafetyChecker {
         }
     }
 
-    /// One leader a term (docs/invariants.md, "Election safety"), and it has every committed entry
-    /// of earlier terms (docs/invariants.md, "Leader completeness").
+    /// Checks that a term has one leader (docs/invariants.md, "Election safety").
+    ///
+    /// The leader must have every committed entry of earlier terms (docs/invariants.md, "Leader
+    /// completeness").
     private func checkLeader(
         _ view: GroupView,
         _ slot: Int,
@@ -176,7 +180,7 @@ final class SafetyChecker {
             [("topic", view.name), ("term", "\(view.term)")],
             world.now
         )
-        // A vote may come late: what a later leader has committed meanwhile need not be here.
+        // A delayed vote can elect a stale leader, which need not have the entries of later terms.
         guard let last = group.entries.lastIndex(where: { $0.committedIn < view.term })
         else { return }
         let index = LogIndex(UInt64(last) + 1)
@@ -189,9 +193,10 @@ final class SafetyChecker {
         )
     }
 
-    /// What a leader calls committed is on the disks of a majority
-    /// (docs/invariants.md, "Majority commit"): of the configuration that is in force, or of the
-    /// one that was until this turn.
+    /// Checks that a leader's commit index is durable on a majority (docs/invariants.md, "Majority
+    /// commit").
+    ///
+    /// The majority may be of the current configuration, or of the one before this turn.
     private func checkQuorum(
         _ view: GroupView,
         _ before: Configuration?,
@@ -211,8 +216,8 @@ final class SafetyChecker {
         )
     }
 
-    /// All nodes apply the same entries (docs/invariants.md, "Identical replicas"), and the
-    /// messages are those of the clients.
+    /// Checks that all nodes apply the same entries (docs/invariants.md, "Identical replicas"), and
+    /// that the messages are those that the clients published.
     private func apply(
         _ view: GroupView,
         after applied: LogIndex,
@@ -272,7 +277,7 @@ final class SafetyChecker {
             require(problem == nil, "placement", problem ?? "")
             if let topic = placements.expired { expired(topic, world) }
         } else if ended.contains(view.id) {
-            return  // A replica that hears of it later.
+            return  // This replica has not learned of the deletion yet.
         } else if world.ledger.restores[view.name] != nil {
             let problem = world.ledger.restored(view.name, chunk)
             return require(problem == nil, "restore", problem ?? "")

@@ -1,6 +1,8 @@
 import WiberWire
 
-/// The reply to HISTORY, read without a JSON parser: the simulator's payloads need no escapes.
+/// Parses the reply to `HISTORY` without a JSON parser.
+///
+/// The simulator's payloads need no escaping.
 enum HistoryLine {
     private static let sequence = Array("{\"sequence\":".utf8)
     private static let data = Array("\"data\":\"".utf8)
@@ -27,7 +29,7 @@ enum HistoryLine {
         }
     }
 
-    /// Where the first `pattern` in `bytes` ends.
+    /// The index after the first occurrence of `pattern` in `bytes`.
     private static func end(of pattern: [UInt8], in bytes: ArraySlice<UInt8>) -> Int? {
         var rest = bytes
         while let next = rest.place(of: pattern[0]) {
@@ -39,12 +41,12 @@ enum HistoryLine {
 }
 
 extension ArraySlice<UInt8> {
-    /// Where a byte is first, as `firstIndex(of:)` finds it, but eight bytes at a time.
+    /// Like `firstIndex(of:)`, but examines eight bytes at a time.
     func place(of byte: UInt8) -> Int? {
         withUnsafeBytes { ByteSearch.firstIndex(of: byte, in: $0, from: 0) }.map { startIndex + $0 }
     }
 
-    /// Takes what stands before the first space, and the space.
+    /// Removes and returns the text before the first space, and removes the space.
     mutating func takeWord() -> String {
         let end = place(of: UInt8(ascii: " ")) ?? endIndex
         defer { self = self[end...].dropFirst() }
@@ -53,7 +55,7 @@ extension ArraySlice<UInt8> {
 }
 
 extension [UInt8] {
-    /// As `elementsEqual`, but without a way out in the middle, so that many bytes are compared at a time.
+    /// Like `elementsEqual`, but without an early exit, so that the compiler can vectorize it.
     func isSame(as other: UnsafeRawBufferPointer) -> Bool {
         count == other.count
             && withUnsafeBytes { own in own.indices.reduce(0) { $0 | (own[$1] ^ other[$1]) } == 0 }

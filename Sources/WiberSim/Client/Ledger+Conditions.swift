@@ -1,10 +1,10 @@
 import WiberTopic
 
-/// A publish that is being counted, and what its subject had before it.
+/// A committed publish whose conditions must be checked, with the earlier messages of its subject.
 struct Dependent {
     let publish: Publish
     let sequence: UInt64
-    /// Oldest first, without what others have taken along.
+    /// The subject's earlier sequences, oldest first, without those that a rollup has replaced.
     let earlier: [UInt64]
 
     init(_ publish: Publish, at sequence: UInt64, _ topic: Ledger.Topic, _ subject: String) {
@@ -16,15 +16,15 @@ struct Dependent {
     }
 }
 
-/// What publishes depend on, and what they take along: true once they are committed, whoever led.
+/// Checks conditional publishes and rollups against the committed log, across leader changes.
 extension Ledger {
-    /// The newest message of a subject; 0 if there is none.
+    /// The sequence of the newest message of a subject, or 0 if there is none.
     func newest(of subject: String, in name: String) -> UInt64 {
         guard let topic = topics[name] else { return 0 }
         return topic.bySubject[subject]?.last { topic.live[$0] != nil } ?? 0
     }
 
-    /// A message is committed that may take earlier ones along.
+    /// Records the messages that a committed publish replaces, if it has a rollup header.
     func rollUp(_ topic: Topic, _ subject: String, before sequence: UInt64, _ publish: Publish) {
         switch publish.conditions.rollup {
         case .subject:
@@ -37,7 +37,7 @@ extension Ledger {
         }
     }
 
-    /// Whether all is gone that was taken along.
+    /// Whether every message that a subject rollup replaced has been deleted.
     func isRolledUp(_ name: String) -> Bool {
         guard let topic = topics[name] else { return true }
         return topic.rolledUp.allSatisfy { subject, newest in
@@ -47,7 +47,7 @@ extension Ledger {
         }
     }
 
-    /// A chunk is counted that has a publish; returns what it depended on if that was not so.
+    /// Checks the conditions of a committed publish, and returns a violation or `nil`.
     func brokenCondition(of dependent: Dependent, _ topic: Topic) -> String? {
         let (publish, sequence) = (dependent.publish, dependent.sequence)
         let conditions = publish.conditions
@@ -59,7 +59,8 @@ extension Ledger {
         }
         guard let last = conditions.lastSubjectSequence else { return nil }
         conditionsMet += 1
-        // What somebody removed, or whose time was over, may have gone before or after.
+        // An explicit deletion or a TTL expiry in the same chunk may have come before or after the
+        // publish.
         let newest = dependent.earlier.last { $0 == last || !topic.leaving.contains($0) } ?? 0
         return newest == last
             ? nil

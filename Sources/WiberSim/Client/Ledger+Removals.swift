@@ -1,8 +1,8 @@
 import WiberBase
 
-/// What is in a topic, counted message by message: headers must say the same.
+/// Tracks a topic's contents message by message, and compares them with the chunk headers.
 extension Ledger {
-    /// Whether all these messages have left the topic, from its front or its middle.
+    /// Whether all messages in `first..<end` have been deleted, from the head or from the middle.
     func areGone(_ topic: String, _ first: UInt64, before end: UInt64) -> Bool {
         guard let topic = topics[topic] else { return first >= end }
         var sequence = max(first, topic.first)
@@ -13,12 +13,12 @@ extension Ledger {
         return true
     }
 
-    /// When a message went from the middle.
+    /// The value of ``applied`` when the message was deleted from the middle, or `nil`.
     func removal(of sequence: UInt64, _ topic: String) -> Int? { topics[topic]?.gone[sequence] }
 
-    /// A chunk is committed; returns what is wrong with what it says and takes away.
+    /// Records a committed chunk, and returns a violation in its statistics or deletions, or `nil`.
     ///
-    /// `limit` is how many messages of a subject the topic keeps.
+    /// `limit` is the topic's maximum number of messages per subject.
     func counted(_ name: String, _ chunk: Chunk, limit: UInt64?) -> String? {
         applied += 1
         let topic = self.topic(name)
@@ -53,7 +53,7 @@ extension Ledger {
                         return "message \(sequence) of \(name) was erased without a request"
                     }
                     topic.erased.insert(sequence)
-                    if topic.live[sequence] == nil { continue }  // It had gone before.
+                    if topic.live[sequence] == nil { continue }  // It was already deleted.
                 }
                 if let problem = remove(sequence, topic, limit, time) {
                     return "\(problem) of \(name)"
@@ -70,7 +70,7 @@ extension Ledger {
         return statisticsProblem(name, topic, chunk)
     }
 
-    /// What is before the first message has left; returns which was there until now.
+    /// Deletes the messages before the chunk's first sequence, and returns their sequences.
     func passFront(_ topic: Topic, _ chunk: Chunk) -> [UInt64] {
         let first = chunk.header.firstSequence.rawValue
         guard topic.first < first else { return [] }
@@ -81,7 +81,7 @@ extension Ledger {
         }
     }
 
-    /// What is wrong with how much a chunk says that there is.
+    /// Checks the statistics in a chunk's header, and returns a violation or `nil`.
     func statisticsProblem(_ name: String, _ topic: Topic, _ chunk: Chunk) -> String? {
         let header = chunk.header
         let isRight =
@@ -94,12 +94,16 @@ extension Ledger {
                 + " \(topic.liveBytes)"
     }
 
-    /// What may separate the leader's clock when it decides from that of the chunk which says so, in
-    /// nanoseconds: a process may stand still between the two.
+    /// The maximum difference between the leader's clock at a decision and the time of the chunk
+    /// that records it, in nanoseconds.
+    ///
+    /// The process may be paused between the two.
     private var timeSlack: UInt64 { 1_000_000_000 + longestPause }
 
-    /// A message goes because somebody wanted it, because its time is over, or because there are newer ones
-    /// of its subject; and never if the floor keeps it.
+    /// Records a deletion, and returns a violation or `nil`.
+    ///
+    /// A deletion needs a request, an expired TTL, a rollup or the per-subject limit as its cause.
+    /// It must never affect a message under a retention hold.
     private func remove(
         _ sequence: UInt64,
         _ topic: Topic,
@@ -122,13 +126,15 @@ extension Ledger {
         if isOver || isAsked { topic.leaving.insert(sequence) }
         if isTooMuch || isAsked || topic.takenAlong.contains(sequence) { return nil }
         guard message.end != nil else { return "unrequested removal of message \(sequence)" }
-        // An entry's own time lags after a restart, so `ExpiryChecker` judges by the majority's.
+        // An entry's own time lags after a restart, so `ExpiryChecker` uses the majority's time
+        // instead.
         topic.leaving.insert(sequence)
         topic.expired.append(sequence)
         return nil
     }
 
-    /// Whether no subject has more messages than it may have, but for those from `floor` on.
+    /// Whether every subject is within `limit`, except for messages that the retention hold `floor`
+    /// keeps.
     func isWithin(_ limit: UInt64?, _ name: String, floor: UInt64?) -> Bool {
         guard let limit, let topic = topics[name] else { return true }
         return topic.bySubject.values.allSatisfy { sequences in
@@ -137,7 +143,7 @@ extension Ledger {
         }
     }
 
-    /// Somebody asks for a floor.
+    /// Records a request for a retention hold.
     func raiseFloor(_ name: String, to floor: UInt64) {
         topic(name).floor = max(topic(name).floor ?? 0, floor)
     }

@@ -1,9 +1,9 @@
 import WiberBase
 
-/// A message as a backup has it.
+/// A message in a backup.
 struct BackedUp: Equatable {
     var time: UInt64
-    /// Subject, headers, id, time to live and payload, as in a log.
+    /// The subject, headers, ID, TTL and payload, encoded as in the log.
     var body: [UInt8]
 
     var text: [UInt8] {
@@ -13,9 +13,9 @@ struct BackedUp: Equatable {
     }
 }
 
-/// Topics that are made from backups: they have what those have, and nothing else.
+/// Checks that a restored topic contains exactly the messages of its backup.
 extension Ledger {
-    /// A chunk of such a topic is committed; returns what is wrong with that.
+    /// Records a committed chunk of a restored topic, and returns a violation or `nil`.
     func restored(_ name: String, _ chunk: Chunk) -> String? {
         applied += 1
         let topic = self.topic(name)
@@ -43,14 +43,14 @@ extension Ledger {
             }
         }
         left += passFront(topic, chunk)
-        // Its limits hold again once it is whole.
+        // Retention limits apply only after the restore has finished.
         if let lost = left.first, unfinishedRestores.contains(name) {
             problem = "message \(lost) is removed from \(name) before its restore has finished"
         }
         return problem ?? statisticsProblem(name, topic, chunk)
     }
 
-    /// The first message of a backup that the topic made from it never had.
+    /// The first sequence of the backup that the restored topic has never contained.
     func missing(in name: String) -> UInt64? {
         let texts = topics[name]?.texts ?? [:]
         return restores[name, default: [:]].keys.filter { texts[$0] == nil }.min()

@@ -1,65 +1,80 @@
-/// What was published, what clients were told, and what the logs hold: they must agree.
+/// Records the publishes, the replies to clients and the committed messages, and checks that they
+/// agree.
 final class Ledger {
-    /// The messages of a topic as committed, by sequence.
+    /// The committed messages of a topic, by sequence.
     final class Topic {
         var texts: [UInt64: [UInt8]] = [:]
-        /// Where a text is, the last time if it is there twice.
+        /// The sequence and timestamp of each payload.
+        ///
+        /// A payload that is stored twice maps to the later one.
         var sequences: [MessageText: (sequence: UInt64, time: UInt64)] = [:]
         /// The highest sequence that was acknowledged.
         var acknowledged: UInt64 = 0
         var last: UInt64 = 0
         var lastTime: UInt64 = 0
-        /// The first that retention has left.
+        /// The first sequence that retention has not deleted.
         var first: UInt64 = 1
-        /// What is there: subject and size of each message, and the log time at which it goes.
+        /// The retained messages, each with its subject, its size and the log time at which it
+        /// expires.
         var live: [UInt64: (subject: String, length: UInt64, end: UInt64?)] = [:]
-        /// From which message on all must stay: the highest floor that anybody asked for.
+        /// The highest retention hold requested so far.
+        ///
+        /// Messages from this sequence on must not be deleted.
         var floor: UInt64?
         var liveBytes: UInt64 = 0
-        /// By subject, oldest first; what has left from the front may be there.
+        /// The sequences of each subject, oldest first.
+        ///
+        /// May include messages that were deleted from the head.
         var bySubject: [String: [UInt64]] = [:]
-        /// What is gone from the middle, and when that was committed.
+        /// The messages deleted from the middle, each with the value of `applied` at its deletion.
         var gone: [UInt64: Int] = [:]
-        /// What somebody wanted to go.
+        /// The messages whose deletion was requested.
         var asked: Set<UInt64> = []
-        /// What somebody wanted erased, as committed, and the bodies of what may be.
+        /// The messages whose erasure is committed.
+        ///
+        /// `bodies` has the body of every message that can be erased.
         var erased: Set<UInt64> = []
         var bodies: [UInt64: [UInt8]] = [:]
-        /// By subject the newest message that took all before it along, and the newest that did so whatever
-        /// the subject.
+        /// The sequence of the newest rollup of each subject.
+        ///
+        /// `rolledUpAll` is that of the newest rollup of the entire topic.
         var rolledUp: [String: UInt64] = [:]
         var rolledUpAll: UInt64 = 0
-        /// All that was taken along so.
+        /// The messages that any rollup has replaced.
         var takenAlong: Set<UInt64> = []
-        /// What goes with the chunk that is being counted, and with nobody's publish.
+        /// The messages that the current chunk deletes by request or by TTL, independently of any
+        /// publish.
         var leaving: Set<UInt64> = []
-        /// The messages that the chunk being counted removes only because of their time to live.
+        /// The messages that the current chunk deletes only because of their TTL.
         var expired: [UInt64] = []
-        /// The latest in order of what each connection has sent and is committed.
+        /// For each connection, the highest ``Publish/order`` that is committed.
         var orders: [String: Int] = [:]
     }
 
     private(set) var topics: [String: Topic] = [:]
-    /// By name, what topics hold that are made from backups.
+    /// The expected messages of each restored topic, by topic name and sequence.
     var restores: [String: [UInt64: BackedUp]] = [:]
-    /// Those of them that are not to be whole yet.
+    /// The topics whose restore has not finished.
     var unfinishedRestores: Set<String> = []
-    /// Publishes that depended on something, and are stored.
+    /// The number of publish conditions that were checked against the log.
     var conditionsMet = 0
-    /// The topics that ended because nobody used them, and when that was at the earliest.
+    /// The topics that were deleted as idle, each with the earliest possible start of its idle
+    /// period.
     private var ended: [String: (topic: Topic, notBefore: UInt64)] = [:]
-    /// How many entries were committed.
+    /// The number of committed entries.
     var applied = 0
-    /// The longest that a process stood still, in nanoseconds.
+    /// The longest pause of any process, in nanoseconds.
     var longestPause: UInt64 = 0
-    /// By topic and text.
+    /// By topic and payload.
     private var publishes: [String: [MessageText: Publish]] = [:]
-    /// Publishes with an unknown outcome that somebody may send again.
+    /// Publishes with an unknown outcome that any client may retry.
     var retries: [Publish] = []
     private(set) var acknowledgedCount = 0
     private var sentCount = 0
 
-    /// In log time: a repeat that comes later may be stored again.
+    /// In nanoseconds of log time.
+    ///
+    /// A later retry may be stored again.
     private func dedupWindow(_ topic: String) -> UInt64 {
         topic == "short" ? shortWindow : 120_000_000_000
     }
@@ -67,10 +82,10 @@ final class Ledger {
 
     init(shortWindow: UInt64) { self.shortWindow = shortWindow }
 
-    /// The most that wait to be sent again.
+    /// The maximum length of ``retries``.
     static let retriesMax = 64
 
-    /// What is known of a topic, from now on.
+    /// Returns the record of a topic, and creates it if necessary.
     func topic(_ name: String) -> Topic {
         if let topic = topics[name] { return topic }
         let topic = Topic()
@@ -80,10 +95,10 @@ final class Ledger {
 
     func acknowledged(_ topic: String) -> UInt64 { topics[topic]?.acknowledged ?? 0 }
 
-    /// Retention has moved on, as committed.
+    /// Records a committed advance of the topic's first sequence.
     func trimmed(_ topic: String, to first: UInt64) { self.topic(topic).first = first }
 
-    /// Who wanted a message stored.
+    /// The publish that has this payload.
     func publish(_ bytes: [UInt8], in topic: String) -> Publish? {
         publishes[topic]?[MessageText(bytes)]
     }
@@ -96,7 +111,7 @@ final class Ledger {
         publishes[publish.topic, default: [:]][MessageText(publish.bytes)] = publish
     }
 
-    /// A message is committed; returns what is wrong with that.
+    /// Records a committed message, and returns a violation or `nil`.
     func committed(
         _ topic: String,
         _ sequence: UInt64,
@@ -143,7 +158,7 @@ final class Ledger {
         return time > lastTime ? nil : "\(text) has the time \(time), after \(lastTime)"
     }
 
-    /// A client is told that its message is stored; returns what is wrong with that.
+    /// Records that a client received an acknowledgement, and returns a violation or `nil`.
     func stored(_ publish: Publish, at sequence: UInt64, isDuplicate: Bool) -> String? {
         let topic = publish.topic
         if let before = ended[topic], before.topic.texts[sequence] == publish.bytes {
@@ -171,7 +186,8 @@ final class Ledger {
         return nil
     }
 
-    /// A topic has ended because nobody had used it since `use`; returns what is wrong with that.
+    /// Records that a topic was deleted for being idle since `use`, and returns a violation or
+    /// `nil`.
     func ended(_ name: String, unusedSince use: UInt64) -> String? {
         ended[name] = (topic(name), use)
         topics[name] = nil
@@ -181,9 +197,9 @@ final class Ledger {
         return used.map { "\(name) was deleted as idle although it had just stored \($0.text)" }
     }
 
-    /// A client is told that its message is not stored; returns what is wrong with that.
+    /// Records that a client received a refusal, and returns a violation or `nil`.
     func refused(_ publish: Publish) -> String? {
-        // A repeat may be refused where the first one is stored: nobody was told about that one.
+        // A retry may be refused although the first attempt, which got no reply, was stored.
         guard !publish.isRepeatable else { return nil }
         publish.outcome = .refused
         guard let found = topics[publish.topic]?.sequences[MessageText(publish.bytes)] else {

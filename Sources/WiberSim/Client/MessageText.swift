@@ -1,4 +1,6 @@
-/// The text of a message, as a key: it begins with its client's name and a count, which tell it from others.
+/// A payload as a dictionary key.
+///
+/// Only the first 16 bytes are hashed, because the client's name and counter make them distinctive.
 struct MessageText: Hashable {
     private let bytes: [UInt8]
 

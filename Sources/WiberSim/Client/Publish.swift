@@ -1,41 +1,51 @@
 import WiberBase
 import WiberTopic
 
-/// A message that a client wants stored, and what became of it.
+/// A client's publish and its outcome.
 final class Publish {
-    /// What its client was told.
+    /// The reply that the client has received.
     enum Outcome: Equatable {
-        /// Nothing, so far or for ever: it may be stored once, or not.
+        /// No definite reply so far.
+        ///
+        /// The message may be stored once, or not at all.
         case unknown
         case stored(UInt64)
-        /// It must not be stored, now or ever.
+        /// The message must never be stored.
         case refused
     }
 
     let topic: String
     let text: String
     let bytes: [UInt8]
-    /// Under which it may be sent again.
+    /// The message ID, which makes a retry safe.
     let id: String?
-    /// The highest sequence of the topic that anybody had been told when it was sent.
+    /// The topic's highest sequence that had been acknowledged to any client when this was sent.
     var acknowledgedBefore: UInt64 = 0
     var outcome = Outcome.unknown
-    /// When it was sent, in nanoseconds of true time; for topics that end without use.
+    /// When it was sent, in nanoseconds of true time.
+    ///
+    /// Set only for topics that are deleted when idle.
     var sentAt: UInt64 = 0
-    /// The connection on which it was sent last, and its place among everything that was sent.
+    /// The connection of the latest attempt.
+    ///
+    /// `order` numbers the attempts of all clients.
     var connection = ""
     var order = 0
 
     /// The subject, if it is not the topic's name.
     let subject: String?
-    /// On what it depends, and what it takes along; for clients that speak NATS.
+    /// The conditions and the rollup header.
+    ///
+    /// Only NATS clients set them.
     var conditions = PublishConditions()
 
-    /// When its client made it, in nanoseconds of true time.
+    /// When the client created it, in nanoseconds of true time.
     var createdAt: UInt64 = 0
     /// The producer's time, in nanoseconds since 1970.
     var eventTime: UInt64?
-    /// The values of `Wiber-After` and `Wiber-Lamport`; for clients that speak NATS.
+    /// The values of `Wiber-After` and `Wiber-Lamport`.
+    ///
+    /// Only NATS clients set them.
     var after: LogicalTime?
     /// The highest clocks of the messages that its node had seen; `nil` until it is sent.
     var past: LogicalTime?
@@ -48,7 +58,7 @@ final class Publish {
         self.id = id
     }
 
-    /// Whether a repeat is recognised as one.
+    /// Whether the topic recognizes a retry as a duplicate.
     var isRepeatable: Bool { id != nil || topic == "same" }
 
     var line: String {

@@ -2,10 +2,11 @@ import WiberBase
 import WiberNode
 import WiberTopic
 
-/// A client that speaks NATS: it publishes to the subjects of `keys`, often on a condition, as clients of a
-/// key-value store do.
+/// The NATS client.
+///
+/// Like a key-value client, it publishes to the subjects of `keys`, often with a condition.
 extension SimClient {
-    /// Where its answers go.
+    /// The prefix of the client's reply subjects.
     private var inbox: String { "\(name).\(epoch)" }
 
     /// The number of NATS publishes without a reply.
@@ -51,7 +52,7 @@ extension SimClient {
         return publish
     }
 
-    /// Mostly what is so as far as anybody knows; at times what was so before.
+    /// Chooses random conditions, which are usually current and sometimes stale.
     private func conditions(of publish: Publish, _ world: World) -> PublishConditions {
         var conditions = PublishConditions()
         let age = random.chance(perMille: 150) ? random.draw(1...3) : 0
@@ -64,7 +65,7 @@ extension SimClient {
             conditions.lastSubjectSequence = last - min(last, age)
         default: break
         }
-        // Rarely, or nothing would be there for the others.
+        // Keep rollups rare, or they would delete the messages that other conditions refer to.
         switch random.draw(0...99) {
         case 0: conditions.rollup = .all
         case 1...10: conditions.rollup = .subject
@@ -81,7 +82,7 @@ extension SimClient {
             answering = Int(String(decoding: number, as: UTF8.self))
             return
         }
-        // Nobody hears the subject: the node does not know the topic yet.
+        // No responders: the node does not know the topic yet.
         let isUnheard = line.starts(with: "NATS/1.0 503".utf8)
         guard isUnheard || line.first == UInt8(ascii: "{"),
             case .publish(let publish) = answeredRequest(line, world)
@@ -89,7 +90,7 @@ extension SimClient {
         answered(publish, isUnheard ? .refused : answer(line, to: publish, world), world)
     }
 
-    /// What was asked with the subject that the answer came to: answers come in any order.
+    /// Finds the request by its reply subject, because replies can arrive in any order.
     private func answeredRequest(_ line: ArraySlice<UInt8>, _ world: World) -> Request? {
         let place = (answering ?? -1) - answeredFromFirst
         guard place >= 0, place < pending.count, case .publish = pending[place] else {
@@ -158,7 +159,7 @@ extension SimClient {
 }
 
 extension Publish {
-    /// How a client of NATS says it.
+    /// The publish as a NATS `PUB` or `HPUB` operation.
     fileprivate func operation(answeredTo inbox: String) -> String {
         var headers = ""
         if let last = conditions.lastSequence {

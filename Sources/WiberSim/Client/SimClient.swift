@@ -1,28 +1,31 @@
 import WiberBase
 
-/// A client that speaks the line protocol: it publishes, repeats what may be repeated, reads
-/// history, follows topics, and goes to another node when its own is gone.
+/// A simulated client of the text protocol.
+///
+/// It publishes, retries, reads history and subscribes, and reconnects to another node when its
+/// connection fails.
 final class SimClient {
-    /// A request whose reply has not come.
+    /// A request that is waiting for its reply.
     enum Request {
         case publish(Publish)
-        /// HISTORY must show at least this sequence.
         case history(HistoryRequest)
         case subscribe(String)
         case other
     }
 
-    /// A HISTORY, and what was known when it was asked.
+    /// A `HISTORY` request, and the state of the topic when it was sent.
     struct HistoryRequest {
         var topic: String
         var from: UInt64
-        /// The last message that was acknowledged.
+        /// The highest acknowledged sequence.
+        ///
+        /// The reply must reach at least this far.
         var acknowledged: UInt64
-        /// How many entries were committed.
+        /// The number of committed entries.
         var applied: Int
     }
 
-    /// A topic that it follows, and the message that must come next.
+    /// A subscribed topic, and the next sequence that the client expects.
     struct Subscription {
         var topic: String
         var next: UInt64?
@@ -30,28 +33,30 @@ final class SimClient {
 
     let name: String
     var random: RandomSource
-    /// Grows with each connection.
+    /// Increases with each connection.
     var epoch = 0
     var link: Link?
     var pending = RingBuffer<Request>()
     var subscriptions: [Subscription] = []
-    /// Since when the oldest request waits.
+    /// When the client last got a reply, or began to wait for one, in nanoseconds of true time.
     var waitingSince: UInt64 = 0
-    /// Whether it begins nothing new.
+    /// Whether the client has stopped sending new requests.
     var isIdle = false
-    /// Topics in which a publish of its own is stored.
+    /// The topics that have stored a message from this client.
     private(set) var stored: Set<String> = []
-    /// Whether it speaks NATS, and publishes only.
+    /// Whether the client uses the NATS protocol.
+    ///
+    /// Such a client only publishes.
     var speaksNATS = false
-    /// In NATS: how many publishes of the connection came before the first one that waits.
+    /// NATS only: the number of publishes on this connection before the oldest pending one.
     var answeredFromFirst = 0
-    /// In NATS: the publish that the next lines answer, by its number on the connection.
+    /// NATS only: the number of the publish that the next lines answer.
     var answering: Int?
     /// The subscription of a client that only reads in event-time order.
     var ordered: OrderedSubscription?
     private var rest: [UInt8] = []
     private var published = 0
-    /// The last sequence that each topic gave on this connection.
+    /// The last sequence that each topic acknowledged on this connection.
     private var lastStored: [String: UInt64] = [:]
 
     init(name: String, seed: UInt64) {
@@ -59,9 +64,9 @@ final class SimClient {
         random = RandomSource(seed: seed)
     }
 
-    // MARK: What it does
+    // MARK: Sending
 
-    /// Begins to act, and goes on for ever.
+    /// Performs a random action, and schedules the next one.
     func live(_ world: World) {
         if !isIdle { act(world) }
         let pause = world.settings.workload.pause
@@ -85,7 +90,7 @@ final class SimClient {
         }
     }
 
-    /// Names its connection, among those of all clients.
+    /// A name for the current connection that is unique among all clients.
     var connection: String { "\(name)/\(epoch)" }
 
     func reconnect(_ world: World) {
@@ -107,7 +112,7 @@ final class SimClient {
         lostConnection(world)
     }
 
-    /// What waits for a reply will never be answered.
+    /// Treats the outcome of all pending publishes as unknown.
     func lostConnection(_ world: World) {
         link = nil
         epoch += 1
@@ -130,7 +135,7 @@ final class SimClient {
         send(lines, world)
     }
 
-    /// As many as the longest padding has.
+    /// As long as the longest padding.
     private static let dots = String(repeating: ".", count: 4_096)
 
     func newPublish(_ topic: String, _ world: World) -> Publish {
@@ -151,7 +156,7 @@ final class SimClient {
         ask(publish.line, .publish(publish), world)
     }
 
-    /// Sends a message again whose outcome nobody knows.
+    /// Resends a publish whose outcome is unknown.
     private func retry(_ world: World) {
         guard let publish = world.ledger.retries.popLast() else { return }
         self.publish(publish, world)
@@ -198,7 +203,7 @@ final class SimClient {
         world.send(.bytes(Array(text.utf8)), on: link, from: 0)
     }
 
-    // MARK: What it hears
+    // MARK: Receiving
 
     func receive(_ bytes: [UInt8], _ world: World) {
         rest += bytes
@@ -207,7 +212,7 @@ final class SimClient {
             let line = rest[start..<max(start, end - 1)]
             start = end + 1
             heard(line, world)
-            if rest.isEmpty { return }  // The connection was given up.
+            if rest.isEmpty { return }  // The client has disconnected.
         }
         rest.removeFirst(start)
     }
@@ -227,7 +232,7 @@ final class SimClient {
         }
     }
 
-    /// What a reply is for.
+    /// Removes and returns the request that a reply answers.
     private func nextRequest(_ line: ArraySlice<UInt8>, _ world: World) -> Request? {
         guard let request = pending.popFirst() else { return replyToNothing(line, world) }
         noteReply(line, world)
@@ -252,7 +257,7 @@ final class SimClient {
         )
     }
 
-    /// What became of a publish, as its client hears it.
+    /// The reply to a publish.
     enum Answer {
         case stored(UInt64, isDuplicate: Bool)
         case unknown
@@ -279,7 +284,7 @@ final class SimClient {
             if let server = server(world), publish.sentAt == 0 {
                 world.checker.causality.acknowledged(sequence, of: publish.topic, by: server)
             }
-            if !isDuplicate, publish.sentAt == 0 {  // One that ends begins anew.
+            if !isDuplicate, publish.sentAt == 0 {  // An idle topic restarts at sequence 1.
                 let last = lastStored[publish.topic] ?? 0
                 if sequence <= last {
                     problem = "\(name) got \(sequence) of \(publish.topic) after \(last)"
@@ -294,7 +299,7 @@ final class SimClient {
         world.checker.require(problem == nil, "publish", problem ?? "")
     }
 
-    /// Checks that everything acknowledged before the request is there, as committed.
+    /// Checks that the reply has every message that was acknowledged before the request, unchanged.
     private func history(
         _ request: HistoryRequest,
         _ line: ArraySlice<UInt8>,
@@ -310,7 +315,7 @@ final class SimClient {
             )
         }
         var last: UInt64 = 0
-        // What retention removes while it is read is passed over.
+        // The reply may skip messages that retention deleted during the read.
         let first = world.ledger.topics[topic]?.first ?? 0
         HistoryLine.forEachMessage(in: line) { sequence, data in
             check(topic, sequence, data, "history", world)
@@ -339,7 +344,7 @@ final class SimClient {
         )
     }
 
-    /// Whatever a client is shown is committed, at that place.
+    /// Checks that a received message equals the committed message at its sequence.
     private func check(
         _ topic: String,
         _ sequence: UInt64,
@@ -367,7 +372,7 @@ final class SimClient {
         }
         check(topic, sequence, rest[(timeEnd + 1)...], "subscription", world)
         guard let place = subscriptions.firstIndex(where: { $0.topic == topic }) else { return }
-        // Messages that have left the topic are passed over.
+        // The subscription may skip deleted messages.
         let next = subscriptions[place].next
         let isNext = next.map {
             sequence >= $0 && world.ledger.areGone(topic, $0, before: sequence)

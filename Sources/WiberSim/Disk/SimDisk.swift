@@ -1,13 +1,15 @@
 import WiberBase
 package import WiberLog
 
-/// A disk that knows its accidents as different things: a process that dies and leaves the page
-/// cache, a sync that fails and leaves pages clean, a power cut that loses, tears and reorders what
-/// was not synced, and bytes that rot.
+/// A simulated disk with four distinct kinds of fault.
 ///
-/// SAFETY: the simulator runs in one thread, and gives a disk to the machine that owns it only.
+/// A process crash leaves the page cache intact. A failed sync marks pages clean without writing
+/// them. A power cut loses, tears and reorders unsynced writes. Bit rot changes synced bytes.
+///
+/// SAFETY: the simulator runs in one thread, and each disk is used only by the machine that owns
+/// it.
 package final class SimDisk: Disk, @unchecked Sendable {
-    /// A change of names that may not have reached the platter.
+    /// A directory change that may not be durable yet.
     private enum NameChange {
         case link(String, SimFile)
         case unlink(String)
@@ -20,7 +22,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
         }
     }
 
-    /// What a call says that failed and may work the next time.
+    /// The reason in the error of an injected, transient fault.
     static let fault = "a simulated fault"
 
     private static let slash = UInt8(ascii: "/")
@@ -30,18 +32,20 @@ package final class SimDisk: Disk, @unchecked Sendable {
     private var pending: [NameChange] = []
     private var directories: Set<String> = [""]
     private var random: RandomSource
-    /// Calls that change something, so far.
+    /// The number of mutating calls so far.
     private(set) var operations = 0
     private(set) var syncs = 0
-    /// The file of the write-ahead log that was written to last.
+    /// The WAL file that was written last.
     private(set) var newestWAL: String?
-    /// At this call the process dies, in the middle of it.
+    /// The value of ``operations`` at which the process crashes in the middle of a call.
     private var crashAt: Int?
-    /// Whether the process that used the disk has died in a call; later calls fail.
+    /// Whether the process has crashed during a call.
+    ///
+    /// All later calls fail.
     private(set) var isDead = false
     /// The next sync fails.
     var failsNextSync = false
-    /// No file can be made or grow.
+    /// Whether creating or growing a file fails with `ENOSPC`.
     var isFull = false
     /// Reads of this file fail until the machine restarts.
     var unreadable: String?
@@ -162,9 +166,9 @@ package final class SimDisk: Disk, @unchecked Sendable {
         }
     }
 
-    // MARK: Parts
+    // MARK: Helpers
 
-    /// A file that does not exist is an error, as on a real disk.
+    /// Fails with `ENOENT` if the file does not exist.
     private func require(_ path: String, _ what: String) throws(DiskError) {
         guard isDead || names[path] != nil else { throw Self.error(what, path, 2) }
     }
@@ -183,9 +187,9 @@ package final class SimDisk: Disk, @unchecked Sendable {
         path.utf8.lastIndex(of: slash).map { path[..<$0] } ?? ""
     }
 
-    /// Counts a call that changes something.
+    /// Counts a mutating call.
     ///
-    /// - Returns: whether the process dies in the middle of it.
+    /// - Returns: Whether the process crashes in the middle of the call.
     private func begin(
         _ what: String,
         _ path: String,
@@ -228,15 +232,17 @@ package final class SimDisk: Disk, @unchecked Sendable {
         return DiskError(operation: what, path: path, code: code, reason: reason)
     }
 
-    // MARK: Accidents
+    // MARK: Faults
 
-    /// Lets the process die within one of the next calls.
+    /// Schedules a crash during one of the next `calls` mutating calls.
     func crash(within calls: Int) { crashAt = operations + 1 + random.place(calls) }
 
-    /// The process ends because of an error: nothing that it had begun goes on.
+    /// Fails all further calls, because the process is terminating with an error.
     func die() { isDead = true }
 
-    /// The process is gone; what it wrote is in the page cache, and still not durable.
+    /// Resets the faults that last for one process.
+    ///
+    /// Unsynced writes stay in the page cache.
     func processEnded() {
         crashAt = nil
         isDead = false
@@ -244,9 +250,10 @@ package final class SimDisk: Disk, @unchecked Sendable {
         unreadable = nil
     }
 
-    /// The power is gone: of what was not synced, any of it may be lost.
+    /// Cuts the power, which may lose any unsynced change.
     ///
-    /// Names change as a journal does it, in order, or at times in any order; a rename is atomic.
+    /// Directory changes usually survive in order, as with a journal, and sometimes in any
+    /// combination. A rename is atomic.
     func cutPower() {
         let isOrdered = random.chance(perMille: 700)
         let kept = random.place(pending.count + 1)
@@ -258,7 +265,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
         names = durableNames
         for path in names.keys.sorted() {
             names[path]?.cutPower(&random)
-            // A directory that was removed comes back with what was in it.
+            // A file that reappears also restores its removed parent directories.
             var directory = Self.parent(of: path)
             while directories.insert(String(directory)).inserted {
                 directory = Self.parent(of: String(directory))
@@ -272,14 +279,14 @@ package final class SimDisk: Disk, @unchecked Sendable {
 
     func file(_ path: String) -> SimFile? { names[path] }
 
-    /// Takes a file away, name and all.
+    /// Deletes a file and its directory entry durably, without the process noticing.
     func lose(_ path: String) {
         names[path] = nil
         durableNames[path] = nil
         pending.removeAll { $0.path == path }
     }
 
-    /// A new and empty disk in the place of this one.
+    /// Replaces the disk with an empty one.
     func wipe() {
         names = [:]
         durableNames = [:]

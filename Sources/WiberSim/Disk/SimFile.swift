@@ -1,11 +1,11 @@
 import WiberBase
 
-/// One file's bytes as programs see them, and what of that the platter has.
+/// The contents of a simulated file, both in the page cache and on the disk.
 ///
-/// Every write since the last sync is remembered with what it replaced, so that a power cut can
-/// take back any of the sectors, in any combination.
+/// Each unsynced write is recorded with the bytes that it replaced, so that a power cut can undo
+/// any combination of sectors.
 final class SimFile {
-    /// What a disk writes at once or not at all, in bytes.
+    /// The size of a sector, in bytes.
     static let sector = 512
 
     private struct Change {
@@ -18,7 +18,9 @@ final class SimFile {
     private var lastWrite = 0..<0
     private var changes: [Change] = []
     private var durableSize: Int
-    /// Sectors whose sync failed: the cache says they are clean, the platter has other bytes.
+    /// The real contents of sectors whose sync failed.
+    ///
+    /// The page cache has newer bytes, but considers them clean.
     private var ghosts: [Int: [UInt8]] = [:]
 
     init(zeros count: Int) {
@@ -26,10 +28,10 @@ final class SimFile {
         durableSize = count
     }
 
-    /// What was written last, as far as it is still there.
+    /// The byte range of the last write, clamped to the current size.
     var lastWritten: Range<Int> { lastWrite.clamped(to: 0..<bytes.count) }
 
-    /// Whether anything is not on the platter.
+    /// Whether the file has unsynced changes.
     var isDirty: Bool { !changes.isEmpty || durableSize != bytes.count }
 
     func read(at offset: Int, count: Int) -> [UInt8] {
@@ -65,14 +67,14 @@ final class SimFile {
         durableSize = bytes.count
     }
 
-    /// A sync that fails and leaves the pages clean (Rebello 2020): nobody will write them again.
+    /// Fails a sync and marks the pages clean, so that they are never written (Rebello 2020).
     func failSync() {
         let platter = durableImage()
         for sector in touchedSectors() { ghosts[sector] = Self.part(platter, sector) }
         sync()
     }
 
-    /// What a power cut leaves: each sector that was not synced is old, new, or at times torn.
+    /// Cuts the power, which leaves each unsynced sector old, new or sometimes torn.
     func cutPower(_ random: inout RandomSource) {
         let cache = bytes
         let touched = touchedSectors()
@@ -102,13 +104,13 @@ final class SimFile {
         sync()
     }
 
-    /// Changes bytes that are on the platter, unseen by any program.
+    /// Changes bytes on the disk silently, like bit rot.
     func corrupt(at offset: Int, _ new: [UInt8]) {
         guard offset >= 0, offset + new.count <= bytes.count else { return }
         bytes.replaceSubrange(offset..<offset + new.count, with: new)
     }
 
-    /// Loses the end of the file.
+    /// Truncates the file durably, without the process noticing.
     func loseEnd(from size: Int) {
         sync()
         bytes.removeLast(max(0, bytes.count - size))

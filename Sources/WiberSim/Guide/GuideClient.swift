@@ -48,7 +48,7 @@ final class GuideClient {
         world.after(Self.delay) { [weak self] _ in self?.deliver(line, request.label, to: place) }
     }
 
-    /// Takes what a node writes, which may be the reply to a publish.
+    /// Handles bytes that a node writes to a client, which may be the reply to a publish.
     func written(_ bytes: [UInt8], by place: Int, on connection: ConnectionID) {
         let found = pending.firstIndex { $0.place == place && $0.connection == connection }
         guard let found else { return }

@@ -1,8 +1,8 @@
-/// Something that happened in a guide's run, in words for the reader.
+/// An event in a guide's run, with a description for the reader.
 struct GuideEvent {
     /// The type of the event.
     ///
-    /// Each kind has a rule that explains it.
+    /// Each kind has a ``GuideRule`` that explains it.
     enum Kind: String, CaseIterable {
         case began, crashed, powerCut, restarted, gaveUp, cut, healed, skewed, corrupted
         case preVote, preVoteGranted, voteGranted, voteRefused, candidate, elected, followed
@@ -15,7 +15,7 @@ struct GuideEvent {
     }
 
     var kind: Kind
-    /// The node that it happened on, by its place in the ring.
+    /// The index of the node on which the event happened.
     var place: Int?
     /// One sentence without a full stop.
     var text: String

@@ -18,7 +18,7 @@ struct GuideNode: Equatable {
 
     var role = Role.starting
     var term: UInt64 = 0
-    /// The leader as this node believes, by its place.
+    /// The index of the node that this node considers the leader.
     var leader: Int?
     /// The newest entries of its log.
     var log: [GuideEntry] = []

@@ -44,7 +44,7 @@ final class GuideObserver {
         }
     }
 
-    /// Records what has changed on a node.
+    /// Records the changes of a node since its last snapshot.
     func look(at place: Int) {
         let (old, new) = (nodes[place], snapshot(place))
         sampleClock(place)

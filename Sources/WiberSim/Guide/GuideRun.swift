@@ -4,7 +4,7 @@ import WiberNode
 import WiberTime
 import WiberWire
 
-/// Why a story or a sandbox command failed, in words for the reader.
+/// The failure of a script or a sandbox command, with a message for the reader.
 package struct GuideError: Error, CustomStringConvertible {
     /// An error message with the cause and the remedy.
     package let description: String
@@ -94,7 +94,7 @@ final class GuideRun {
         }
     }
 
-    // MARK: What the world reports
+    // MARK: Callbacks from the world
 
     func turnEnded(_ place: Int, _ effects: [ShardEffect]) {
         observer.look(at: place)
@@ -170,7 +170,7 @@ final class GuideRun {
         note(.restarted, place, "\(GuideNode.name(place)) restarts")
     }
 
-    /// Lets no write finish until the node is stopped, so that a story's power cut comes first.
+    /// Blocks all writes until the nodes are stopped, so that a scripted power cut precedes them.
     func holdDisks() {
         for machine in world.machines { machine.isDiskHung = true }
     }

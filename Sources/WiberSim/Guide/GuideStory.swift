@@ -79,9 +79,9 @@ package struct GuideStory {
         return (event, leader, run.places.filter { $0 != leader })
     }
 
-    /// Lets the messages in flight arrive, and then acts.
+    /// Lets the messages in flight arrive, and then performs `action`.
     ///
-    /// Returns the action's first event of a kind.
+    /// - Returns: The first event of the given kind after the action.
     @discardableResult
     func cause(
         _ kind: GuideEvent.Kind,

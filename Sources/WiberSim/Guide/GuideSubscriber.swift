@@ -23,7 +23,7 @@ struct GuideSubscriber {
         buffer = ReorderBuffer(window: .milliseconds(window), cursor: cursor)
     }
 
-    /// Takes the next committed entry.
+    /// Processes the next committed entry.
     mutating func read(_ entry: GuideEntry, at now: UInt64) {
         if entry.messages.isEmpty {
             buffer.advance(to: entry.time, unread: entry.nextSequence)

@@ -9,7 +9,9 @@ import WiberWire
 struct GuideTraffic {
     let kind: String
     let label: String?
-    /// The event that sending it is, and its text after the sender's name.
+    /// The event for sending this frame, if any.
+    ///
+    /// Its text follows the sender's name.
     let event: (kind: GuideEvent.Kind, text: String)?
     private(set) var term: UInt64 = 0
 

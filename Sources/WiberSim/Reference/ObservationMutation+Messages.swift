@@ -104,7 +104,7 @@ extension ObservationMutation {
         }
     }
 
-    /// Replaces the first effect for which there is another.
+    /// Replaces the first effect for which `change` returns a replacement.
     private static func replace(
         _ effects: inout [Effect],
         _ change: (Effect) -> Effect?

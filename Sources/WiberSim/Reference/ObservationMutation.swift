@@ -1,45 +1,46 @@
 import WiberBase
 import WiberRaft
 
-/// A way to falsify what is seen of a step, so that it shows something that figure 2 forbids; the
-/// reference must refuse each.
+/// A way to falsify an observed step so that it violates figure 2 of the Raft paper.
+///
+/// Tests check that the reference implementation refuses each one.
 package enum ObservationMutation: CaseIterable, Sendable {
     /// A vote request is shown with a last entry that is behind the voter's.
     case candidateBehind
-    /// A vote goes to another candidate than before, in the same term.
+    /// A server votes for a second candidate in the same term.
     case secondVote
     /// A new term or vote is not made durable.
     case notPersisted
-    /// The term falls.
+    /// The term decreases.
     case termFalls
-    /// A leader is elected whom nobody but itself has voted for.
+    /// A candidate becomes leader with only its own vote.
     case electedAlone
     /// A leader's commit index is one too high.
     case commitTooHigh
-    /// A follower's commit index is beyond what it was told.
+    /// A follower's commit index exceeds the leader's.
     case followerCommitsMore
-    /// The commit index falls.
+    /// The commit index decreases.
     case commitFalls
-    /// An append that fits is taken from one entry too early on.
+    /// A follower overwrites one entry that already matches the leader's.
     case matchingDeleted
-    /// The first new entry of an append is not taken, but those after it are.
+    /// A follower skips the first new entry of an append, and accepts the rest.
     case entrySkipped
-    /// An append is taken behind an entry of another term.
+    /// A follower accepts an append although the term of the preceding entry differs.
     case previousOfOtherTerm
     /// A follower acknowledges one entry more than it has verified and written.
     case acknowledgesMore
-    /// A leader sends behind an entry of another term than it has.
+    /// A leader sends an append with a wrong term for the preceding entry.
     case sendsWrongPrevious
     /// A leader loses its last entry.
     case leaderTruncates
-    /// A vote is told that was not given.
+    /// A server grants a vote that it has not recorded.
     case voteInvented
     /// A candidate claims a longer log than it has.
     case claimsMore
-    /// A read is answered that was never asked for.
+    /// A leader serves a read that should have failed.
     case readUnconfirmed
 
-    /// - Returns: whether there was something to falsify.
+    /// Falsifies `step`, and returns whether the mutation applies to it.
     package func falsify(_ step: inout RaftObservation, after server: ReferenceRaft) -> Bool {
         switch self {
         case .candidateBehind: Self.showBehind(&step, server)
@@ -62,7 +63,7 @@ package enum ObservationMutation: CaseIterable, Sendable {
         }
     }
 
-    /// The rule that it breaks.
+    /// The rule that the falsified step violates.
     package var rule: RaftRefusal.Rule {
         switch self {
         case .candidateBehind, .secondVote, .voteInvented: .votes

@@ -1,16 +1,18 @@
 package import WiberBase
 package import WiberRaft
 
-/// One step of a core, as somebody saw who looks at what came in, what went out, and what is left.
+/// One Raft step as seen from outside: its input, its effects and the resulting state.
 package struct RaftObservation: Sendable {
-    /// What happened; a message as it was sent, whatever the driver made of it.
+    /// The input.
+    ///
+    /// A message appears as it was sent, even if the driver altered it.
     package var input: Input
-    /// What followed, in order.
+    /// The effects, in order.
     package var effects: [Effect]
-    /// The core after it.
+    /// The state after the step.
     package var after: RaftView
 
-    /// A step.
+    /// Creates an observation from its parts.
     package init(input: Input, effects: [Effect], after: RaftView) {
         self.input = input
         self.effects = effects
@@ -18,20 +20,20 @@ package struct RaftObservation: Sendable {
     }
 }
 
-/// What figure 2 of the paper knows of a server.
+/// The state of a server that figure 2 of the Raft paper describes.
 package struct RaftView: Equatable, Sendable {
     /// `currentTerm` and `votedFor`.
     package var hardState: HardState
-    /// What it is.
+    /// The server's current role.
     package var role: Role
     /// `commitIndex`.
     package var commitIndex: LogIndex
-    /// The last entry of its log.
+    /// The last entry of the log.
     package var last: EntryID
-    /// The configuration in force.
+    /// The active configuration.
     package var configuration: Configuration
 
-    /// A server that is described.
+    /// Creates a view from explicit values, for tests.
     package init(
         hardState: HardState,
         role: Role,
@@ -46,7 +48,7 @@ package struct RaftView: Equatable, Sendable {
         self.configuration = configuration
     }
 
-    /// A core as it is now.
+    /// Captures the current state of `raft`.
     package init(_ raft: Raft) {
         hardState = raft.hardState
         role = raft.role
@@ -56,44 +58,46 @@ package struct RaftView: Equatable, Sendable {
     }
 }
 
-/// What a core did and figure 2 does not allow.
+/// A Raft step that figure 2 of the paper does not allow.
 package struct RaftRefusal: Error, Equatable, Sendable, CustomStringConvertible {
-    /// The rule, as it stands in the paper.
+    /// The rule that the step violates.
     package var rule: Rule
-    /// What was seen.
+    /// A description of the observed behaviour.
     package var text: String
 
-    /// What figure 2 demands, and what the thesis and the disk add to it.
+    /// The rules of figure 2, and those that the Raft thesis and durability add.
     package enum Rule: CaseIterable, Sendable {
         /// Term, vote and log survive a crash.
         case persistentState
-        /// What is answered is on stable storage.
+        /// A server syncs its state before it answers.
         case durableBeforeAnswer
-        /// `currentTerm` grows, to the term of a message or by one for an election.
+        /// `currentTerm` only increases, to the term of a message or for a new election.
         case terms
-        /// One vote a term, and only to a log that is up to date (§5.2, §5.4).
+        /// A server votes once per term, and only for an up-to-date log (§5.2, §5.4).
         case votes
-        /// A candidate leads with the votes of a majority (§5.2).
+        /// A candidate becomes leader only with the votes of a majority (§5.2).
         case elections
         /// A leader never overwrites or deletes entries of its log (§5.3).
         case leaderAppendOnly
-        /// An append fits behind an entry that both have (§5.3).
+        /// A follower accepts an append only if it has the preceding entry (§5.3).
         case consistencyCheck
-        /// Only what conflicts is deleted (§5.3).
+        /// A follower deletes only conflicting entries (§5.3).
         case truncation
-        /// A leader commits what a majority has, of its own term; a follower what it is told of
-        /// and has (§5.3, §5.4).
+        /// A leader commits only entries of its own term that a majority has.
+        ///
+        /// A follower commits only entries that it has and that the leader has committed (§5.3,
+        /// §5.4).
         case commit
-        /// A message says what its sender knows.
+        /// A message agrees with the state of its sender.
         case messages
-        /// A configuration is in force as soon as it is in the log; one change at a time (§6).
+        /// A configuration takes effect when it is appended, and changes do not overlap (§6).
         case configurations
-        /// A read waits for a majority (§8).
+        /// A read waits until a majority has confirmed the leader (§8).
         case reads
-        /// The state is what all steps make of it.
+        /// The state equals the result of all steps so far.
         case state
     }
 
-    /// `votes: 2 votes for 1 and 3 in term 4`.
+    /// The rule and the text, such as `votes: 2 votes for 1 and 3 in term 4`.
     package var description: String { "\(rule): \(text)" }
 }

@@ -2,28 +2,29 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// A reference for each Raft core of each node of a ``World``.
+/// One ``ReferenceRaft`` for each Raft group on each node of a ``World``.
 struct ReferenceNodes {
     private struct Server {
         var reference: ReferenceRaft
         var count: UInt64
     }
 
-    /// By machine.
+    /// By machine index, then by group.
     private var servers: [Int: [GroupID: Server]] = [:]
-    /// A way in which each step is falsified that can be.
+    /// A falsification that is applied to every step that allows it.
     var mutation: ObservationMutation?
-    /// How many steps were followed.
+    /// The number of validated steps.
     private(set) var steps = 0
 
-    /// A process has started on a machine: its cores are others.
+    /// Discards the references of a machine whose process has restarted.
     mutating func started(_ place: Int) { servers[place] = nil }
 
-    /// - Returns: what figure 2 does not allow.
+    /// Validates a step, and returns a refusal if it violates figure 2 of the Raft paper.
     mutating func observe(_ place: Int, _ step: RaftStep) -> RaftRefusal? {
         var server = servers[place]?.removeValue(forKey: step.group)
         if server?.count.addingReportingOverflow(1).partialValue != step.count {
-            // A follower that knows no leader alone has nothing in mind but what can be read off it.
+            // Start validating only at a follower without a leader, which has no hidden volatile
+            // state.
             guard step.before.role == .follower, step.before.leader == nil else { return nil }
             server = Server(reference: ReferenceRaft(step.before), count: step.count)
         }

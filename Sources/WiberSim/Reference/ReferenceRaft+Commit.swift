@@ -1,9 +1,9 @@
 import WiberBase
 import WiberRaft
 
-/// What is committed, and what is known to be the leader's.
+/// Validation of the commit index.
 extension ReferenceRaft {
-    /// An append that fits shows that the log is the leader's, as far as the append goes (§5.3).
+    /// Notes that the log matches the leader's up to the end of an accepted append (§5.3).
     mutating func verify(_ request: AppendRequest, from node: NodeID) {
         guard request.term == currentTerm, role != .leader else { return }
         let previous = request.previous
@@ -16,9 +16,11 @@ extension ReferenceRaft {
         verified = max(verified, index)
     }
 
+    /// Validates a new commit index against the two rules of figure 2.
+    ///
     /// "If there exists an N such that N > commitIndex, a majority of matchIndex[i] ≥ N, and
-    /// log[N].term == currentTerm: set commitIndex = N"; "if leaderCommit > commitIndex, set
-    /// commitIndex = min(leaderCommit, index of last new entry)".
+    /// log[N].term == currentTerm: set commitIndex = N." "If leaderCommit > commitIndex, set
+    /// commitIndex = min(leaderCommit, index of last new entry)."
     mutating func advanceCommit(
         to index: LogIndex,
         _ input: Input,
@@ -28,7 +30,7 @@ extension ReferenceRaft {
         try require(index <= lastIndex, .commit) { "commits \(index), but its log ends at \(last)" }
         if case .received(.append(let request), let node) = input { verify(request, from: node) }
         guard index > commitIndex else { return }
-        // Who led and is told otherwise in this step follows already.
+        // A leader that has learned of a higher term in this step is treated as a follower.
         if role == .leader || before.role == .leader && before.currentTerm == currentTerm {
             try advanceLeaderCommit(to: index, by: before.configuration)
         } else {
@@ -45,8 +47,9 @@ extension ReferenceRaft {
         commitIndex = index
     }
 
-    /// By the configuration that was in force before the step: one that the commit itself brings
-    /// does not count yet.
+    /// Uses the configuration from before the step.
+    ///
+    /// A configuration that results from this commit does not count yet.
     private func advanceLeaderCommit(
         to index: LogIndex,
         by configuration: Configuration

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberRaft
 
-/// What a step asks for: changes of the log, and messages.
+/// Validation of a step's effects: log changes and messages.
 extension ReferenceRaft {
     mutating func follow(
         _ effect: Effect,
@@ -46,7 +46,7 @@ extension ReferenceRaft {
         try require(index >= read.index && index <= commit, .reads) {
             "reads at \(index), but \(read.index) was committed before the request"
         }
-        // Only then a leader knows what is committed (§8).
+        // A leader knows the commit index only after it has committed an entry of its term (§8).
         let hasCommittedOwn = term(at: commit) == currentTerm
         try require(hasCommittedOwn, .reads) {
             "reads at \(index) before an entry of term \(currentTerm) is committed"
@@ -139,7 +139,7 @@ extension ReferenceRaft {
                 "transfers leadership to \(node), which has \(match) of \(last)"
             }
         case .stepDown(let term):
-            // The step may have brought a later term already.
+            // The same step may already have advanced the term.
             try require(term == led, .messages) { "steps down from \(term), but did not lead it" }
             try require(durableHardState.term >= term, .durableBeforeAnswer) {
                 "steps down from \(term), but its disk has \(durableHardState.term)"
@@ -158,7 +158,7 @@ extension ReferenceRaft {
         }
     }
 
-    /// What is said of a term is said when that term is on the disk.
+    /// A server may send a message only in its current term, and only after that term is durable.
     private func checkTerm(_ term: Term) throws(RaftRefusal) {
         try require(term == currentTerm, .messages) { "sends term \(term) in \(currentTerm)" }
         try require(durableHardState.term >= term, .durableBeforeAnswer) {
@@ -167,7 +167,7 @@ extension ReferenceRaft {
     }
 
     private func checkVoteRequest(_ request: VoteRequest) throws(RaftRefusal) {
-        // It may have waited for the disk while the log grew.
+        // The log may have grown while the request waited for the disk.
         try require(request.last <= last, .messages) {
             "claims \(request.last), but its log ends at \(last)"
         }
@@ -220,7 +220,7 @@ extension ReferenceRaft {
         }
     }
 
-    /// What is acknowledged is the leader's, and on the disk.
+    /// A follower may acknowledge only entries that are durable and match the leader's.
     private mutating func checkAnswer(
         _ response: AppendResponse,
         to node: NodeID,
@@ -243,7 +243,7 @@ extension ReferenceRaft {
 }
 
 extension AppendRequest {
-    /// `nil` outside of what it brings.
+    /// `nil` if the request does not contain `index`.
     fileprivate func term(at index: LogIndex) -> Term? {
         guard index > previous.index else { return nil }
         let place = index.rawValue - previous.index.rawValue - 1

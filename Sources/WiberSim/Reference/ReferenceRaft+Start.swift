@@ -1,12 +1,12 @@
 import WiberBase
 import WiberRaft
 
-/// A reference for a core that has a past: a node's, whose log need not begin with the first entry.
+/// Support for validating a real node, whose log may start after index 1.
 extension ReferenceRaft {
-    /// A core that has just started, as it is.
+    /// Copies the state of a Raft state machine that has just started.
     ///
-    /// What it says of its disk is believed; other checks compare that with the disk. From then on the
-    /// disk has what the core is told by its inputs.
+    /// Its claims about the disk are trusted, because other checks compare them with the disk. From
+    /// then on, its inputs determine what counts as durable.
     init(_ raft: Raft) {
         let history = raft.log.history
         self.init(
@@ -29,14 +29,15 @@ extension ReferenceRaft {
         commitIndex = raft.commitIndex
     }
 
-    // MARK: What the disk is said to have
+    // MARK: Reported durability
 
-    /// The log is on the disk up to an entry.
+    /// Records that the log is durable up to `through`.
     mutating func becomeDurable(_ through: LogIndex) {
         toldDurable = toldDurable.map { max($0, min(through, lastIndex)) }
     }
 
-    /// A term and a vote are, and what was in the log when that was asked for.
+    /// Records that a hard state is durable, together with the entries that were appended before
+    /// it.
     mutating func becomeDurable(_ state: HardState) {
         guard let place = onTheirWay.lastIndex(where: { $0.state == state }) else { return }
         durableHardState = state
@@ -44,7 +45,8 @@ extension ReferenceRaft {
         onTheirWay.removeFirst(place + 1)
     }
 
-    /// What the disk has from an entry on is no part of the log any more.
+    /// Records that the log was truncated at `index`, so the durable entries from there on no
+    /// longer count.
     mutating func loseDurable(from index: LogIndex) {
         toldDurable = toldDurable.map { min($0, index.previous) }
         for place in onTheirWay.indices {
@@ -52,7 +54,7 @@ extension ReferenceRaft {
         }
     }
 
-    /// The log begins behind an entry now.
+    /// Trims the log up to and including `through`.
     mutating func forget(_ through: LogIndex) {
         guard through > base.index, let term = term(at: through) else { return }
         let gone = log.prefix(place(of: through) + 1)

@@ -1,9 +1,11 @@
 import WiberBase
 import WiberRaft
 
-/// A step: its input, its transition, its effects in order, and what is left.
+/// Validation of one step: its input, state transition, effects and resulting state.
 extension ReferenceRaft {
-    /// Follows a step.
+    /// Validates a step, and advances this server's state accordingly.
+    ///
+    /// - Throws: ``RaftRefusal`` if the step violates figure 2 of the Raft paper.
     package mutating func observe(_ step: RaftObservation) throws(RaftRefusal) {
         let before = self
         take(step.input)
@@ -19,7 +21,7 @@ extension ReferenceRaft {
         try compare(step, before)
     }
 
-    /// What a message, or the driver, tells.
+    /// Records the information in a message or driver notification.
     private mutating func take(_ input: Input) {
         switch input {
         case .proposed(let kind, _): log.append(Entry(term: currentTerm, kind: kind))
@@ -145,8 +147,9 @@ extension ReferenceRaft {
 }
 
 extension RaftMessage {
-    /// Whether a server that gets it may go on to that term; a pre-vote's term is only a question,
-    /// unless it is refused.
+    /// Whether the receiver may advance to `term`.
+    ///
+    /// The term of a pre-vote is only a proposal, unless the pre-vote is refused.
     fileprivate func spreads(_ term: Term) -> Bool {
         switch self {
         case .voteRequest(let request): request.term == term && !request.isPreVote

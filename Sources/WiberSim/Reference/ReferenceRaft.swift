@@ -1,28 +1,33 @@
 package import WiberBase
 package import WiberRaft
 
-/// A server of figure 2 of the Raft paper, literal and slow, that follows a real core step by step
-/// and refuses what the figure does not allow.
+/// A literal, slow implementation of figure 2 of the Raft paper, which validates each step of the
+/// real Raft code.
 ///
-/// It never decides when something happens: whether to campaign, to step down, to answer or to wait
-/// is the core's affair, and so are pre-votes, leases and transfers; what of it is safe, is not.
+/// It checks safety, not timing. The real code decides when to campaign, step down, answer or wait,
+/// and how to use pre-votes, leases and transfers.
 package struct ReferenceRaft: Sendable {
-    /// An entry; the one behind ``base`` comes first.
+    /// A log entry.
+    ///
+    /// The first one in ``log`` follows ``base``.
     struct Entry: Equatable, Sendable {
         var term: Term
         var kind: EntryKind
     }
 
     let id: NodeID
-    /// Before any in the log.
+    /// The configuration that applies before any in the log.
     var initial: Configuration
-    /// The entry before the log's first.
+    /// The entry that precedes the first one in the log.
     var base = EntryID.zero
-    /// Whether each term belongs to one voter, so that a candidate may leave some out.
+    /// Whether each term is reserved for one voter, so that a candidate may skip terms.
     var areTermsDivided = false
-    /// How far the log is on the disk as the core was told; `nil`: as ``durableLog`` says.
+    /// The durable index that the driver has reported, or `nil` if ``durableLog`` is tracked
+    /// instead.
     var toldDurable: LogIndex?
-    /// Terms and votes on their way to the disk: what was in the log then is there with them.
+    /// Hard states that are being written.
+    ///
+    /// Each makes the log durable up to `through` when it completes.
     var onTheirWay: [(state: HardState, through: LogIndex)] = []
 
     // MARK: Persistent state
@@ -30,7 +35,7 @@ package struct ReferenceRaft: Sendable {
     var currentTerm = Term.zero
     var votedFor = NodeID.zero
     var log: [Entry] = []
-    /// What the disk has of it.
+    /// The persistent state as it is on the disk.
     var durableHardState = HardState()
     var durableLog: [Entry] = []
 
@@ -40,22 +45,22 @@ package struct ReferenceRaft: Sendable {
     package internal(set) var role = Role.follower
     /// The highest index known to be committed.
     package internal(set) var commitIndex = LogIndex.zero
-    /// Who has given its vote in this term.
+    /// The servers that have voted for this one in the current term.
     var granted: Set<NodeID> = []
-    /// What each server is known to hold durably, at a leader.
+    /// On a leader, the durable index of each server.
     var matchIndex: [NodeID: LogIndex] = [:]
-    /// The log is that of this term's leader up to here, as its appends have shown.
+    /// The index up to which appends have shown the log to match that of the current leader.
     var verified = LogIndex.zero
-    /// Who leads this term, as its messages have shown.
+    /// The leader of the current term, if known.
     var leader: NodeID?
-    /// The newest round of confirmations that each server has answered, at a leader.
+    /// On a leader, the newest round of leadership confirmation that each server has answered.
     var confirmed: [NodeID: UInt64] = [:]
-    /// The newest round that was asked for.
+    /// The newest round of leadership confirmation that was requested.
     var round: UInt64 = 0
-    /// By context: the commit index and the newest round when the read came.
+    /// The commit index and the newest round at the arrival of each pending read, by context.
     var reads: [UInt64: (index: LogIndex, round: UInt64)] = [:]
 
-    /// A new server.
+    /// Creates a server with an empty log and no vote.
     package init(id: NodeID, configuration: Configuration) {
         self.id = id
         initial = configuration
@@ -65,7 +70,7 @@ package struct ReferenceRaft: Sendable {
     var lastIndex: LogIndex { LogIndex(base.index.rawValue + UInt64(log.count)) }
     var last: EntryID { EntryID(index: lastIndex, term: log.last?.term ?? base.term) }
 
-    /// Where an entry is in ``log``.
+    /// The position of an entry in ``log``.
     func place(of index: LogIndex) -> Int { Int(index.rawValue - base.index.rawValue) - 1 }
 
     /// The last configuration in the log, committed or not (§6).
@@ -76,7 +81,7 @@ package struct ReferenceRaft: Sendable {
         return initial
     }
 
-    /// The index of the entry that brought it; 0 if none did.
+    /// The index of the entry that contains ``configuration``, or 0 if it is the initial one.
     var configurationIndex: LogIndex {
         for (place, entry) in log.enumerated().reversed() {
             if case .configuration = entry.kind {
@@ -86,19 +91,25 @@ package struct ReferenceRaft: Sendable {
         return .zero
     }
 
-    /// `nil` before ``base`` and behind the end of the log; index 0 has term 0.
+    /// `nil` before ``base`` and after the end of the log.
+    ///
+    /// Index 0 has term 0.
     func term(at index: LogIndex) -> Term? {
         if index == base.index { return base.term }
         guard index > base.index, index <= lastIndex else { return nil }
         return log[place(of: index)].term
     }
 
-    /// Whether it has, or had, an entry: what is before ``base`` was committed, and is gone.
+    /// Whether the log contains the entry.
+    ///
+    /// Entries before ``base`` were committed and trimmed, so they always match.
     func hasHad(_ index: LogIndex, _ term: Term?) -> Bool {
         index < base.index || self.term(at: index) == term
     }
 
-    /// A majority, or one of the old and one of the new configuration (§6).
+    /// Whether `condition` holds for a majority.
+    ///
+    /// A joint configuration needs a majority of both the old and the new voters (§6).
     static func isMajority(
         of configuration: Configuration,
         _ condition: (NodeID) -> Bool
@@ -108,18 +119,18 @@ package struct ReferenceRaft: Sendable {
         }
     }
 
-    // MARK: The disk, and crashes
+    // MARK: Disk and crashes
 
-    /// A term and a vote are on the disk.
+    /// Records that a term and vote have reached the disk.
     package mutating func wrote(_ state: HardState) { durableHardState = state }
 
-    /// Entries are on the disk, and what was there from `index` on is not.
+    /// Records that entries have reached the disk, replacing all entries from `index` on.
     package mutating func wrote(_ entries: [(term: Term, kind: EntryKind)], from index: LogIndex) {
         durableLog.removeSubrange(min(durableLog.count, Int(index.rawValue) - 1)...)
         durableLog += entries.map { Entry(term: $0.term, kind: $0.kind) }
     }
 
-    /// How much of the log is on the disk as it is in memory.
+    /// The index up to which the log on the disk equals the log in memory.
     var durableIndex: LogIndex {
         if let toldDurable { return min(toldDurable, lastIndex) }
         var count = 0
@@ -129,7 +140,7 @@ package struct ReferenceRaft: Sendable {
         return LogIndex(UInt64(count))
     }
 
-    /// A process starts: it has what was persistent, and nothing else.
+    /// Discards the volatile state, and checks that the restarted server matches its disk.
     package mutating func started(_ view: RaftView) throws(RaftRefusal) {
         var fresh = ReferenceRaft(id: id, configuration: initial)
         fresh.durableHardState = durableHardState

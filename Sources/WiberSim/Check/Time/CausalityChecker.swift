@@ -11,9 +11,9 @@ struct CausalityChecker {
     private var stamps: [String: [UInt64: LogicalTime]] = [:]
     /// The highest clocks of the messages that each machine's process has seen.
     private var seen: [Int: (epoch: Int, stamp: LogicalTime)] = [:]
-    /// The clocks in the last acknowledgement that had some.
+    /// The clocks of the last acknowledgement that included clocks.
     ///
-    /// Clients tell each other about them.
+    /// Clients share this value.
     private(set) var lastAcknowledged = LogicalTime.zero
 
     /// The highest clocks of the messages that a machine's process has seen.
@@ -32,7 +32,7 @@ struct CausalityChecker {
         if let stamp = stamps[topic]?[sequence] { saw(stamp, on: machine) }
     }
 
-    /// Takes the clocks in an acknowledgement, and returns what is wrong with them.
+    /// Records the clocks in an acknowledgement, and returns a violation or `nil`.
     mutating func told(_ stamp: LogicalTime, for sequence: UInt64, of topic: String) -> String? {
         lastAcknowledged = stamp
         let stored = stamps[topic]?[sequence] ?? .zero
@@ -40,10 +40,10 @@ struct CausalityChecker {
         return "message \(sequence) of \(topic) has \(stored), but was acknowledged with \(stamp)"
     }
 
-    /// Takes a committed message, and returns what is wrong with its clocks.
+    /// Records the clocks of a committed message, and returns a violation or `nil`.
     ///
-    /// Nodes ignore each other's hybrid clocks when those are far ahead of cluster time, so these
-    /// are compared only if `isTimeSteady`.
+    /// Nodes ignore hybrid clocks that are far ahead of cluster time, so hybrid clocks are compared
+    /// only if `isTimeSteady`.
     mutating func committed(_ message: Message, _ publish: Publish, isTimeSteady: Bool) -> String? {
         let stamp = LogicalTime(hlc: message.time, lamport: message.lamport)
         let sequence = message.sequence.rawValue

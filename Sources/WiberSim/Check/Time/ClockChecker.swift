@@ -5,11 +5,13 @@ import WiberTime
 /// Compares the nodes' measurements and timestamps with true time
 /// (docs/invariants.md, "Clock bounds").
 struct ClockChecker {
-    /// A reading can be this old, in nanoseconds: the longest round trip and the longest use.
+    /// The maximum age of a reading, in nanoseconds: the longest round trip plus the longest time
+    /// that it stays in use.
     private static let readingAgeMax: UInt64 = 2_100_000_000
-    /// Clocks are read in whole nanoseconds.
+    /// The tolerance for rounding clocks to integers, in nanoseconds.
     private static let rounding: Int64 = 10
-    /// How far cluster time may be from true time: half of the longest round trip, and some drift.
+    /// The maximum error of cluster time, in nanoseconds: half of the longest round trip, plus
+    /// drift.
     private static let estimateErrorMax: UInt64 = 600_000_000
 
     let world: World
@@ -42,7 +44,8 @@ struct ClockChecker {
         )
     }
 
-    /// Checks that a wrong minority has not moved the timestamp of a message just committed.
+    /// Checks that a minority of wrong clocks has not affected the timestamp of a newly committed
+    /// message.
     func checkTimestamp(_ timestamp: Timestamp, of publish: Publish, mayLag: Bool) {
         guard world.isMajorityRight else { return }
         let earliest = mayLag ? 0 : MachineClock.epoch + publish.createdAt - Self.estimateErrorMax

@@ -1,17 +1,17 @@
 import WiberBase
 
-/// Checks that messages expire neither early nor never (docs/invariants.md, "Log time").
+/// Checks that messages expire, and do not expire early (docs/invariants.md, "Log time").
 struct ExpiryChecker {
     private struct Stored {
         var timestamp: UInt64
-        /// Its `max_age` or time to live, in nanoseconds.
+        /// The topic's `max_age` or the message's TTL, in nanoseconds.
         var life: UInt64
-        /// The true times between which it got its timestamp.
+        /// The message got its timestamp between these two true times.
         var createdAt: UInt64
         var committedAt: UInt64
     }
 
-    /// How long a message may outlive its limit while all is well, in nanoseconds.
+    /// How long a message may outlive its limit in a healthy cluster, in nanoseconds.
     private static let patience: UInt64 = 3_000_000_000
 
     /// The messages that have a limit, by topic and sequence.
@@ -30,8 +30,8 @@ struct ExpiryChecker {
 
     /// Checks a message that was deleted only because of its age.
     ///
-    /// A majority of the clocks must have passed its end. If the majority is wrong, it is enough
-    /// that its life has really elapsed.
+    /// A majority of the clocks must have passed its expiry time. If a majority of the clocks is
+    /// wrong, it is enough that the TTL has elapsed in true time.
     func checkExpired(_ sequence: UInt64, of topic: String, _ world: World) {
         guard let message = messages[topic]?[sequence] else { return }
         let elapsed = world.now - message.createdAt

@@ -6,16 +6,18 @@ import WiberTime
 struct OrderedSubscription {
     /// The topic with event times.
     ///
-    /// It never loses a message.
+    /// Its messages are never deleted.
     static let topic = "news"
     static let check = "event-time order"
 
-    /// In nanoseconds.
+    /// The reorder window, in nanoseconds.
     private let window: UInt64
     private let dropsLate: Bool
     private let isJSON: Bool
     private let wantsCursors: Bool
-    /// `nil` for only new messages; then the first cursor says where they begin.
+    /// The first sequence, or `nil` for new messages only.
+    ///
+    /// The first cursor then gives the start.
     private let from: UInt64?
     private var model: EventTimeModel?
     private var cursor: ReorderCursor?
@@ -27,7 +29,7 @@ struct OrderedSubscription {
     /// Whether the current connection has confirmed the subscription.
     private(set) var isConfirmed = false
 
-    /// Draws the options.
+    /// Chooses random options.
     ///
     /// `last` is the topic's last sequence.
     init(_ random: inout RandomSource, last: UInt64) {
@@ -40,7 +42,7 @@ struct OrderedSubscription {
         model = from.map { [window] in EventTimeModel(start: $0, window: window) }
     }
 
-    /// Whether a new connection can continue it.
+    /// Whether a new connection can resume the subscription.
     var canResume: Bool { cursor != nil }
 
     /// Returns the request for a new connection.
@@ -53,7 +55,7 @@ struct OrderedSubscription {
         return line + (isJSON ? " JSON\r\n" : "\r\n")
     }
 
-    /// Takes a line other than `INFO` and `ERR`, and returns what is wrong with it.
+    /// Handles a line other than `INFO` and `ERR`, and returns a violation or `nil`.
     mutating func take(_ line: String, log: [EventTimeModel.Row]) -> String? {
         let words = line.split(separator: " ", maxSplits: 3)
         let argument = words.count > 2 ? String(words[2]) : ""

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Connects the checks of time to the committed log.
+/// Runs the time checkers on each committed message.
 extension SafetyChecker {
     func checkTimes(of message: Message, _ publish: Publish, leader: Machine?, _ world: World) {
         // A leader that has met no agreeing majority since its start cannot know the time.

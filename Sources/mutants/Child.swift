@@ -1,27 +1,27 @@
 import Glibc
 import WiberBase
 
-/// A process that hunts one mutant, and what it has said.
+/// A child process that tests one mutant, and its output so far.
 struct Child {
-    /// What came of a hunt.
+    /// The result of testing a mutant.
     struct Outcome {
-        /// The check that saw the mutant; `nil` if none did.
+        /// The check that detected the mutant, or `nil` if none did.
         var caughtBy: String?
         var seeds: UInt64
-        /// What the check said.
+        /// The message of that check.
         var text: String?
     }
 
-    /// `nil` is the code without a mutant.
+    /// `nil` for the control run, which has no mutant.
     let mutant: Mutant?
     let place: Hunt.Place
-    /// Where it is heard.
+    /// The read end of the pipe for the child's standard output and standard error.
     let descriptor: Int32
     private let process: pid_t
     private let start = ContinuousClock.now
     private var said: [UInt8] = []
 
-    /// Starts a process.
+    /// Starts the process, or returns `nil` if that fails.
     init?(_ mutant: Mutant?, _ place: Hunt.Place, seeds: UInt64) {
         var ends: [Int32] = [0, 0]
         guard pipe(&ends) == 0 else { return nil }
@@ -33,7 +33,7 @@ struct Child {
         let name = mutant?.rawValue ?? Hunt.control
         let words = ["mutants", Hunt.flag, name, place.name, "\(seeds)"]
         var arguments: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
-        // A trap is an answer here: nobody needs to see where it was.
+        // A trap is an expected result, so skip the slow backtrace.
         var environment: [UnsafeMutablePointer<CChar>?] = [
             strdup("SWIFT_BACKTRACE=enable=no"), nil,
         ]
@@ -49,13 +49,13 @@ struct Child {
         descriptor = ends[0]
     }
 
-    /// Since its start.
+    /// The time since the process started.
     var seconds: Double { (ContinuousClock.now - start) / .seconds(1) }
 
-    /// Ends it: it had its time.
+    /// Kills the process after its time limit.
     func end() { kill(process, SIGKILL) }
 
-    /// Takes in what it says; returns whether there may be more.
+    /// Reads the available output, and returns `false` at its end.
     mutating func read() -> Bool {
         var buffer = [UInt8](repeating: 0, count: 4_096)
         let count = Glibc.read(descriptor, &buffer, buffer.count)
@@ -64,7 +64,7 @@ struct Child {
         return true
     }
 
-    /// Waits for its end; what came of it.
+    /// Waits for the process to exit, and parses its output.
     func outcome() -> Outcome {
         close(descriptor)
         var status: Int32 = 0

@@ -2,18 +2,18 @@ import WiberBase
 import WiberModelCheck
 import WiberSim
 
-/// One mutant's process: seed after seed until something is wrong.
+/// The work of a child process, which enables one mutant and runs seeds until a check fails.
 enum Hunt {
-    /// Where it is looked for.
+    /// The kind of simulation that a mutant is tested in.
     enum Place: Hashable {
-        /// Whole nodes, with faults from a scenario.
+        /// A simulated cluster of complete nodes, with the faults of a scenario.
         case nodes(Scenario)
-        /// Cores alone.
+        /// Only the Raft state machines, in the Raft harness.
         case cores
 
         static let all = Scenario.allCases.map(Place.nodes) + [.cores]
 
-        /// How a process is told; also what a report says.
+        /// The name in the child's arguments and in the report.
         var name: String {
             switch self {
             case .nodes(let scenario): scenario.rawValue
@@ -26,7 +26,7 @@ enum Hunt {
             self = place
         }
 
-        /// A run of cores is so much cheaper than one of whole nodes that there are as many more.
+        /// Multiplies the number of seeds, because a run of the Raft harness is much cheaper.
         var seedFactor: UInt64 {
             switch self {
             case .nodes: 1
@@ -36,14 +36,14 @@ enum Hunt {
 
         /// Runs a seed.
         ///
-        /// - Returns: what is wrong, with the check before a colon.
+        /// - Returns: The violation as `check: text`, or `nil` if the run passes.
         func run(_ seed: UInt64) -> String? {
             switch self {
             case .nodes(let scenario):
                 let report = Simulation.run(seed: seed, SimulationOptions(scenario))
                 return report.violation.map { "\($0.check): \($0.text)" }
             case .cores:
-                // Three to six of them; every second cluster changes its members.
+                // Use three to six nodes. Every second seed also changes the membership.
                 let count = 3 + Int(seed / 2 % 4)
                 let run = RandomRun(count: count, changesMembers: seed % 2 == 0, seed: seed)
                 run.go()
@@ -53,14 +53,16 @@ enum Hunt {
     }
 
     static let flag = "--hunt"
-    /// What stands for the code without a mutant.
+    /// The mutant name that selects the control run.
     static let control = "none"
 
-    /// Begins a line that says which seed comes, and one that says what was seen.
+    /// The prefixes of the output lines that announce a seed and report a violation.
     static let seedPrefix = "seed "
     static let caughtPrefix = "caught "
 
-    /// - Parameter arguments: the mutant's name, the place, and how many seeds.
+    /// Runs the child.
+    ///
+    /// `arguments` are the mutant's name, the testbed's name and the number of seeds.
     static func run(_ arguments: [String]) {
         guard arguments.count == 3, let place = Place(arguments[1]),
             let seeds = UInt64(arguments[2])
@@ -77,8 +79,10 @@ enum Hunt {
 }
 
 extension Mutant {
-    /// Where it shows soonest: cores alone have what nodes do not do yet, changes of members, and
-    /// rare orders of messages; a scenario has much of the one kind of fault that is needed.
+    /// The simulation that detects this mutant soonest.
+    ///
+    /// The Raft harness produces many membership changes and rare message orders. A scenario
+    /// produces many faults of the kind that the mutant needs.
     var place: Hunt.Place {
         switch self {
         case .oldTermCommitted, .staleCompletionTrusted, .appendTruncates, .changesOverlap:

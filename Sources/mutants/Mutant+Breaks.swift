@@ -1,7 +1,7 @@
 import WiberBase
 
 extension Mutant {
-    /// The promise that it breaks, in a few words.
+    /// The guarantee that the mutant breaks, for the report.
     var breaks: String {
         switch self {
         case .voteBeforeSync: "a vote is durable before it is sent"

@@ -1,13 +1,14 @@
 import Glibc
 import WiberBase
 
-/// The tool behind `./dev mutants`: turns one mutant after the other on, and looks which check sees
-/// it, and after how many seeds.
+/// The tool behind `./dev mutants`, which reports the check that detects each mutant and the number
+/// of seeds that it took.
 ///
 ///     mutants [--jobs N] [--seeds N] [--minutes N] [NAME ...]
 ///
-/// Each mutant has a process of its own, since a broken invariant ends it. Prints a table in
-/// Markdown; exits with 1 if a mutant survives, or if the code without mutants does not.
+/// Each mutant runs in its own process, because a failed assertion terminates the process. The tool
+/// prints a Markdown table. It exits with status 1 if a mutant goes undetected, or if the control
+/// run without mutants fails.
 @main
 enum Mutants {
     static func main() {
@@ -26,7 +27,7 @@ enum Mutants {
         exit(pack.hasFailed ? 1 : 0)
     }
 
-    /// Writes to a file descriptor at once: what a process said before it ended must be there.
+    /// Writes without buffering, so that no output is lost if the process traps.
     static func say(_ text: String, to descriptor: Int32 = 1) {
         var bytes = Array(text.utf8)[...]
         while !bytes.isEmpty {
@@ -37,11 +38,11 @@ enum Mutants {
     }
 }
 
-/// What was asked for.
+/// The command-line options.
 struct Options {
-    /// How many processes run side by side.
+    /// The number of child processes that run in parallel.
     var jobs = 2
-    /// How many seeds a mutant may survive, and for how long.
+    /// A mutant counts as undetected after this many seeds, or after `minutes`.
     var seeds: UInt64 = 5_000
     var minutes = 10
     var mutants: [Mutant] = []

@@ -1,11 +1,11 @@
 import Glibc
 import WiberBase
 
-/// All hunts, some of them side by side.
+/// Tests all mutants, with several child processes in parallel.
 struct Pack {
-    /// A hunt that is to be.
+    /// A child process that has not been started yet.
     private struct Task {
-        /// `nil` is the code without a mutant.
+        /// `nil` for the control run, which has no mutant.
         var mutant: Mutant?
         var place: Hunt.Place
         var seeds: UInt64
@@ -14,7 +14,9 @@ struct Pack {
     private let options: Options
     private var waiting: [Task]
     private var running: [Child] = []
-    /// The most seeds that a mutant needed: the code without one must pass as many.
+    /// The highest number of seeds that a mutant needed in each testbed.
+    ///
+    /// The control run must pass as many.
     private var seedsNeeded: [Hunt.Place: UInt64] = [:]
     private(set) var hasFailed = false
 
@@ -26,7 +28,7 @@ struct Pack {
         }
     }
 
-    /// Hunts all mutants, then looks at the code without one.
+    /// Tests all mutants, and then does the control run.
     mutating func run() {
         Mutants.say(
             "| mutant | breaks | where | caught by | seeds | seconds |\n|---|---|---|---|---|---|\n"
@@ -51,7 +53,8 @@ struct Pack {
         }
     }
 
-    /// Waits until a child says something, ends, or has had its time.
+    /// Waits up to a second for output, kills children that are over their time limit, and reports
+    /// those that have exited.
     private mutating func listen() {
         var polls = running.map { pollfd(fd: $0.descriptor, events: Int16(POLLIN), revents: 0) }
         guard poll(&polls, nfds_t(polls.count), 1_000) >= 0 || errno == EINTR else { exit(2) }

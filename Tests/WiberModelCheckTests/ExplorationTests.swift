@@ -1,7 +1,7 @@
 import Testing
 import WiberModelCheck
 
-@Suite("Exploration of the core")
+@Suite("Exploration of Raft")
 struct ExplorationTests {
     private static let statesMax = isExhaustive ? 2_000_000 : 6_000
 
@@ -9,7 +9,7 @@ struct ExplorationTests {
         arguments: [ExplorationBounds.newCluster, .takeover, .disorder],
         [Self.statesMax]
     )
-    func `the promises hold in every state within the bounds`(
+    func `the invariants hold in every state within the bounds`(
         bounds: ExplorationBounds,
         statesMax: Int
     ) {
@@ -28,12 +28,12 @@ struct ExplorationTests {
     }
 
     @Test(arguments: Misbehaviour.allCases)
-    func `what a driver does wrong is found`(misbehaviour: Misbehaviour) {
+    func `the exploration detects each driver bug`(misbehaviour: Misbehaviour) {
         let report = Exploration.run(misbehaviour.bounds, misbehaviour: misbehaviour)
         #expect(report.violation != nil, "\(report)")
     }
 
-    @Test func `a violation comes with the shortest way to it`() throws {
+    @Test func `a violation is reported with a shortest path to it`() throws {
         let misbehaviour = Misbehaviour.hardStateDurableTooEarly
         let report = Exploration.run(misbehaviour.bounds, misbehaviour: misbehaviour)
         let violation = try #require(report.violation)
@@ -45,7 +45,7 @@ struct ExplorationTests {
 }
 
 extension Misbehaviour {
-    /// Where it shows soonest.
+    /// The bounds that detect this bug soonest.
     fileprivate var bounds: ExplorationBounds {
         switch self {
         case .logDurableTooEarly, .lastEntryForgotten, .upToDateCheckSkipped, .commitTooHigh:

@@ -7,7 +7,7 @@ import WiberSim
 @Suite("Reference Raft (figure 2)")
 struct ReferenceTests {
     @Test(arguments: [3, 5], Array(0..<6 as Range<UInt64>))
-    func `a random walk of the core does nothing that the paper forbids`(
+    func `a random walk of Raft conforms to the paper`(
         nodes: Int,
         seed: UInt64
     ) {
@@ -18,7 +18,7 @@ struct ReferenceTests {
     }
 
     @Test(arguments: ExplorationBounds.named.map(\.name))
-    func `an exploration of the core does nothing that the paper forbids`(
+    func `an exploration of Raft conforms to the paper`(
         scenario: String
     ) throws {
         var bounds = try #require(ExplorationBounds.named.first { $0.name == scenario }?.bounds)
@@ -28,13 +28,13 @@ struct ReferenceTests {
         #expect(report.violation == nil, "\(report)")
     }
 
-    @Test func `the same seed walks the same way`() {
+    @Test func `the same seed gives the same walk`() {
         let first = ReferenceWalk.run(seed: 7, nodes: 3, actions: 500)
         #expect(first == ReferenceWalk.run(seed: 7, nodes: 3, actions: 500))
     }
 
     @Test(arguments: ObservationMutation.allCases)
-    func `what the paper forbids is refused`(mutation: ObservationMutation) {
+    func `the reference refuses each falsified step`(mutation: ObservationMutation) {
         var mutations = 0
         for seed in 0..<40 as Range<UInt64> {
             let report = ReferenceWalk.run(
@@ -53,14 +53,14 @@ struct ReferenceTests {
         Issue.record("nothing was refused of \(mutations)")
     }
 
-    @Test func `whole nodes do nothing that the paper forbids`() {
+    @Test func `simulated nodes conform to the paper`() {
         let report = Simulation.run(seed: 8)
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")
         #expect(report.statistics.followedSteps > 10_000)
     }
 
     @Test(arguments: ObservationMutation.allCases)
-    func `what the paper forbids is refused in whole nodes`(mutation: ObservationMutation) {
+    func `the reference refuses each falsified step of simulated nodes`(mutation: ObservationMutation) {
         for seed in 8..<20 as Range<UInt64> {
             var options = SimulationOptions(.leaders)
             options.falsified = mutation
@@ -73,7 +73,7 @@ struct ReferenceTests {
     }
 
     @Test(arguments: Misbehaviour.allCases)
-    func `what a driver does wrong is refused`(misbehaviour: Misbehaviour) {
+    func `the reference detects each driver bug`(misbehaviour: Misbehaviour) {
         for seed in 0..<60 as Range<UInt64> {
             let report = ReferenceWalk.run(
                 seed: seed,
@@ -98,7 +98,7 @@ struct ReferenceTests {
         #expect(refusal?.description == "commit: 1 commits 1 of term 1 in term 2")
     }
 
-    /// Server 1 of three: an entry of term 1, leader of term 2 with the vote of 2.
+    /// Server 1 of three, which has an entry of term 1 and leads term 2 with the vote of server 2.
     private static func leaderOfTermTwo() throws -> ReferenceRaft {
         var server = ReferenceRaft(
             id: NodeID(1),

@@ -6,7 +6,7 @@ struct StorageModelTests {
     private static let statesMax = isExhaustive ? 2_000_000 : 8_000
 
     @Test(arguments: StorageBounds.named.map(\.name))
-    func `what was promised is kept in every state within the bounds`(scenario: String) throws {
+    func `the invariants hold in every state within the bounds`(scenario: String) throws {
         var bounds = try #require(StorageBounds.named.first { $0.name == scenario }?.bounds)
         bounds.statesMax = Self.statesMax
         let report = StorageModel.run(bounds)
@@ -21,7 +21,7 @@ struct StorageModelTests {
     }
 
     @Test(arguments: StorageRule.allCases)
-    func `a broken rule breaks a promise`(rule: StorageRule) {
+    func `breaking a rule violates an invariant`(rule: StorageRule) {
         guard var bounds = rule.bounds else { return }
         bounds.statesMax = Self.statesMax
         let report = StorageModel.run(bounds, breaking: rule)
@@ -29,7 +29,7 @@ struct StorageModelTests {
         #expect(report.violation != nil || isCutShort, "\(rule): \(report)")
     }
 
-    @Test func `a repair that is cut short is not forgotten with its hole`() throws {
+    @Test func `clearing a hole marker before the repair is synced loses an entry`() throws {
         let report = StorageModel.run(.repairs, breaking: .holeMarkedUntilSynced)
         let violation = try #require(report.violation)
         #expect(violation.invariant.hasSuffix("which was acknowledged"))
@@ -39,7 +39,7 @@ struct StorageModelTests {
 }
 
 extension StorageRule {
-    /// Where it shows soonest; `nil` if it does not show within the bounds, as the rule says.
+    /// The scenario that detects the broken rule soonest, or `nil` if none does within its bounds.
     fileprivate var bounds: StorageBounds? {
         switch self {
         case .tailInOneBatch, .oldFileKept, .pageCacheDistrusted, .holeMarkCopied,

@@ -1,18 +1,20 @@
 import WiberBase
 import WiberNode
 
-/// A connection: two ends, and what is under way between them, in order.
+/// A simulated TCP connection, with its two ends and the data in flight between them.
 final class Link {
-    /// What travels from one end to the other.
+    /// A unit of data in flight.
     enum Item {
         case opened
         case bytes([UInt8])
         case end(wasReset: Bool)
     }
 
-    /// Who is at an end.
+    /// The owner of one end.
     enum End {
-        /// A process of a machine; a later one has another epoch.
+        /// A process on the machine with this index.
+        ///
+        /// A later process has a different epoch.
         case node(Int, epoch: Int, ConnectionID)
         case client(SimClient, epoch: Int)
 
@@ -22,19 +24,19 @@ final class Link {
         }
     }
 
-    /// The one who dialled, then the one who accepted.
+    /// The dialing end (side 0), then the accepting end (side 1).
     let ends: [End]
-    /// Whether it is a lane of frames between two nodes, from the first end to the second.
+    /// Whether this is a peer link, which carries frames from side 0 to side 1.
     let isLane: Bool
-    /// What is under way, by the sender's side, the oldest first.
+    /// The items in flight, by the sender's side, oldest first.
     var underway: [RingBuffer<Item>] = [RingBuffer(), RingBuffer()]
     /// The earliest time at which the next item may arrive, by the sender's side.
     var arrivals: [UInt64] = [0, 0]
-    /// Items that came while nothing could pass, by the sender's side.
+    /// The number of items that a partition or stall is holding back, by the sender's side.
     var held = [0, 0]
-    /// Ends that hear nothing any more.
+    /// Whether each end is closed and receives nothing more.
     var isClosed = [false, false]
-    /// Until when everything on it stands still.
+    /// No item is delivered before this true time.
     var stalledUntil: UInt64 = 0
 
     init(dialer: End, acceptor: End, isLane: Bool) {

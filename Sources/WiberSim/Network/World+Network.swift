@@ -2,10 +2,11 @@ import WiberBase
 import WiberNode
 import WiberWire
 
-/// The network: connections that keep their order, with delays, partitions that hold bytes back as
-/// TCP does, stalls and resets.
+/// The simulated network: ordered connections with delays, stalls and resets.
+///
+/// As with TCP, a partition holds bytes back and does not drop them.
 extension World {
-    /// Connects a client to a node; `nil` if nobody listens there.
+    /// Connects a client to a node, or returns `nil` if the node is down or paused.
     func connect(_ client: SimClient, to place: Int) -> Link? {
         let machine = machines[place]
         guard machine.core != nil, !machine.isPaused else { return nil }
@@ -28,7 +29,7 @@ extension World {
         }
     }
 
-    /// Whether nothing passes from one end of a link to the other.
+    /// Whether a partition blocks the link in the direction from `side`.
     private func isBlocked(_ link: Link, from side: Int) -> Bool {
         guard let from = link.ends[side].node, let to = link.ends[1 - side].node else {
             return false
@@ -38,11 +39,14 @@ extension World {
 
     func isBlocked(from: Int, to: Int) -> Bool { blocks[from * machines.count + to] > 0 }
 
-    /// Lets nothing pass from one machine to another; counted, since partitions may overlap.
+    /// Blocks one direction between two machines.
+    ///
+    /// Blocks are counted, because partitions may overlap.
     func block(from: Int, to: Int) { blocks[from * machines.count + to] += 1 }
 
     func unblock(from: Int, to: Int) {
-        guard blocks[from * machines.count + to] > 0 else { return }  // All was healed before.
+        // The network was already healed.
+        guard blocks[from * machines.count + to] > 0 else { return }
         blocks[from * machines.count + to] -= 1
         guard blocks[from * machines.count + to] == 0 else { return }
         for link in links {
@@ -60,7 +64,7 @@ extension World {
         }
     }
 
-    // MARK: Nodes dial
+    // MARK: Dialing
 
     func dial(_ place: Int, _ connection: ConnectionID, _ port: Int) {
         let target = port % 1_000
@@ -112,7 +116,8 @@ extension World {
         }
     }
 
-    /// Loses, repeats and swaps frames that a packet could carry: beats and messages of Raft.
+    /// Drops, duplicates and reorders heartbeat and Raft frames, which must tolerate a lossy
+    /// transport.
     private func mangle(_ bytes: [UInt8]) -> [[UInt8]] {
         let plan = settings.network
         var pieces: [[UInt8]] = []
@@ -206,7 +211,7 @@ extension World {
         }
     }
 
-    // MARK: The end of a connection
+    // MARK: Closing
 
     func close(_ place: Int, _ connection: ConnectionID) {
         guard let (link, side) = machines[place].links[connection.rawValue], !link.isClosed[side]
@@ -219,17 +224,17 @@ extension World {
         }
     }
 
-    /// A client closes its connection.
+    /// Closes the client's end of a connection.
     func close(_ link: Link) {
         guard !link.isClosed[0] else { return }
         link.isClosed[0] = true
         send(.end(wasReset: false), on: link, from: 0)
     }
 
-    /// The process at one end is gone.
+    /// Resets the connections of a machine's earlier processes.
     ///
-    /// The other ends hear a reset, or nothing at all if the power is gone: then they hear it when
-    /// the machine is back and does not know the connection.
+    /// After a power cut, this is called only when the machine is back. Until then, the other ends
+    /// notice nothing.
     func resetLinks(of place: Int) {
         let epoch = machines[place].epoch
         for link in links {
@@ -244,7 +249,7 @@ extension World {
         removeClosedLinks()
     }
 
-    /// Both ends hear a reset.
+    /// Sends a reset to both ends.
     func reset(_ link: Link) {
         for side in 0...1 where !link.isClosed[1 - side] {
             send(.end(wasReset: true), on: link, from: side)

@@ -1,38 +1,40 @@
-/// Makes a failing seed's story shorter: fewer faults and an earlier end, the same check failing.
+/// Reduces a failing run to fewer faults, while the same check keeps failing.
 package enum Shrink {
-    /// What went wrong in a run.
+    /// The failure of a run.
     package struct Failure: Equatable, Sendable {
-        /// The check that saw it.
+        /// The name of the failed check.
         package var check: String
-        /// When, in nanoseconds of true time; `nil` if nobody lived to say so.
+        /// The time of the failure, in nanoseconds of true time, or `nil` if the simulator's
+        /// process crashed.
         package var at: UInt64?
 
-        /// A check that failed.
+        /// Creates a failure from its check and time.
         package init(check: String, at: UInt64?) {
             self.check = check
             self.at = at
         }
     }
 
-    /// What is left of a story.
+    /// The smallest failing run that was found.
     package struct Result: Sendable {
-        /// How to run it.
+        /// The options that reproduce the run.
         package var options: SimulationOptions
-        /// What went wrong in it.
+        /// The failure of that run.
         package var failure: Failure
-        /// How many runs it took.
+        /// The number of runs that the search took.
         package var runs: Int
     }
 
-    /// After so many runs nothing shorter is looked for.
+    /// The default number of runs after which the search stops.
     package static let runsMax = 1_500
-    /// How often a shorter story is tried: without a fault chance goes another way, and most failures need
-    /// some.
+    /// The number of attempts for each smaller run.
+    ///
+    /// Removing a fault changes all later random choices, and most failures depend on those too.
     private static let variations = 10
 
-    /// Leaves out faults, first many at once and then one by one, as long as the same check fails.
+    /// Removes faults, first in large groups and then one by one, as long as the same check fails.
     ///
-    /// `attempt` runs the seed, and returns `nil` if nothing went wrong.
+    /// `attempt` runs the seed, and returns `nil` if the run passes.
     ///
     /// - Returns: `nil` if the seed does not fail.
     package static func run(
@@ -45,7 +47,7 @@ package enum Shrink {
         guard let failure = try attempt(whole) else { return nil }
         var best = Result(options: whole, failure: failure, runs: 1)
         if let end = failure.at {
-            // What comes later had no part in it.
+            // Later faults cannot have caused the failure.
             best.options.faultsUntil = end + 1
         }
         var faults = Simulation.faults(seed: seed, best.options).map(\.number)
@@ -68,7 +70,7 @@ package enum Shrink {
         return best
     }
 
-    /// Tries a shorter story; keeps it if the same check fails.
+    /// Tries a smaller run, and keeps it if the same check fails.
     private static func retry(
         _ best: inout Result,
         _ shorter: SimulationOptions,

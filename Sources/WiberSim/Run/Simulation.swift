@@ -1,59 +1,63 @@
 import WiberBase
 
-/// How to run a seed.
+/// The options for running a seed.
 package struct SimulationOptions: Sendable {
-    /// What the seed draws its faults from.
+    /// The mix of faults.
     package var scenario: Scenario
-    /// Faults of the plan that are left out, by number.
+    /// The numbers of the planned faults to skip.
     package var without: Set<Int> = []
-    /// From this time on no fault begins, in nanoseconds of true time.
+    /// No fault starts at or after this time, in nanoseconds of true time.
     package var faultsUntil = UInt64.max
-    /// The same faults, and otherwise another chance: delays, and what clients do; 0: as the seed says.
+    /// A value other than 0 keeps the faults, but changes the other random choices, such as delays
+    /// and client actions.
     package var variation: UInt64 = 0
-    /// How the steps of Raft cores are shown to the reference in another way than they were; `nil`: as
-    /// they were, in the seeds that are followed.
+    /// Falsifies the Raft steps that the reference implementation sees, to test that it refuses
+    /// them.
+    ///
+    /// Setting it enables the reference for any seed.
     package var falsified: ObservationMutation?
 
-    /// Everything as the seed says.
+    /// Creates options that run the seed unchanged.
     package init(_ scenario: Scenario = .swarm) { self.scenario = scenario }
 }
 
-/// What a run of a seed gave.
+/// The result of running a seed.
 package struct SimulationReport: Sendable {
-    /// The seed.
+    /// The seed that was run.
     package var seed: UInt64
-    /// A hash of everything that happened: the same for each run of the seed.
+    /// A hash of all events, which is the same for every run of the seed.
     package var traceHash: UInt64
-    /// The first thing that was wrong.
+    /// The first failed check, or `nil` if the run passed.
     package var violation: Violation?
-    /// How much happened.
+    /// Counts of the events in the run.
     package var statistics: Statistics
-    /// How long it took, in nanoseconds of simulated time.
+    /// The length of the run, in nanoseconds of simulated time.
     package var simulated: UInt64
-    /// The nodes of the cluster.
+    /// The number of founding nodes.
     package var nodes: Int
-    /// The faults that were planned and not left out.
+    /// The planned faults, without the skipped ones.
     package var faults: [Fault]
 }
 
-/// One seed, from the first start to the last look: faults, then a quorum that must work, then all
-/// nodes, which must agree.
+/// Runs a seed in three phases: fault injection, a liveness check of a healed quorum, and a
+/// convergence check of all nodes.
 package enum Simulation {
-    /// The shortest run, in nanoseconds of simulated time.
+    /// The minimum length of a run, in nanoseconds of simulated time.
     static let length: UInt64 = 60_000_000_000
-    /// Within this time a healed quorum must work, and a healed cluster agree, in nanoseconds.
+    /// The time within which a healed quorum must make progress and a healed cluster must converge,
+    /// in nanoseconds.
     static let patience: UInt64 = 20_000_000_000
-    /// For this long a healed quorum must keep its leaders, in nanoseconds.
+    /// The time for which a healed quorum must keep its leaders, in nanoseconds.
     static let calm: UInt64 = 4_000_000_000
 
-    /// The faults that a seed plans, without those that are left out.
+    /// Returns the faults that a seed plans, without those that `options` skips.
     package static func faults(seed: UInt64, _ options: SimulationOptions) -> [Fault] {
         FaultPlan(drawing: Settings(drawing: seed, options.scenario)).faults.filter {
             !options.without.contains($0.number) && $0.at < options.faultsUntil
         }
     }
 
-    /// Runs a seed.
+    /// Runs a seed to its end, or until the first failed check.
     package static func run(
         seed: UInt64,
         _ options: SimulationOptions = SimulationOptions(),

@@ -1,28 +1,30 @@
-/// How much happened in a run: a seed in which little happens proves little.
+/// Counts of the events in a run.
+///
+/// A run with few events proves little.
 package struct Statistics: Sendable {
-    /// Things that happened, turns of nodes, and faults.
+    /// The numbers of simulator events, of node turns, and of injected faults.
     package var events = 0
     package var turns = 0
     package var faults = 0
-    /// Requests of clients that were answered, and publishes that were acknowledged.
+    /// The numbers of answered client requests and of acknowledged publishes.
     package var operations = 0
     package var acknowledged = 0
-    /// Leaders that were elected, of all groups, after the first of each.
+    /// The number of elected leaders in all groups, without the first leader of each.
     package var leaderChanges = 0
-    /// Entries that were committed, and processes that a disk's error ended.
+    /// The numbers of committed entries, and of processes that a disk error terminated.
     package var committed = 0
     package var diskDeaths = 0
-    /// Logs that a snapshot took the place of.
+    /// The number of installed snapshots.
     package var snapshots = 0
-    /// Changes of who votes that were committed, the last step of each.
+    /// The number of completed membership changes.
     package var membershipChanges = 0
-    /// Publishes that depended on something, and were stored.
+    /// The number of conditions that stored publishes had to meet.
     package var conditionsMet = 0
-    /// Backups that were read to their end, and topics that were made from them.
+    /// The numbers of completed backups and restores.
     package var backups = 0
     package var restores = 0
-    /// Steps of Raft cores that a reference followed, in the seeds in which it does.
+    /// The number of Raft steps that the reference implementation validated.
     package var followedSteps = 0
-    /// Machines that refused to start with damaged data.
+    /// The number of machines that refused to start because of damaged data.
     package var refusals = 0
 }

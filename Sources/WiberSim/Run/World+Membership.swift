@@ -2,11 +2,12 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// Who belongs to the cluster, as its rules of formation have it
-/// (docs/invariants.md, "Cluster formation").
+/// Predicts which machines the cluster accepts as members (docs/invariants.md, "Cluster
+/// formation").
 extension World {
-    /// Whether a machine came back with an empty disk after the cluster had learned of its old one:
-    /// it is refused until the node is replaced.
+    /// Whether a machine returned with an empty disk after the cluster had registered its old one.
+    ///
+    /// The cluster refuses it until the node is replaced.
     func isForeign(_ place: Int) -> Bool {
         guard let own = machines[place].core?.storeID, machines[place].id != .zero else {
             return false
@@ -18,8 +19,10 @@ extension World {
         }
     }
 
-    /// Whether some machines can elect a leader of meta among themselves: one of them has a log that
-    /// is at least as long as those of a majority of all, whose stores it names.
+    /// Whether these machines can elect a meta leader among themselves.
+    ///
+    /// One of them must have a log that is at least as up to date as those of a quorum, and that
+    /// names the stores of that quorum.
     func canElect(_ places: [Int]) -> Bool {
         let isFormed = machines.contains { $0.core?.isFormed == true }
         let mayForm = settings.mayForm(among: places.count, machines)

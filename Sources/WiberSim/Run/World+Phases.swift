@@ -4,7 +4,7 @@ import WiberRaft
 import WiberTime
 import WiberWire
 
-/// The parts of a run: faults, a quorum that must work, and all nodes, which must agree.
+/// The phases of a run: fault injection, the liveness check of a quorum, and the convergence check.
 extension World {
     func begin(_ plan: FaultPlan) {
         for place in machines.indices { start(place) }
@@ -23,16 +23,18 @@ extension World {
         }
     }
 
-    /// Heals a quorum and freezes the rest: within a bounded time every topic with a quorum of
-    /// replicas in it has a leader and accepts writes (docs/invariants.md, "Liveness").
+    /// Heals a quorum, and keeps the other nodes down.
+    ///
+    /// Every topic with a majority of its replicas in that quorum must then accept publishes within
+    /// a bounded time (docs/invariants.md, "Liveness").
     func checkLiveness() {
         guard checker.violation == nil else { return }
         healAll()
         upgradeAll()
         for machine in members {
             machine.downFaults = 0
-            if machine.hasLostFile { kill(machine.place) }  // It would find out in the middle.
-            start(machine.place)  // Whoever will refuse to start does it now.
+            if machine.hasLostFile { kill(machine.place) }  // Or it would crash mid-check.
+            start(machine.place)  // A node that will refuse to start does so now.
         }
         var order = sound.filter(isStaying).map(\.place).filter { !isForeign($0) }
         order.shuffle(using: &random)
@@ -42,10 +44,10 @@ extension World {
         for machine in machines {
             resume(machine.place)
             guard !core.contains(machine.place) else { continue }
-            machine.downFaults = .max / 2  // Faults that end only now must not bring it back.
+            machine.downFaults = .max / 2  // The end of a pending fault must not restart it.
             kill(machine.place)
         }
-        // A change of members that was on its way when the others went may count on them.
+        // A membership change in progress may still depend on the nodes that were just stopped.
         if [.moves, .repairs, .nodes, .turnover, .upgrades].contains(settings.scenario) {
             _ = run(within: 1_000_000_000) { false }
         }
@@ -55,8 +57,10 @@ extension World {
         checkStability(core)
     }
 
-    /// Leaders may still change for what was before a quorum was healed: one whose slow write goes on
-    /// hands over, and a dial that a partition swallowed keeps two nodes apart until it is tried again.
+    /// Waits for the late effects of earlier faults, which can still change leaders.
+    ///
+    /// A leader with a slow write in progress transfers its leadership. A dial that a partition
+    /// dropped separates two nodes until it is retried.
     private func outlastFaults(_ core: [Int], _ healed: UInt64) {
         func isWriting(_ place: Int) -> Bool {
             machines[place].logJob != nil && machines[place].logJobEnded < healed
@@ -65,9 +69,10 @@ extension World {
         _ = run(within: Simulation.calm / 2) { false }
     }
 
-    /// A node that cannot reach a leader must not depose it while a quorum can
-    /// (docs/invariants.md, "Fast failover"): those outside of a quorum come back, and do not hear
-    /// one node of it.
+    /// Checks that a node that cannot reach a leader does not depose it while a quorum can
+    /// (docs/invariants.md, "Fast failover").
+    ///
+    /// The nodes outside the quorum restart, but are cut off from one of its members.
     private func checkStability(_ core: [Int]) {
         guard checker.violation == nil, settings.network.isCalm, let deaf = core.first,
             core.count < members.count
@@ -80,7 +85,7 @@ extension World {
             start(place)
         }
         let before = leaders(among: core)
-        // Who moves hands leadership over, and who has no room.
+        // A leader rightly transfers its leadership during a move, or if its disk is full.
         let moving = Set(
             before.filter { id, leader in
                 machines[leader.place].core?.isDiskFull == true
@@ -97,7 +102,7 @@ extension World {
             outliers.formUnion(core.filter { machines[$0].core?.timeStatus.own.state == .outlier })
             return false
         }
-        // One may still stop in the orderly way that it was asked to before.
+        // A node may still be carrying out a shutdown that was requested earlier.
         let isCalm = core.map { machines[$0].epoch } == epochs
         let after = isCalm ? leaders(among: core) : before
         for (group, (place, term)) in before.sorted(by: { $0.key < $1.key })
@@ -117,8 +122,8 @@ extension World {
         }
     }
 
-    /// Groups with a leader, and a majority of replicas in use, among some machines, whose term
-    /// nobody is ahead of.
+    /// The leaders among these machines that have the newest term of their group, and a majority of
+    /// its replicas running on these machines.
     private func leaders(among core: [Int]) -> [GroupID: (place: Int, term: Term)] {
         var leaders: [GroupID: (place: Int, term: Term)] = [:]
         var newest: [GroupID: Term] = [:]
@@ -141,7 +146,8 @@ extension World {
         }
     }
 
-    /// Publishes to each topic through each of some nodes, again and again until it is stored.
+    /// Publishes to each topic through each of these nodes, and retries until the message is
+    /// stored.
     private func probe(_ core: [Int], _ check: String) {
         var waiting: [(client: SimClient, topic: String, place: Int)] = []
         for place in core {
@@ -153,7 +159,7 @@ extension World {
                 persist(client, topic, place)
             }
         }
-        // A damaged node may find out only now that it cannot serve, and one that leaves that it has.
+        // A node may find out only now that it is too damaged to serve, or that it was removed.
         func isMissing(_ client: SimClient, _ topic: String, _ place: Int) -> Bool {
             !client.stored.contains(topic) && machines[place].refusal == nil
                 && !machines[place].isGone
@@ -176,11 +182,14 @@ extension World {
         after(50_000_000) { world in world.persist(client, topic, place) }
     }
 
-    /// Whether a majority of a topic's replicas is there and whole: one that is damaged is silent,
-    /// and what it has lost may be on nobody else who is there.
+    /// Whether a majority of a topic's replicas is running and intact.
+    ///
+    /// A damaged replica does not vote, and the running nodes may lack the entries that it has
+    /// lost.
     private func hasQuorum(_ topic: String, _ core: [Int]) -> Bool {
         guard let id = checker.id(named: topic), let group = checker.groups[id] else {
-            // One that may only be on certain nodes is not made before there are enough of them.
+            // A topic with placement rules is not created until enough matching nodes are
+            // available.
             let isWaiting = machines.contains { $0.core?.waitsForPlace(topic) ?? false }
             return core.count == machines.count && !isWaiting
         }
@@ -192,13 +201,14 @@ extension World {
             machines.contains { machine in
                 guard core.contains(machine.place), machine.id == node.node else { return false }
                 guard core.count < machines.count else { return true }
-                // Damage in a segment is found once it is read, and only who has all can repair it.
+                // Segment damage is found only on a read, and its repair needs a peer with all
+                // entries.
                 let others = core.filter { $0 != machine.place }
                 return !machine.impaired.contains(id)
                     && (!machine.isDamaged || others.contains(where: hasAll))
             }
         }
-        // While members change, whoever is elected follows the configuration that its own log has.
+        // During a membership change, a new leader uses the configuration in its own log.
         let views = core.compactMap { machines[$0].core?.view(of: topic) }
         return Configuration(voters: group.replicas).isQuorum(isPresent)
             && views.allSatisfy { view in
@@ -206,7 +216,9 @@ extension World {
             }
     }
 
-    /// Lets everybody come back: within a bounded time all replicas are equal, all clients served.
+    /// Restarts all nodes.
+    ///
+    /// Within a bounded time, all replicas must be equal and all clients served.
     func checkConvergence() {
         guard checker.violation == nil else { return }
         for machine in machines {
@@ -214,16 +226,18 @@ extension World {
             start(machine.place)
         }
         if settings.spares > 0 {
-            // A node may have joined, or left, without those that were there.
+            // A join or removal may still have to finish on the nodes that were down.
             _ = run(within: Simulation.patience) { !areNodesChanging }
-            // Beside publishers a new replica fetches at a pace, and a long log takes longer (decision 17).
+            // Under load, a new replica's fetches are throttled, so a long log needs more time
+            // (decision 17).
             if machines.contains(where: { $0.core?.isCatchingUp == true }) {
                 _ = run(within: Simulation.patience) { !areNodesChanging }
             }
             checker.require(!areNodesChanging, "nodes", "\(nodesText): \(unsettled)")
         }
         let members = sound.map(\.place).filter { !isForeign($0) }
-        // A node that the cluster has not met yet cannot stand in for one whose disk is lost.
+        // A node that the cluster has not registered yet cannot vote instead of one whose disk is
+        // lost.
         if machines.contains(where: \.isWiped), !canElect(members) { return }
         probe(members, "liveness of all nodes")
         for client in clients { client.isIdle = true }

@@ -1,47 +1,70 @@
 import WiberBase
 
-/// Something that goes wrong at a certain time, and how long it lasts.
+/// A planned fault, with its start time and duration.
 package struct Fault: Sendable {
-    /// What goes wrong.
+    /// The kind of a fault.
+    ///
+    /// Its raw value appears in traces and in the output of `wiber sim`.
     package enum Kind: String, CaseIterable, Sendable {
         case kill, crashAtEffect, powerCut, powerCutAll, pause, shutdown
         case isolate, oneWay, split, partial, reset, stall
         case slowDisk, hungDisk, failedSync, fullDisk, unreadable
         case clockJump
-        /// Somebody wants another node to lead a topic.
+        /// An operator transfers the leadership of a topic.
         case transfer
-        /// Somebody wants other nodes to hold a topic; somebody makes or deletes one that no client
-        /// uses; somebody drains a node for a while; somebody removes messages. Scenarios only.
+        /// An operator moves a topic, creates or deletes an unused topic, drains a node for a
+        /// while, or purges messages.
+        ///
+        /// Only `purge` occurs in the `swarm` scenario.
         case move, scratch, drain, purge
-        /// A node joins, leaves, or is replaced by another one, which may have its name; a node is
-        /// lost for good, and replaced. Scenarios only.
+        /// A node is added, removed, replaced, or permanently lost and then replaced.
+        ///
+        /// A replacement may reuse the name. Not in the `swarm` scenario.
         case addNode, removeNode, replaceNode, loseNode
-        /// A node gets a release that knows more, or less. Scenarios only.
+        /// A node restarts with a newer or an older release.
+        ///
+        /// Not in the `swarm` scenario.
         case upgrade, downgrade
-        /// Somebody removes messages from the middle of a topic. Scenarios only.
+        /// An operator deletes messages from the middle of a topic.
+        ///
+        /// Not in the `swarm` scenario.
         case remove
-        /// Somebody makes a topic that ends without use, and uses it now and then. Scenarios only.
+        /// An operator creates a topic that is deleted when idle, and a client uses it
+        /// occasionally.
+        ///
+        /// Not in the `swarm` scenario.
         case visit
-        /// Somebody backs a topic up, and may make another one from that; a node may hold only so much for a
-        /// while. Scenarios only.
+        /// An operator backs a topic up and may restore it, or a node gets a temporary disk quota.
+        ///
+        /// Not in the `swarm` scenario.
         case backup, quota
         case rot, staleSector, misdirected, lostEnd, lostFile, wipe
-        /// A node loses what it alone has acknowledged: its leader's disk hangs, the others are cut
-        /// off, and come back when it is started without its newest log file. Scenarios only.
+        /// A follower loses entries that only it has synced.
+        ///
+        /// The leader's disk hangs, and the other nodes are cut off until the follower restarts
+        /// without its newest WAL file. Not in the `swarm` scenario.
         case lostPromise
         /// The end of a follower's write-ahead log reads as zeros, seals included, while only the
         /// leader has the same entries. The leader is killed too.
         case lostTail
-        /// See ``World/loseFounder(until:)``. Scenarios only.
+        /// See ``World/loseFounder(until:)``.
+        ///
+        /// Not in the `swarm` scenario.
         case lostFounder
-        /// The power fails as soon as a snapshot has taken the place of a log. Scenarios only.
+        /// The power fails right after a snapshot is installed.
+        ///
+        /// Not in the `swarm` scenario.
         case cutAtInstall
-        /// See ``World/crashLoop(_:_:)``. Scenarios only.
+        /// See ``World/crashLoop(_:_:)``.
+        ///
+        /// Not in the `swarm` scenario.
         case crashLoop
-        /// See ``World/rotEverywhere(_:)`` and ``World/rotAlone(_:_:)``. The latter in scenarios only.
+        /// See ``World/rotEverywhere(_:)`` and ``World/rotAlone(_:_:)``.
+        ///
+        /// The latter is not in the `swarm` scenario.
         case rotEverywhere, rotAlone
 
-        /// Whether it damages data that was on the disk.
+        /// Whether the fault damages data on the disk.
         var isDamage: Bool {
             switch self {
             case .rot, .staleSector, .misdirected, .lostEnd, .lostFile, .wipe, .lostPromise,
@@ -57,20 +80,22 @@ package struct Fault: Sendable {
         }
     }
 
-    /// Its place in the plan: what ``SimulationOptions/without`` names.
+    /// The index in the fault plan, by which ``SimulationOptions/without`` refers to the fault.
     package var number: Int
     package var kind: Kind
-    /// When, in nanoseconds of true time.
+    /// The start, in nanoseconds of true time.
     package var at: UInt64
-    /// How long, in nanoseconds; for a process that ended: how long it stays down at least.
+    /// The duration, in nanoseconds.
+    ///
+    /// For a crash, it is the minimum time that the process stays down.
     package var length: UInt64
-    /// What its details are drawn from.
+    /// Seeds the choice of the victim and of all other details.
     var seed: UInt64
 }
 
-/// All faults of a seed, in order.
+/// All faults of a seed, in order of time.
 struct FaultPlan {
-    /// When faults begin and end, in nanoseconds of true time.
+    /// The period in which faults start, in nanoseconds of true time.
     static let start: UInt64 = 1_500_000_000
     static let end: UInt64 = 46_000_000_000
 
@@ -78,7 +103,7 @@ struct FaultPlan {
 
     init(faults: [Fault]) { self.faults = faults }
 
-    /// Draws which kinds are on, how often they come, and when.
+    /// Chooses the kinds, the frequency and the times of the faults from the seed.
     init(drawing settings: Settings) {
         var random = RandomSource(seed: settings.seed &* 0x51_7cc1 &+ 3)
         let scenario = settings.scenario
@@ -115,7 +140,9 @@ struct FaultPlan {
         }
     }
 
-    /// Kinds that are on; those that change leaders come often, so that there is life.
+    /// Chooses the enabled kinds.
+    ///
+    /// Kinds that cause leader changes are listed twice, to make them more frequent.
     private static func kinds(_ settings: Settings, _ random: inout RandomSource) -> [Fault.Kind] {
         var kinds: [Fault.Kind] = [.kill, .kill]
         let hasDamage = settings.nodes > 1 && random.chance(perMille: 250)

@@ -25,7 +25,7 @@ struct LostWrites {
         }
     }
 
-    /// See ``Fault/Kind/lostPromise``.
+    /// Injects ``Fault/Kind/lostPromise``.
     func loseFile(_ random: inout RandomSource) {
         world.machines[leader].isDiskHung = true
         partition(for: random.draw(50_000_000...300_000_000)) {
@@ -36,7 +36,7 @@ struct LostWrites {
         world.after(1_500_000_000) { [leader] in $0.releaseDisk(leader) }
     }
 
-    /// See ``Fault/Kind/lostTail``.
+    /// Injects ``Fault/Kind/lostTail``.
     func loseTail(_ fault: Fault, _ random: inout RandomSource) {
         guard let path = victim.disk.newestWAL, let file = victim.disk.file(path) else { return }
         let start = file.lastWritten.upperBound

@@ -2,47 +2,50 @@ import WiberBase
 import WiberLog
 import WiberNode
 
-/// What a seed draws its faults from: everything, or much of a kind, for bugs that need a rare order
-/// of events.
+/// The mix of faults in a run.
+///
+/// Focused scenarios inject many faults of a few kinds, to find bugs that need a rare order of
+/// events.
 package enum Scenario: String, CaseIterable, Sendable {
-    /// Anything, in measure: what `./dev check` runs.
+    /// A random mix of all general faults.
+    ///
+    /// `./dev check` runs this scenario.
     case swarm
-    /// The power fails, and processes die in the middle of writes.
+    /// Power cuts, failed syncs, and crashes in the middle of writes.
     case power
-    /// Data is damaged: of one node until it is whole, or of each replica elsewhere.
+    /// Disk corruption, either on one node until it is repaired, or in a different entry on each
+    /// replica.
     case damage
-    /// Leaders die and are cut off while clocks differ.
+    /// Leader crashes and partitions, with clocks that differ.
     case leaders
-    /// Processes are killed and back at once while much is under way.
+    /// Crashes with immediate restarts, under heavy load.
     case restarts
-    /// A node's disk is replaced by an empty one while others come and go, often as the cluster forms.
+    /// Lost disks together with crashes and partitions, often while the cluster forms.
     case wipes
-    /// Nodes are away for long while a topic with retention moves on, and some are damaged: they need
-    /// snapshots.
+    /// Long outages and corruption while retention advances, so that nodes need snapshots.
     case absences
-    /// Topics move between nodes and come and go, while processes die and networks fail.
+    /// Topic moves, creations and deletions, with crashes and network faults.
     case moves
-    /// The same, while data is damaged: of one node until it is whole.
+    /// Like ``moves``, with corruption on one node at a time.
     case repairs
-    /// Messages go from the middle of a topic, while processes die, networks fail and data is damaged.
+    /// Deletions from the middle of a topic, with crashes, network faults and corruption.
     case removals
-    /// Nodes join, leave and are replaced, while processes die and networks fail.
+    /// Nodes join, leave and are replaced, with crashes and network faults.
     case nodes
-    /// The same, while data is damaged: of one node until it is whole or has left.
+    /// Like ``nodes``, with corruption on one node at a time.
     case turnover
-    /// Nodes go over to other releases and back, while others join and leave, processes die and
-    /// networks fail.
+    /// Upgrades and downgrades, with membership changes, crashes and network faults.
     case upgrades
-    /// Topics that end without use are used now and then, while who leads them is cut off.
+    /// Occasional use of topics that are deleted when idle, while their leaders are cut off.
     case visits
-    /// People back topics up and restore them, nodes may hold only so much for a while, and clients of NATS
-    /// publish on conditions and in place of what was there.
+    /// Backups, restores and disk quotas, while NATS clients publish with conditions and rollups.
     case operations
-    /// A minority of the clocks is wrong and steps, while processes die and networks fail. Clients
-    /// use event times, times to live and causal headers.
+    /// A minority of the clocks is wrong and jumps, with crashes and network faults.
+    ///
+    /// Clients use event times, TTLs and causal headers.
     case clocks
 
-    /// Kinds of fault, as often as they are listed; `nil`: a seed draws them.
+    /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
         switch self {
         case .swarm: nil
@@ -123,19 +126,19 @@ package enum Scenario: String, CaseIterable, Sendable {
         }
     }
 
-    /// Whether topics move between nodes that are there from the start.
+    /// Whether topics move between a fixed set of nodes.
     var hasMoves: Bool { self == .moves || self == .repairs }
 
-    /// Whether there is a topic with many subjects.
+    /// Whether the topic `keys` exists, which has several subjects.
     var hasKeys: Bool { self == .removals || self == .operations || self == .clocks }
 
-    /// Whether every second client speaks NATS.
+    /// Whether every second client uses the NATS protocol.
     var hasNATS: Bool { self == .operations || self == .clocks }
 
-    /// Whether data is damaged while topics change their nodes.
+    /// Whether disks are corrupted while topics move.
     var damagesWhatMoves: Bool { self == .repairs || self == .turnover }
 
-    /// Between two faults on average, in nanoseconds; `nil`: a seed draws it.
+    /// The typical interval between faults, in nanoseconds, or `nil` if the seed chooses it.
     var pace: UInt64? {
         switch self {
         case .swarm: nil
@@ -146,16 +149,17 @@ package enum Scenario: String, CaseIterable, Sendable {
         }
     }
 
-    /// When the first fault may come, in nanoseconds of true time.
+    /// The earliest time of the first fault, in nanoseconds of true time.
     var start: UInt64 { self == .wipes ? 1_010_000_000 : FaultPlan.start }
 
-    /// Between two faults on average at a certain time: short while a cluster forms, if that is when
-    /// it hurts.
+    /// The typical interval between faults at `time`.
+    ///
+    /// In ``wipes``, it is short while the cluster forms.
     func pause(at time: UInt64, _ mean: UInt64) -> UInt64 {
         self == .wipes && time < 2_500_000_000 ? 100_000_000 : mean
     }
 
-    /// The longest that a fault lasts, in nanoseconds; `nil`: each fault draws it.
+    /// The maximum duration of a fault, in nanoseconds, or `nil` if it is chosen for each fault.
     var lengthMax: UInt64? {
         switch self {
         case .swarm: nil
@@ -169,7 +173,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         }
     }
 
-    /// Changes what a seed has drawn.
+    /// Adapts the seed's settings to this scenario.
     func adjust(_ settings: inout Settings, _ random: inout RandomSource) {
         switch self {
         case .swarm, .power, .damage, .wipes, .visits: break
@@ -199,7 +203,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.hasTags = random.chance(perMille: 400)
             settings.letFetchingEnd()
         case .repairs:
-            // A drained node of three leaves topics two replicas, of which none may be damaged.
+            // Draining one of three nodes leaves two replicas, which cannot tolerate corruption.
             settings.mayDrain = settings.nodes > 3
             settings.letFetchingEnd()
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
@@ -211,7 +215,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.letFetchingEnd()
         case .removals:
             settings.keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
-            // So that segments close, and those of which little is left are written anew.
+            // Small segments close sooner, so that compaction has work to do.
             if random.chance(perMille: 700) { settings.log.segmentSize = 4 << 10 }
             settings.limits.rewritePause = .milliseconds(random.draw(50...2_000))
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))

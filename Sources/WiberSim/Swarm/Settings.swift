@@ -3,50 +3,55 @@ import WiberLog
 import WiberNode
 import WiberTime
 
-/// What a seed decides before anything happens: the cluster, its world, its clients.
+/// The parameters that a seed chooses before the run: the cluster, the network, the disks and the
+/// workload.
 struct Settings {
     struct Network {
-        /// From one end to the other, in nanoseconds.
+        /// The one-way delay, in nanoseconds.
         var delay: ClosedRange<UInt64> = 20_000...1_000_000
         /// The extra delay from each machine to the others, which makes delays asymmetric.
         var outboundDelays: [Int: UInt64] = [:]
-        /// How many items in a thousand take longer, and how much longer.
+        /// The rate of delay spikes, in thousandths.
+        ///
+        /// `spike` is their length, in nanoseconds.
         var spikes: UInt64 = 0
         var spike: ClosedRange<UInt64> = 5_000_000...200_000_000
-        /// Frames in a thousand that are lost, come twice, or change places.
+        /// The rates at which frames are lost, duplicated and reordered, in thousandths.
         var loss: UInt64 = 0
         var duplication: UInt64 = 0
         var reordering: UInt64 = 0
 
         var losesFrames: Bool { loss + duplication + reordering > 0 }
-        /// Whether a beat is never overdue while its sender works.
+        /// Whether the heartbeats of a running node always arrive on time.
         var isCalm: Bool { !losesFrames && spikes == 0 }
     }
 
     struct Storage {
-        /// How long a job of the disk takes, in nanoseconds.
+        /// The duration of a disk job, in nanoseconds.
         var job: ClosedRange<UInt64> = 100_000...3_000_000
     }
 
     struct Workload {
         var clients = 5
-        /// Between two things that a client does, in nanoseconds.
+        /// The interval between two actions of a client, in nanoseconds.
         var pause: ClosedRange<UInt64> = 50_000_000...600_000_000
-        /// The most publishes that a client sends at once.
+        /// The maximum number of publishes that a client sends at once.
         var burst: UInt64 = 8
-        /// The most bytes of padding in a message.
+        /// The maximum padding of a message, in bytes.
         var padding: UInt64 = 40
     }
 
     let seed: UInt64
-    /// With how many nodes the cluster begins, and how many machines there are for others.
+    /// The number of founding nodes.
+    ///
+    /// `spares` is the number of further machines that may join later.
     let nodes: Int
     var spares = 0
-    /// Whether those only join, and never form a cluster with one another.
+    /// Whether spare machines only join, and never form a cluster among themselves.
     var sparesOnlyJoin = false
     /// Whether the founders run with `--force-bootstrap`, so that a majority of them is enough.
     var forcesBootstrap = false
-    /// Whether machines run releases that know different feature levels.
+    /// Whether machines run releases with different feature levels.
     var levelsVary = false
     var scenario = Scenario.swarm
     var network = Network()
@@ -55,39 +60,50 @@ struct Settings {
     var workload = Workload()
     var log = Settings.smallLog
     var limits = NodeLimits()
-    /// For how long `short` remembers ids, in nanoseconds.
+    /// The deduplication window of the topic `short`, in nanoseconds.
     var shortWindow: UInt64 = 3_000_000_000
 
-    /// The topics: plain, with ids, with contents as ids, and with a short memory; and one with many
-    /// subjects, from which messages go.
+    /// The topics that clients use, weighted by how often each is listed.
+    ///
+    /// `news` has default settings. `ids` deduplicates by message ID, and `same` by content.
+    /// `short` has tight retention limits. `keys` has several subjects, and messages are deleted
+    /// from its middle.
     var topics: [String] {
         let all = ["news", "ids", "same", "short"]
         return scenario.hasKeys ? all + ["keys", "keys", "keys"] : all
     }
-    /// The subjects of `keys`, and how many messages of each it keeps.
+    /// The number of subjects in `keys`.
+    ///
+    /// `keysMax` is its limit of messages per subject.
     static let subjects: UInt64 = 6
     var keysMax: UInt64?
-    /// How long its messages stay at first, in nanoseconds of log time, and from which one on they stay.
+    /// The initial default TTL of `keys`, in nanoseconds of log time.
+    ///
+    /// `keysFloor` is its initial retention hold.
     var keysLife: UInt64?
     var keysFloor: UInt64?
-    /// How many messages `keys` may hold: at least one subject is full then, so that each next publish
-    /// of that one still has room.
+    /// The message quota of `keys`.
+    ///
+    /// It is so high that at least one subject is at its limit when the quota is reached, so
+    /// publishes to that subject still succeed.
     var keysQuota: UInt64?
-    /// Whether the topics of the configuration ask for compressed segments.
+    /// Whether the configured topics compress their segments.
     var compresses = false
-    /// Whether `short` asks for an archive, and how long that takes, in nanoseconds.
+    /// Whether `short` is archived.
+    ///
+    /// `archiveTime` is the duration of an archive job, in nanoseconds.
     var archives = false
     var archiveTime: ClosedRange<UInt64> = 100_000...20_000_000
-    /// Whether a reference follows each Raft core, which takes its time.
+    /// Whether the reference implementation validates every Raft step, which slows the run down.
     var isFollowed = false
-    /// Whether nodes are drained where the scenario has that.
+    /// Whether `drain` faults take effect.
     var mayDrain = true
-    /// Whether nodes have tags, and topics ask for them.
+    /// Whether nodes have tags, and topics have placement rules that use them.
     var hasTags = false
     /// Whether clients publish with event times and subscribe in event-time order.
     var hasEventTimes = false
 
-    /// What `short` keeps: messages, bytes, nanoseconds.
+    /// The retention limits of `short`, in messages, bytes and nanoseconds.
     static let shortMessages: UInt64 = 50
     static let shortBytes: UInt64 = 16 << 10
     static let shortAge: UInt64 = 15_000_000_000
@@ -98,7 +114,7 @@ struct Settings {
         clock = ClockPlan(nodes: nodes)
     }
 
-    /// Draws everything from a seed: what is on, and how strong.
+    /// Chooses all settings from a seed.
     init(drawing seed: UInt64, _ scenario: Scenario = .swarm) {
         var random = RandomSource(seed: seed)
         let kind = random.draw(0...19)
@@ -123,12 +139,13 @@ struct Settings {
             for place in 0..<nodes { network.outboundDelays[place] = random.draw(0...most) }
         }
         hasEventTimes = scenario == .clocks || random.chance(perMille: 300)
-        // Drawn from the seed alone, so that everything else is as it was before there was compression.
+        // Derive these from the seed without a random draw, so that other random choices stay the
+        // same.
         compresses = seed.isMultiple(of: 2)
         archives = seed % 3 == 1
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         isFollowed = seed.isMultiple(of: 8)
-        // For these the scrubber comes while the run lasts.
+        // In these seeds, the scrubber starts early enough to work during the run.
         if seed % 13 == 7 {
             limits.scrubDelay = .seconds(3)
             limits.scrubInterval = .seconds(3)
@@ -140,8 +157,10 @@ struct Settings {
         if compresses { limits.rewritePause = min(limits.rewritePause, .milliseconds(200)) }
     }
 
-    /// What a new replica lacks comes a segment a round trip; on a slow network the small ones would
-    /// come slower than clients publish.
+    /// Uses larger segments on a slow network.
+    ///
+    /// A new replica fetches one segment per round trip, so with small segments it would never
+    /// catch up with the clients.
     mutating func letFetchingEnd() {
         if network.delay.upperBound > 20_000_000 { log.segmentSize = 32 << 10 }
     }
@@ -166,7 +185,8 @@ struct Settings {
         workload.padding = random.pick([0, 20, 200, 800] as [UInt64]) ?? 20
     }
 
-    /// Files so small that a few hundred messages reach segments and leave the memory.
+    /// Log options so small that a few hundred messages are flushed to segments and evicted from
+    /// memory.
     static var smallLog: LogOptions {
         var options = LogOptions()
         options.hasReplicas = true
@@ -182,9 +202,9 @@ struct Settings {
         return options
     }
 
-    // MARK: What the nodes are told
+    // MARK: Node configuration
 
-    /// Where a machine is.
+    /// The address of a machine.
     func address(_ place: Int, _ name: String) -> NodeAddress {
         NodeAddress(
             name: name,
@@ -196,7 +216,7 @@ struct Settings {
         )
     }
 
-    /// A machine's file: the nodes with which the cluster began, and itself.
+    /// A machine's configuration file, which lists the founding nodes and the machine itself.
     func configuration(of machine: Machine) -> NodeConfiguration {
         let own = address(machine.place, machine.name)
         let others = (0..<nodes).map { address($0, "n\($0 + 1)") }.filter { $0.name != own.name }
@@ -217,19 +237,23 @@ struct Settings {
         return configuration
     }
 
-    /// Three zones, or as many as machines where those come and go; and where topics move, two nodes of
-    /// five have another disk each time they start.
+    /// A machine's tags: a zone, and usually `ssd`.
+    ///
+    /// If topics move between fixed nodes, there are three zones, and two of five nodes toggle
+    /// `ssd` at each start. Otherwise each machine has its own zone.
     private func tags(of machine: Machine) -> [String] {
         guard hasTags else { return [] }
         let place = machine.place
         guard scenario.hasMoves else { return ["ssd", "zone:z\(place)"] }
-        // It grows with each start and each end.
+        // The epoch increases at each start and at each stop.
         let starts = machine.epoch / 2
         let isOther = nodes == 5 && (place == 0 || place == 4) && !starts.isMultiple(of: 2)
         return (isOther ? [] : ["ssd"]) + ["zone:z\(place % 3)"]
     }
 
-    /// `news` is made by its first publish.
+    /// The configured topics.
+    ///
+    /// `news` is not among them, because its first publish creates it.
     private var topicConfigurations: [TopicConfiguration] {
         let replicas = nodes == 1 ? 1 : 3
         var ids = TopicConfiguration(name: "ids", replicas: replicas)

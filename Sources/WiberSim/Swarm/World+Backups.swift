@@ -3,17 +3,17 @@ import WiberBase
 import WiberNode
 import WiberTopic
 
-/// A backup of a topic, as far as it was read, and what was known before it began.
+/// A backup in progress, with the state of the topic when it was requested.
 final class SimBackup {
     let topic: String
-    /// Under which it is restored; `nil`: it is not.
+    /// The name of the topic to restore it to, or `nil` if it is not restored.
     let copy: String?
-    /// The last message that was acknowledged, the first one that there was, and how many entries were
-    /// committed.
+    /// The highest acknowledged sequence, the first retained sequence and the number of committed
+    /// entries, at the time of the request.
     let acknowledged: UInt64
     let first: UInt64
     let applied: Int
-    /// As above, when the backup had begun.
+    /// `first` and `applied` again, at the time of the first reply.
     var laterFirst: UInt64 = 0
     var laterApplied = 0
     var check = BackupCheck()
@@ -30,12 +30,14 @@ final class SimBackup {
     }
 }
 
-/// People who back topics up while they are used, and restore them.
+/// Backups of topics under load, their restores, and disk quotas.
 extension World {
-    /// How long an answer may take before the question is given up, in nanoseconds.
+    /// The timeout of an admin request, in nanoseconds.
     private static let answerWait: UInt64 = 15_000_000_000
 
-    /// Asks a node for something; it may end before it answers.
+    /// Sends an admin request to a node.
+    ///
+    /// The callback gets `.late` if the node stops or does not answer in time.
     func ask(
         _ place: Int,
         _ command: AdminCommand,
@@ -120,7 +122,8 @@ extension World {
         restore(commands, as: name)
     }
 
-    /// It has all that was there when it was asked for, and nothing that had gone.
+    /// Checks that the backup has every message that existed when it was requested, and none that
+    /// was already deleted.
     private func problem(with backup: SimBackup) -> String? {
         guard let next = backup.contents?.nextSequence.rawValue else {
             return "the backup has no header"
@@ -148,7 +151,9 @@ extension World {
 
     // MARK: Restores
 
-    /// Gives one command after the other, each to any node and until it is done.
+    /// Runs the commands in order.
+    ///
+    /// Each is retried on random nodes until it succeeds.
     private func restore(_ commands: [AdminCommand], as name: String) {
         guard let command = commands.first else { return restored(name) }
         if commands.count == 1 { ledger.unfinishedRestores.remove(name) }
@@ -157,7 +162,7 @@ extension World {
             case .done: return world.restore(Array(commands.dropFirst()), as: name)
             case .refused(let text):
                 if text.contains("not being restored"), commands.count == 1 {
-                    return world.restored(name)  // The answer to the same command got lost.
+                    return world.restored(name)  // An earlier attempt succeeded.
                 }
                 if case .createTopic = command { break }  // Too few nodes are up.
                 world.checker.require(false, "restore", "\(name): \(text)")
@@ -176,7 +181,7 @@ extension World {
 
     // MARK: Quotas
 
-    /// Lets a node hold little more than it does, or less, for a while.
+    /// Restarts a node with a tight disk quota, and lifts the quota later.
     func limitDisk(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         machines[place].diskQuota = random.draw(100_000...600_000)
         endProcess(place, fault) { $0.kill(place) }

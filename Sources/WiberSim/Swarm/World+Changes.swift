@@ -1,9 +1,9 @@
 import WiberBase
 import WiberNode
 
-/// Changes of the cluster that people ask for, at any time.
+/// Admin commands that operators send at random times.
 extension World {
-    /// Asks for another set of nodes for a topic; sometimes for another one right after.
+    /// Moves a topic to a random set of nodes, and sometimes to a second set right away.
     func move(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         let topic = random.pick(settings.topics) ?? "news"
         for number in 0..<(random.chance(perMille: 200) ? 2 : 1) {
@@ -13,8 +13,9 @@ extension World {
         }
     }
 
-    /// Two nodes at least, so that none of them alone has what was acknowledged; three if one of them
-    /// may be damaged.
+    /// Chooses at least two nodes, so that no acknowledged message has only one copy.
+    ///
+    /// It chooses three if the scenario corrupts disks.
     private func someNodes(_ random: inout RandomSource) -> [String] {
         var nodes = machines.map(\.name)
         nodes.shuffle(using: &random)
@@ -22,7 +23,9 @@ extension World {
         return Array(nodes.prefix(min(count, machines.count)))
     }
 
-    /// Makes a topic that no client uses, or deletes it; there are a few names, used again and again.
+    /// Creates or deletes a topic that no client uses.
+    ///
+    /// A few names are reused.
     func scratch(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         let name = "scratch-\(random.draw(0...2))"
         let token = UInt64(fault.number) + 2 << 32
@@ -33,7 +36,7 @@ extension World {
         handle(place, .admin(token, .createTopic(topic)))
     }
 
-    /// Drains a node, and ends that later.
+    /// Drains a node for the duration of the fault.
     func drain(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         guard settings.mayDrain else { return }
         let node = machines[random.place(machines.count)].name
@@ -44,8 +47,8 @@ extension World {
         }
     }
 
-    /// Removes one message from the middle of a topic, or those of some subjects, or changes how long
-    /// they stay.
+    /// Deletes one message from the middle of `keys`, purges subjects, or changes the topic's
+    /// retention.
     func remove(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         guard let keys = ledger.topics["keys"], keys.last > 0 else { return }
         let token = UInt64(fault.number) + 5 << 32
@@ -87,7 +90,7 @@ extension World {
         )
     }
 
-    /// Another time to live, or a floor that is higher.
+    /// Chooses a new default TTL or a higher retention hold.
     private func changes(_ random: inout RandomSource) -> TopicChanges {
         var changes = TopicChanges()
         if settings.keysFloor != nil, random.chance(perMille: 500) {
@@ -101,7 +104,7 @@ extension World {
         return changes
     }
 
-    /// Removes messages of the topic whose messages leave anyhow, some or all.
+    /// Purges some or all messages of the topic `short`.
     func purge(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         guard let view = leader(of: "short").flatMap({ machines[$0].core?.view(of: "short") })
         else {

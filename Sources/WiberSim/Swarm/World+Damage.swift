@@ -1,10 +1,11 @@
 import WiberBase
 
-/// Faults that harm data which was on the disk.
+/// Faults that damage data on the disk.
 extension World {
-    /// Whether damage would hit a last batch that no seal and no other batch has followed: nobody can
-    /// tell it from a write that was cut short (docs/invariants.md, "Torn writes"), and until then
-    /// it may not count.
+    /// Whether the damage would hit the last WAL batch before it is sealed.
+    ///
+    /// Such damage cannot be told from a torn write, so it is not injected (docs/invariants.md,
+    /// "Torn writes").
     private func isOpenEnd(
         _ fault: Fault,
         _ machine: Machine,
@@ -21,8 +22,9 @@ extension World {
             && file.lastWritten.overlaps(sector..<sector + SimFile.sector)
     }
 
-    /// Harms the data of a machine whose process has just ended; it is noticed at the next start, or
-    /// when something is read.
+    /// Damages a machine's disk, and usually kills its process first.
+    ///
+    /// The node notices at its next start, or when it reads the data.
     func damage(_ fault: Fault, _ machine: Machine, _ random: inout RandomSource) {
         if fault.kind == .wipe, !mayWipe(machine) { return }
         machine.isDamaged = true
@@ -34,7 +36,8 @@ extension World {
             return
         }
         if isOpenEnd(fault, machine, file, path, offset) { return }
-        // Much damage at once would only end the story: both copies of something are gone.
+        // More damage could destroy both copies of a record, which would end the useful part of the
+        // run.
         if settings.scenario == .damage, machine.damageCount > 0 { return }
         trace.record(
             "damaged",
@@ -68,14 +71,17 @@ extension World {
         }
     }
 
-    /// Where damage comes: often in what the write-ahead log got last, which could pass for a torn
-    /// end, and elsewhere rather where something is than in zeros.
+    /// Chooses a file and an offset to damage.
+    ///
+    /// It often picks the last WAL write, where damage resembles a torn write. Elsewhere it prefers
+    /// bytes that are not zero.
     private func damagedPlace(
         _ disk: SimDisk,
         _ random: inout RandomSource
     ) -> (path: String, offset: Int)? {
         var kinds = ["wal/", "wal/", ".seg", ".seg"]
-        // A node that refuses to start for good ends the story of who moves there.
+        // Damage to these files can stop a node permanently, which would block the moves to that
+        // node.
         if !settings.scenario.damagesWhatMoves { kinds += ["hard", "groups", "super", "durable"] }
         let kind = random.pick(kinds) ?? "wal/"
         if kind == "wal/", random.chance(perMille: 500), let path = disk.newestWAL,

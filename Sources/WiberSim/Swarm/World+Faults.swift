@@ -2,7 +2,9 @@ import WiberBase
 import WiberLog
 import WiberNode
 
-/// Faults come and go as planned; who is hit, and how, is drawn from the fault's own seed.
+/// Injects the planned faults.
+///
+/// Each fault's own seed determines its victim and details.
 extension World {
     func schedule(_ plan: FaultPlan) {
         for fault in plan.faults {
@@ -80,13 +82,14 @@ extension World {
         }
     }
 
-    /// Often the leader, since that is where it hurts; damage hits nobody while another machine has
-    /// some that is not repaired.
+    /// Chooses the machine that a fault hits, preferably a leader.
+    ///
+    /// While one machine has unrepaired damage, no other machine is damaged.
     private func victim(_ random: inout RandomSource, _ kind: Fault.Kind) -> Int? {
         let there = members.map(\.place)
         let drawn = there.isEmpty ? 0 : there[random.place(there.count)]
         if kind.isDamage {
-            // One that has never joined is as good as lost, and two are too many.
+            // A node that has never joined counts as lost, and the cluster tolerates only one loss.
             guard settings.scenario == .wipes || members.allSatisfy(\.hasFormed),
                 settings.spares == 0 || canSpareOne
             else {
@@ -110,8 +113,10 @@ extension World {
         }
     }
 
-    /// A node dies several times while the others' disks hang, and each of its processes forwards
-    /// publishes: the last one hears the answers to all of them (docs/invariants.md, "Forwarding").
+    /// Restarts a node several times while the other nodes' disks hang.
+    ///
+    /// Each process forwards publishes, and the last one receives the replies to all of them
+    /// (docs/invariants.md, "Forwarding").
     func crashLoop(_ place: Int, _ random: inout RandomSource) {
         let life = random.draw(50_000_000...200_000_000)
         let lives: UInt64 = 3
@@ -136,7 +141,7 @@ extension World {
         }
     }
 
-    /// A fault has waited for this.
+    /// Triggers a pending `cutAtInstall` fault, after the machine has installed a snapshot.
     func cutPowerAfterInstall(_ machine: Machine) {
         guard let (wait, length) = machine.cutAfterInstall else { return }
         machine.cutAfterInstall = nil
@@ -152,8 +157,8 @@ extension World {
         }
     }
 
-    /// Ends the process, and cuts the power when the next one has just started on what the page
-    /// cache held.
+    /// Kills the process, and cuts the power just after the next process has recovered from the
+    /// page cache.
     private func cutPowerAfterStart(_ place: Int, _ fault: Fault, _ random: inout RandomSource) {
         let start = random.draw(1_000_000...20_000_000)
         let cut = start + random.draw(0...20_000_000)
@@ -168,7 +173,7 @@ extension World {
         }
     }
 
-    /// Does something as soon as a machine writes to its log, or at a certain time.
+    /// Runs `action` as soon as the machine is writing to its log, or at `end`.
     private func whenWriting(
         _ place: Int,
         aHardState isHard: Bool,
@@ -244,7 +249,7 @@ extension World {
         let place = machine.place
         switch fault.kind {
         case .slowDisk:
-            // Two at a time do not multiply: a job would outlast the run.
+            // Overlapping faults do not multiply, because a job could then outlast the run.
             machine.diskSlowness = random.draw(5...200)
             after(fault.length) { world in world.machines[place].diskSlowness = 1 }
         case .hungDisk:
@@ -276,9 +281,11 @@ extension World {
         for job in jobs { job(self) }
     }
 
-    // MARK: The end of all faults
+    // MARK: Healing
 
-    /// Ends everything that hurts; the processes that are down stay so until they are started.
+    /// Ends all network and disk faults.
+    ///
+    /// Stopped processes stay down until they are started.
     func healAll() {
         isQuiet = true
         for place in machines.indices {
@@ -298,7 +305,7 @@ extension World {
         for link in links {
             link.stalledUntil = 0
             for side in 0...1 { releaseHeld(link, side) }
-            // What a lane has lost it would have to carry again: such a lane ends instead.
+            // A real peer link never loses frames without closing, so reset the lossy ones.
             if settings.network.losesFrames, link.isLane { reset(link) }
         }
     }

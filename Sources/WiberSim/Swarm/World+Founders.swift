@@ -11,7 +11,7 @@ extension World {
     /// (`docs/decisions/0006`).
     func mayWipe(_ machine: Machine) -> Bool {
         func end(_ machine: Machine) -> LogIndex { machine.durable[.meta]?.through ?? .zero }
-        // Until the entry is committed, the longest log is the one that may have it.
+        // Until the entry is committed, assume that only the longest log has it.
         let needed = checker.formation ?? machines.map(end).max() ?? .zero
         let without = machines.filter { $0 === machine || end($0) < needed }
         return end(machine) < (checker.formation ?? LogIndex(1))
@@ -24,9 +24,12 @@ extension World {
         machine.isWiped = true
     }
 
-    /// A node is cut off that has the first entry of the meta log and does not know that it is
-    /// committed; a founder loses its disk after it has acknowledged more, and then alone hears that
-    /// node, which must not lead by its vote.
+    /// Tests that a node with a stale meta log cannot be elected by a founder that has lost its
+    /// disk.
+    ///
+    /// It isolates a node that has the `form` entry but does not know that it is committed. A
+    /// founder then acknowledges further entries, loses its disk, and can reach only the stale
+    /// nodes.
     func loseFounder(until end: UInt64) {
         let late = machines.first { machine in
             guard let core = machine.core, !core.isFormed else { return false }

@@ -3,9 +3,9 @@ import WiberLog
 import WiberNode
 import WiberRaft
 
-/// Faults that make holes in write-ahead logs, where the rules for several replicas meet.
+/// Faults that create holes in WALs, to test repairs that involve several replicas.
 extension World {
-    /// Replicas of a topic lose an entry each, every one another, and all start at once.
+    /// Kills all replicas of a topic, and corrupts a different committed entry on each.
     func rotEverywhere(_ random: inout RandomSource) {
         guard damagedMachines.isEmpty, let topic = random.pick(["news", "ids", "same"]),
             let id = checker.id(named: topic), let group = checker.groups[id]
@@ -32,8 +32,9 @@ extension World {
         }
     }
 
-    /// A leader that nobody hears makes entries that nobody commits, loses one of them, and comes
-    /// back to a cluster that has others in their place.
+    /// Isolates a leader, lets it append entries that cannot commit, and corrupts one of them.
+    ///
+    /// The node then rejoins a cluster that has different entries at those indexes.
     func rotAlone(_ fault: Fault, _ random: inout RandomSource) {
         let topic = random.pick(["news", "ids", "same"]) ?? "news"
         guard let place = leader(of: topic), let id = checker.id(named: topic),
@@ -71,13 +72,13 @@ extension World {
         }
     }
 
-    /// A copy of an entry in a file.
+    /// The location of one copy of an entry.
     private struct Spot {
         var path: String
         var range: Range<Int>
     }
 
-    /// Where an entry is in a machine's write-ahead log.
+    /// The locations of an entry in a machine's WAL.
     private func spots(_ id: GroupID, _ index: LogIndex, _ machine: Machine) -> [Spot] {
         guard let chunk = machine.core?.chunk(id, at: index) else { return [] }
         return machine.disk.paths.filter { $0.hasPrefix("wal/") }.flatMap { path in
@@ -98,9 +99,11 @@ extension World {
         }
     }
 
-    // MARK: Who may be damaged
+    // MARK: Choosing victims
 
-    /// Machines with damage that is not repaired, as far as can be seen from outside.
+    /// The machines with unrepaired damage.
+    ///
+    /// Reading it clears the mark of repaired machines.
     var damagedMachines: [Machine] {
         for machine in machines where machine.isDamaged && isIntact(machine) {
             machine.isDamaged = false
@@ -109,17 +112,17 @@ extension World {
         return machines.filter { $0.isDamaged && !$0.isGone && !hasLeft($0) }
     }
 
-    /// Whether no other machine has any.
+    /// Whether no other machine has unrepaired damage.
     func mayDamage(_ machine: Machine) -> Bool {
         damagedMachines.allSatisfy { $0 === machine }
     }
 
-    /// Whether everything that a machine has applied can be read, and nothing waits for a start to
-    /// find it.
+    /// Whether the machine can read all applied entries, and has no damage that only a restart
+    /// would find.
     private func isIntact(_ machine: Machine) -> Bool {
         guard let core = machine.core, machine.damageCount == 0, machine.impaired.isEmpty,
             core.recoveryReadiness == nil, !machine.isWiped,
-            !core.isRepairing  // A replica that waits for that has no view.
+            !core.isRepairing  // A replica under repair has no view.
         else { return false }
         for slot in 0..<core.groupCount {
             guard let view = core.view(slot) else { continue }

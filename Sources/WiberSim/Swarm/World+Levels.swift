@@ -1,8 +1,8 @@
 import WiberBase
 
-/// Machines run releases that know different feature levels.
+/// Mixed releases with different feature levels.
 extension World {
-    /// Each machine begins with an old release or a new one.
+    /// Gives each machine an old or a new release at random.
     func drawLevels() {
         guard settings.levelsVary else { return }
         for machine in machines {
@@ -10,7 +10,7 @@ extension World {
         }
     }
 
-    /// Puts another release on a machine, and starts it again.
+    /// Installs another release on a machine, and restarts it.
     func changeRelease(_ machine: Machine, to levels: LevelRange) {
         machine.levels = levels
         trace.record("release", node: machine.name, [("levels", "\(levels)")], now)
@@ -22,7 +22,8 @@ extension World {
         kill(machine.place)
     }
 
-    /// Somebody reads what a node says that is left behind, and gives it the release that it needs.
+    /// Schedules the upgrade of a node that has stopped because its release is too old, as an
+    /// operator would.
     func upgradeLater(_ machine: Machine) {
         machine.isLeftBehind = true
         let place = machine.place
@@ -32,7 +33,7 @@ extension World {
         }
     }
 
-    /// All machines get the newest release.
+    /// Installs the newest release on all machines.
     func upgradeAll() {
         guard settings.levelsVary else { return }
         for machine in machines where machine.levels != .testing {

@@ -1,16 +1,16 @@
 import WiberBase
 import WiberNode
 
-/// Nodes that join, leave, and are lost, with numbers that the cluster gives them.
+/// Membership changes: nodes join, leave, are replaced and are lost.
 extension World {
-    /// The machine that is a node.
+    /// The machine that runs a node.
     func machine(_ node: NodeID) -> Machine? {
         let found = machines.filter { $0.id == node.node }
-        // Two may have joined as one node: the cluster takes one of them, and refuses the other.
+        // Two machines may try to join as the same node. The cluster accepts only one.
         return found.first { !$0.isGone && $0.refusal == nil } ?? found.first
     }
 
-    /// The machines that the cluster counts on, by the newest meta log that there is.
+    /// The machines that belong to the cluster, according to the newest meta log.
     var members: [Machine] {
         guard settings.spares > 0 else { return machines }
         let there = machines.filter { !$0.isUnborn && !$0.isGone }
@@ -24,62 +24,69 @@ extension World {
         }
     }
 
-    /// Whether a machine's node was removed; those who know it may be down.
+    /// Whether a machine's node was removed.
+    ///
+    /// It uses the checker's record, because the nodes that know may be down.
     func hasLeft(_ machine: Machine) -> Bool {
         settings.spares > 0 && machine.id != .zero && !checker.hasNode(machine.id)
     }
 
-    /// Whether the cluster has taken a machine's disk for one of its nodes.
+    /// Whether the cluster has registered the machine's store for one of its nodes.
     func isBound(_ machine: Machine) -> Bool {
         guard let store = machine.core?.storeID else { return false }
         return newestCore?.hasStore(store) == true
     }
 
-    /// Whether a machine's node has come, and is not on its way out.
+    /// Whether a machine's node has joined and is not leaving.
     func isStaying(_ machine: Machine) -> Bool {
         settings.spares == 0 || newestCore?.isStaying(machine.id) == true
     }
 
-    /// Whether a founder has never heard that the cluster formed, and all others that its file names have
-    /// left since: somebody must renew that file.
+    /// Whether a founder never learned that the cluster formed, and all other founders have since
+    /// left.
+    ///
+    /// An operator would have to update its configuration file.
     func isStranded(_ machine: Machine) -> Bool {
         settings.spares > 0 && machine.place < settings.nodes && machine.core?.isFormed == false
             && !members.contains { $0 !== machine && $0.place < settings.nodes }
     }
 
-    /// Whether there are as many nodes as topics have replicas: what is lost for good cannot take a
-    /// topic.
+    /// Whether enough nodes remain for three replicas of each topic.
+    ///
+    /// Permanently lost nodes do not count.
     var canMove: Bool {
         settings.spares == 0 || machines.count { !$0.isGone && isStaying($0) } > 2
     }
 
-    /// Whether a node is on its way in or out.
+    /// Whether a node is joining or leaving.
     var areNodesChanging: Bool {
         guard let core = newestCore else { return false }
-        // Who leaves waits for a node that was added, perhaps twice, and that nobody starts.
+        // Ignore a leaving node while it waits for an added node that is never started.
         return core.hasLeavingNode && canMove && !core.expectsNode
             || machines.contains { $0.id == .zero && $0.core != nil && core.expects($0.name) }
     }
 
-    /// What the newest meta log says of the nodes, for people.
+    /// A description of the nodes in the newest meta log, for failure messages.
     var nodesText: String {
         guard let core = newestCore else { return "no node is up" }
         let gone = machines.filter(\.isGone).map { "\($0.name)#\($0.id)" }
         return core.nodesText + "; gone: \(gone.joined(separator: ", "))"
     }
 
-    /// Asks for another set of nodes; who comes is started at about the same time.
+    /// Requests a membership change.
+    ///
+    /// A joining machine is started at about the same time.
     func changeNodes(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         let token = UInt64(fault.number) + 6 << 32
         let others = members.filter { $0.place != place }
         guard let victim = random.pick(others) else { return }
         if fault.kind == .removeNode {
-            // Two replicas cannot do without one that is damaged.
+            // A topic with only two replicas cannot tolerate corruption of one.
             if settings.scenario == .turnover, members.count(where: isStaying) < 4 { return }
             promises[token] = .leaves(victim.id)
             return handle(place, .admin(token, .removeNode(victim.name)))
         }
-        // Who came and was not let in tries again before somebody else does.
+        // A machine that has failed to join tries again before the next spare is used.
         guard let next = machines.first(where: { $0.id == .zero && !$0.isGone }) else { return }
         defer { next.isAnnounced = true }
         if fault.kind == .addNode {
@@ -114,17 +121,19 @@ extension World {
         }
     }
 
-    /// Whether all topics can do without any one node: none was lost for good whose place is not filled,
-    /// and no topic has two replicas.
+    /// Whether every topic can lose any one node.
+    ///
+    /// No lost node may still be waiting for its replacement, and no topic may have two replicas.
     var canSpareOne: Bool {
-        // One that has not joined yet may be all that is up, and knows of nobody.
+        // The only running node may be one that has not joined yet and knows no members.
         guard let core = newestCore, core.isFormed else { return false }
         return !machines.contains { $0.isGone && core.hasNode($0.id) }
             && checker.groups.values.allSatisfy { $0.replicas.count != 2 }
     }
 
-    /// Whether a node can be lost without anything that was promised: all else is whole, and nobody
-    /// was lost before whose place is not filled.
+    /// Whether a node can be lost without losing acknowledged data.
+    ///
+    /// All members must be up and undamaged, and every earlier loss must have been replaced.
     private func mayLose(_ victim: Machine) -> Bool {
         guard let core = newestCore, !core.areNodesChanging else { return false }
         return members.allSatisfy { $0.hasFormed && $0.core != nil }

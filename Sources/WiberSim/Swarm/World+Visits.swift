@@ -2,9 +2,10 @@ import WiberBase
 import WiberMeta
 import WiberNode
 
-/// Topics that end without use, and somebody who uses them just then.
+/// Topics that are deleted when idle, and a client that uses them around their deadline.
 extension World {
-    /// Makes such a topic, and publishes to it a few times, about when it would end.
+    /// Creates a topic with an idle timeout, and publishes to it a few times at intervals near that
+    /// timeout.
     func visit(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         let idle = random.draw(500_000_000...2_000_000_000)
         let replicas = random.chance(perMille: 500) ? 1 : min(3, machines.count)
@@ -31,10 +32,10 @@ extension World {
 }
 
 extension SafetyChecker {
-    /// A topic has ended by itself: no message that was acknowledged lately may go with it.
+    /// Checks that a topic that was deleted as idle had not acknowledged a message recently.
     func expired(_ record: TopicRecord, _ world: World) {
         ended.insert(record.group)
-        // Clocks run fast by a fiftieth at most.
+        // Leave a margin of 10 %, because clocks run up to 2 % fast.
         let idle = (record.configuration.deleteAfterIdle ?? 0) / 10 * 9
         let use = world.now - min(world.now, idle)
         let problem = world.ledger.ended(record.configuration.name, unusedSince: use)

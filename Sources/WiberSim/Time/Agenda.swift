@@ -1,6 +1,9 @@
-/// What is to happen, by time; what is due at the same time happens in the order it was added.
+/// A priority queue of scheduled actions.
 ///
-/// Actions lie in a slab, so that the heap moves only small plain values, in place: a seed adds millions.
+/// Actions with the same time run in insertion order.
+///
+/// The actions are stored in a slab, so that the heap moves only small trivial values. A run adds
+/// millions of them.
 struct Agenda<Action> {
     private struct Item {
         let at: UInt64
@@ -17,7 +20,7 @@ struct Agenda<Action> {
 
     /// When the first action is due, in nanoseconds.
     var nextTime: UInt64? { heap.first?.at }
-    /// How many actions wait.
+    /// The number of scheduled actions.
     var count: Int { heap.count }
 
     mutating func add(_ action: Action, at time: UInt64) {

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// How the clocks of the first nodes begin.
+/// The initial clocks of the founding nodes.
 ///
 /// Nodes that join later have exact clocks.
 struct ClockPlan {
@@ -12,7 +12,7 @@ struct ClockPlan {
     var offsets: [Int64]
     /// Each machine's monotonic clock at true time zero, in nanoseconds.
     private var uptimes: [UInt64]
-    /// The only machines whose clocks may step; `nil` if all may.
+    /// The only machines whose clocks may step, or `nil` if all may.
     private(set) var liars: [Int]?
 
     init(nodes: Int) {
@@ -56,7 +56,9 @@ struct ClockPlan {
         self.liars = liars
     }
 
-    /// Draws an offset for a lying clock, which is sometimes right.
+    /// Draws an offset for a faulty clock.
+    ///
+    /// The offset is sometimes zero.
     static func lie(_ random: inout RandomSource) -> Int64 {
         let sizes = [0, 0, 300_000_000, 3_000_000_000, 20_000_000_000, 60 * day, 365 * day]
         let size = Int64(random.pick(sizes) ?? 0)
@@ -65,7 +67,9 @@ struct ClockPlan {
 }
 
 extension World {
-    /// Steps a machine's system clock, or a liar's if only those may be wrong.
+    /// Steps a machine's system clock.
+    ///
+    /// If only some clocks may be wrong, it steps one of those instead.
     func stepClock(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
         if let liar = settings.clock.liars.flatMap({ random.pick($0) }) {
             machines[liar].clock.step(to: ClockPlan.lie(&random), at: now)

@@ -28,7 +28,7 @@ struct MachineClock {
         self.uptime = uptime
     }
 
-    /// What the machine's clocks say at a true time.
+    /// The readings of both clocks at a true time.
     func time(at now: UInt64) -> ShardTime {
         ShardTime(
             now: Instant(nanoseconds: monotonic(at: now)),

@@ -2,22 +2,25 @@ import WiberBase
 import WiberNode
 import WiberWire
 
-/// What happened, as a hash that two runs of a seed must share, and, if somebody wants to read it,
-/// as lines of JSON in the form in which nodes log.
+/// Records a run as a hash, and optionally as JSON lines in the format of a node's log.
+///
+/// Two runs of the same seed must have the same hash.
 package struct TraceRecorder {
-    /// What kind of event a note is about.
+    /// The kind of a hashed event.
     enum Code: UInt64 {
         case write = 1
         case close, dial, reading, log, flush, read, event, start, kill, powerCut, fault, reply
         case commit, role, admin
     }
 
-    /// FNV-1a over all notes, so far.
+    /// An FNV-1a variant over all events so far.
     private(set) var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-    /// Gets each line, without its newline; `nil`: nobody reads.
+    /// Receives each line without its newline, or is `nil` if only the hash is needed.
     private let sink: ((String) -> Void)?
 
-    /// Only the hash, or lines as well.
+    /// Creates a recorder.
+    ///
+    /// Without a `sink`, it computes only the hash.
     package init(sink: ((String) -> Void)? = nil) { self.sink = sink }
 
     var isVerbose: Bool { sink != nil }
@@ -48,7 +51,7 @@ package struct TraceRecorder {
         write(time, level, "\(event.message)", [("node_id", node)] + event.metadata)
     }
 
-    /// Writes a line about something that the simulator did or saw.
+    /// Writes a line about an action or observation of the simulator.
     func record(_ message: String, node: String, _ facts: [(String, String)], _ now: UInt64) {
         guard sink != nil else { return }
         let time = Timestamp(MachineClock.epoch + now)

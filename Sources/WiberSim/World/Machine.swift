@@ -3,13 +3,15 @@ import WiberLog
 import WiberNode
 import WiberRaft
 
-/// A machine: a disk that stays, and at times a process.
+/// A simulated machine, with a persistent disk and at most one running process.
 final class Machine {
-    /// The client port of the first machine, and the port for other nodes.
+    /// The client and peer ports of the first machine.
+    ///
+    /// Other machines add their index.
     static let clientPort = 4_000
     static let rpcPort = 5_000
 
-    /// What a checker saw of a group last, and after how many steps.
+    /// The state of a group when the checker last inspected it.
     struct Seen {
         var id: GroupID?
         var configuration: Configuration?
@@ -20,65 +22,74 @@ final class Machine {
 
     let place: Int
     var name: String
-    /// Its number in the cluster; zero for one that has not joined.
+    /// The node ID, or zero if the machine has not joined.
     var id: NodeID
-    /// Nobody has started it yet: it is there to join later.
+    /// Whether this is a spare machine that has not been started yet.
     var isUnborn = false
-    /// The cluster was told its name.
+    /// Whether an add or replace command has named this machine.
     var isAnnounced = false
-    /// It will never be started again: it is lost, or has left the cluster.
+    /// Whether the machine is permanently lost or has left the cluster.
+    ///
+    /// It is never started again.
     var isGone = false
     let disk: SimDisk
     var clock = MachineClock()
-    /// The last true time at which its process had no cluster time confirmed by a majority.
+    /// The last true time at which the process had no cluster time confirmed by a majority.
     var unconfirmedAt: UInt64 = 0
     var core: ShardCore?
-    /// Grows with each start and end of the process.
+    /// Increases whenever a process starts or stops.
     var epoch = 0
     var bootID: UniqueID
-    /// The process's connections, by their number: the link, and the process's side of it.
+    /// The process's connections by ID, each with its link and the process's side of it.
     var links: [UInt64: (link: Link, side: Int)] = [:]
-    /// When anything last came from each other machine, in true time.
+    /// The true time of the last bytes received from each other machine.
     var heard: [Int: UInt64] = [:]
-    /// Since when the process runs without a pause.
+    /// The true time since which the process has run without a pause.
     var awakeSince: UInt64 = 0
-    /// The power is off: connections to it do not even fail fast.
+    /// Whether the power is off, so that dials time out instead of being refused.
     var isSilent = false
-    /// The process stands still; what comes waits.
+    /// Whether the process is paused.
+    ///
+    /// Its events are queued in `waiting`.
     var isPaused = false
     var pausedAt: UInt64 = 0
     var waiting: [World.Action] = []
-    /// Something keeps it down: it may not be started before the fault ends.
+    /// The number of active faults that keep the process from restarting.
     var downFaults = 0
-    /// Its disk has been seen to know the cluster.
+    /// Whether a process on this machine has seen the cluster formed.
     var hasFormed = false
-    /// Its data was damaged on purpose: it may refuse to start.
+    /// Whether damage was injected, which permits the node to refuse to start.
     var isDamaged = false
-    /// An empty disk is in the place of its own.
+    /// Whether the disk was replaced with an empty one.
     var isWiped = false
-    /// How often since the start.
+    /// The number of injected corruptions since the process last started.
     var damageCount = 0
-    /// A file of its log, or one that says what it promised, went while its process ran, which dies
-    /// when it comes to write it.
+    /// Whether a WAL or state file was deleted while the process was running.
+    ///
+    /// The process terminates when it next writes that file.
     var hasLostFile = false
-    /// Groups whose data is damaged, as this process found it.
+    /// The groups that this process has found damaged.
     var impaired: Set<GroupID> = []
-    /// What a disk had of each group that was replaced by an empty one.
+    /// The durable index of each group on a disk that was later wiped.
     var lost: [GroupID: LogIndex] = [:]
-    /// What its release knows of feature levels, what any of its releases has known, and the level that
-    /// was last in force in this process.
+    /// The feature levels of the current release.
+    ///
+    /// `levelKnown` is the highest level of any release that has run here, and `levelSeen` is the
+    /// last active level of this process.
     var levels = LevelRange.supported
     var levelKnown = FeatureLevel.base
     var levelSeen = FeatureLevel.base
-    /// Its release is too old for the cluster: it is down until it gets another one.
+    /// Whether the release is too old for the cluster.
+    ///
+    /// The node stays down until it is upgraded.
     var isLeftBehind = false
-    /// It refuses to start, and says why.
+    /// The reason that the node gave for refusing to start, or `nil`.
     var refusal: String?
-    /// After this many effects the process dies.
+    /// The process crashes after this many further effects.
     var effectsUntilCrash: Int?
-    /// How much it may hold, in bytes, from its next start on.
+    /// The disk quota in bytes, which takes effect at the next start.
     var diskQuota: UInt64?
-    /// How many times slower than usual the disk works.
+    /// The factor by which disk jobs are slowed down.
     var diskSlowness: UInt64 = 1
     var isDiskHung = false
     var hungJobs: [World.Action] = []
@@ -87,23 +98,26 @@ final class Machine {
     var timer: UInt64 = .max
     var timerEpoch = 0
     var isTurnScheduled = false
-    /// What was last seen of each group of the present process, by its slot.
+    /// The last inspected state of each group of the current process, by slot.
     var seen: [Seen] = []
-    /// How often their consensus had been stepped by then; `nil` if all are to be looked at anew.
+    /// The total number of Raft steps at the last inspection, or `nil` to inspect all groups again.
     var seenInTotal: UInt64?
-    /// What the disk holds of each group, as completed jobs say.
+    /// The durable state of each group, according to the completed jobs.
     var durable: [GroupID: DurableState] = [:]
-    /// What a later batch or a seal says to be durable: no damage can pass for its end
-    /// (docs/invariants.md, "Torn writes").
+    /// The state that a later batch or a seal records as durable.
+    ///
+    /// Damage to it cannot be mistaken for a torn write (docs/invariants.md, "Torn writes").
     var sealed: [GroupID: DurableState] = [:]
-    /// Up to where each group's log reaches if a job is on the disk that the process did not live to see:
-    /// it may have put a shorter end of a newer leader's in the place of what was promised.
+    /// The end of each group's log if the job that a crash interrupted has reached the disk.
+    ///
+    /// That job may have replaced acknowledged entries with a newer leader's shorter log.
     var unseen: [GroupID: LogIndex] = [:]
-    /// Logs that snapshots took the place of.
+    /// The number of installed snapshots.
     var installs = 0
-    /// How long after the next of them the power fails, and for how long.
+    /// A pending power cut: its delay after the next snapshot install and its duration, in
+    /// nanoseconds.
     var cutAfterInstall: (wait: UInt64, length: UInt64)?
-    /// When the log thread last ended a job, in true time.
+    /// The true time at which the log thread last completed a job.
     var logJobEnded: UInt64 = 0
     private var nextConnection: UInt64 = 2
 
@@ -122,23 +136,25 @@ final class Machine {
         return ConnectionID(rawValue: nextConnection)
     }
 
-    /// Within this time a log that rests says where it ends, in nanoseconds.
+    /// An idle log is sealed within this time, in nanoseconds.
     private static let sealedAfter: UInt64 = 60_000_000
 
-    /// The process is about to end: if its log has rested, all of it is sealed
-    /// (docs/invariants.md, "Torn writes").
+    /// Treats the entire log as sealed if it has been idle for long enough (docs/invariants.md,
+    /// "Torn writes").
+    ///
+    /// Call it before the process stops.
     func noteRest(_ now: UInt64) {
         let since = max(logJobEnded, awakeSince)
         guard core != nil, !isPaused, logJob == nil, now - since > Self.sealedAfter else { return }
         sealed = durable
     }
 
-    /// Whether something durable in the log follows all that was promised.
+    /// Whether all durable entries are sealed.
     var isSealed: Bool {
         durable.allSatisfy { group, state in sealed[group]?.through == state.through }
     }
 
-    /// The process is gone, with all that it had in memory.
+    /// Discards the process and its in-memory state.
     func processEnded() {
         for case .log(let group, let through, _) in logJob?.completions ?? [] {
             unseen[group] = min(unseen[group] ?? through, through)
@@ -161,11 +177,13 @@ final class Machine {
     }
 }
 
-/// What is on a disk of one group: promises are held against it.
+/// The state of one group on a disk, against which outgoing messages are checked.
 struct DurableState {
     var term = Term.zero
     var votedFor = NodeID.zero
-    /// The log, up to here, the end of it appended in that term.
+    /// The last durable index.
+    ///
+    /// `logTerm` is the term in which that entry was appended.
     var through = LogIndex.zero
     var logTerm = Term.zero
 }

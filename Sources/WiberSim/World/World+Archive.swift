@@ -2,14 +2,14 @@ import WiberBackup
 import WiberBase
 import WiberNode
 
-/// An archive that survives everything, is slow, and at times fails or hangs.
+/// A simulated archive that never loses data, but is slow and sometimes fails or hangs.
 ///
 /// SAFETY: the simulator runs in one thread.
 final class SimArchive: ArchiveStore, @unchecked Sendable {
     private(set) var objects: [String: [String: [UInt8]]] = [:]
-    /// Until then it answers nobody.
+    /// All jobs hang until this true time.
     var hungUntil: UInt64 = 0
-    /// Until then it fails.
+    /// All jobs fail until this true time.
     var failsUntil: UInt64 = 0
     var isFailing = false
 
@@ -35,7 +35,9 @@ final class SimArchive: ArchiveStore, @unchecked Sendable {
         if isFailing { throw .failed(what: what, reason: "a simulated fault") }
     }
 
-    /// What it has of a group's messages from one on, whatever faults there are: by the object that counts.
+    /// The archived object that a reader would use for the messages `from..<end`.
+    ///
+    /// It ignores injected faults.
     func part(_ group: GroupID, _ from: Sequence, before end: Sequence) -> (ArchivePart, [UInt8])? {
         for (folder, files) in objects.sorted(by: { $0.key < $1.key })
         where folder.split(separator: "/").last?.hasPrefix("\(group)-") ?? false {
@@ -50,7 +52,9 @@ final class SimArchive: ArchiveStore, @unchecked Sendable {
 }
 
 extension World {
-    /// What the archive does for a node: it goes on when the node dies, and tells it if it lives.
+    /// Runs an archive job.
+    ///
+    /// The job completes even if the node crashes, but only the same process gets the result.
     func runArchive(_ place: Int, _ token: UInt64, _ job: ArchiveJob) {
         let machine = machines[place]
         let epoch = machine.epoch
@@ -73,7 +77,7 @@ extension World {
         }
         archive.isFailing = archive.failsUntil > now && !isQuiet
         var result = Result { () throws(ArchiveError) in try job.run(on: archive) }
-        // It may be done, and the word of it get lost.
+        // A write may succeed although its reply is lost.
         if job.isWriting, !isQuiet, archiveRandom.chance(perMille: 50) {
             result = .failure(.failed(what: "answer", reason: "a simulated fault"))
         }

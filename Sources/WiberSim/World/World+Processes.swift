@@ -3,9 +3,9 @@ import WiberLog
 import WiberNode
 import WiberTopic
 
-/// Processes start on what their disk holds, and end in every way there is.
+/// Starting, stopping, crashing and pausing processes.
 extension World {
-    /// Starts a machine's process, unless it runs or must stay down.
+    /// Starts a machine's process, unless it is running or must stay down.
     func start(_ place: Int) {
         let machine = machines[place]
         guard machine.core == nil, machine.downFaults == 0, machine.refusal == nil,
@@ -52,7 +52,8 @@ extension World {
         scheduleTurn(place)
     }
 
-    /// Each step of each Raft core is one that figure 2 of the paper allows.
+    /// Validates each Raft step of the process against figure 2 of the paper, if the seed enables
+    /// that.
     private func follow(_ place: Int) {
         guard settings.isFollowed else { return }
         references.started(place)
@@ -70,7 +71,7 @@ extension World {
         let machine = machines[place]
         var isTransient = machine.disk.unreadable != nil
         if case .disk = error { isTransient = true }
-        if isTransient {  // The disk failed while it was read: the supervisor tries again.
+        if isTransient {  // The supervisor retries after a temporary disk error.
             machine.disk.processEnded()
             return after(500_000_000) { world in world.start(place) }
         }
@@ -86,7 +87,7 @@ extension World {
             "start",
             "\(machine.name) refuses to start, but no damage was injected: \(error)"
         )
-        // Whatever happened to topics can be had from others.
+        // Damage to topics alone must not prevent a start, because other replicas can repair it.
         guard case .damaged(let list) = error, machines.count > 1 else { return }
         checker.require(
             list.contains { damage in
@@ -98,7 +99,9 @@ extension World {
         )
     }
 
-    /// Kills a machine's process: what it wrote is in the page cache, its connections are reset.
+    /// Kills a machine's process.
+    ///
+    /// Its writes stay in the page cache, and its connections are reset.
     func kill(_ place: Int) {
         let machine = machines[place]
         guard machine.core != nil else { return }
@@ -112,7 +115,9 @@ extension World {
         restartLater(place)
     }
 
-    /// Cuts a machine's power: what was not synced may be lost, and nobody is told.
+    /// Cuts a machine's power.
+    ///
+    /// Unsynced writes may be lost, and its connections go silent.
     func cutPower(_ place: Int) {
         let machine = machines[place]
         trace.note(.powerCut, place, 0, 0, now)
@@ -126,22 +131,22 @@ extension World {
         restartLater(place)
     }
 
-    /// Every process has somebody who starts it again.
+    /// Restarts the process after a delay, as a supervisor would.
     private func restartLater(_ place: Int) {
         after(random.draw(100_000_000...1_500_000_000)) { world in world.start(place) }
     }
 
-    /// Lets the jobs that are under way stop anywhere.
+    /// Runs the disk jobs in progress up to a random point.
     private func interruptJobs(_ machine: Machine) {
         guard !machine.isDiskHung else { return }
         if let job = machine.flushJob, random.chance(perMille: 500) {
             machine.disk.crash(within: 8)
-            try? job.run(on: machine.disk)  // It throws where the crash is.
+            try? job.run(on: machine.disk)  // It throws at the injected crash.
             machine.disk.processEnded()
         }
         if let job = machine.logJob, random.chance(perMille: 800) {
             machine.disk.crash(within: random.pick([6, 6, 20]) ?? 6)
-            try? job.run(on: machine.disk)  // It throws where the crash is.
+            try? job.run(on: machine.disk)  // It throws at the injected crash.
         }
     }
 
@@ -150,17 +155,17 @@ extension World {
         trace.record("gave up", node: machine.name, [("why", reason)], now)
         let isOtherStore = reason.contains("registered with a different data directory")
         if machine.id == .zero, isOtherStore {
-            return kill(place)  // It met nodes that do not know yet that it is welcome.
+            return kill(place)  // It contacted nodes that have not learned of its addition yet.
         }
         if settings.spares > 0, !isBound(machine), isOtherStore {
-            machine.isGone = true  // Another machine of the name came first.
+            machine.isGone = true  // Another machine joined under this name first.
             return kill(place)
         }
         if hasLeft(machine), reason.contains("was removed") || isOtherStore {
             machine.isGone = true
             return kill(place)
         }
-        // It is alone, and could not read its disk for a moment: the supervisor tries again.
+        // A single node hit a temporary read error, and the supervisor restarts it.
         if reason.contains(SimDisk.fault) { return kill(place) }
         machine.refusal = reason
         interruptJobs(machine)
@@ -202,7 +207,8 @@ extension World {
         for action in waiting { whenAwake(place, action) }
     }
 
-    /// A digest that tells messages apart, and that costs little.
+    /// A cheap digest for deduplication by content, which is good enough for the simulator's
+    /// messages.
     static let digester: Digester = { bytes in
         let low = CRC32C.checksum(bytes)
         let high = CRC32C.checksum(bytes, from: 0x5bd1_e995)

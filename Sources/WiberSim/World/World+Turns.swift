@@ -2,7 +2,9 @@ import WiberBase
 import WiberLog
 import WiberNode
 
-/// What the thin driver of a real node does, on simulated time: events in, effects out.
+/// The simulated host, which feeds events to a node and performs its effects.
+///
+/// A turn is one iteration of the event loop.
 extension World {
     func time(_ place: Int) -> ShardTime { machines[place].clock.time(at: now) }
 
@@ -35,7 +37,7 @@ extension World {
             usedEffects = effects
         }
         machine.core?.endTurn(at: time(place), effects: &effects)
-        checker.look(at: place, self)  // Before the effects: some may never happen.
+        checker.look(at: place, self)  // Check first, because a crash may skip some effects.
         guide?.turnEnded(place, effects)
         for effect in effects {
             guard machine.core != nil else { return }
@@ -125,7 +127,7 @@ extension World {
         trace.record(event, node: machines[place].name, time(place).wall)
     }
 
-    // MARK: The disk
+    // MARK: Disk
 
     private func diskTime(_ place: Int) -> UInt64 {
         random.draw(settings.disk.job) * machines[place].diskSlowness
@@ -182,8 +184,9 @@ extension World {
         }
     }
 
-    /// As a host does: a full disk is waited for, anything else ends the process
-    /// (docs/invariants.md, "Write errors").
+    /// Handles a disk error as the real host does (docs/invariants.md, "Write errors").
+    ///
+    /// The job is retried if the disk is full. Any other error terminates the process.
     private func failed(
         _ place: Int,
         _ error: DiskError,

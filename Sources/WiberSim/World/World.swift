@@ -2,10 +2,12 @@ import WiberBase
 import WiberNode
 import WiberRaft
 
-/// A cluster in one thread, on simulated time: everything that happens follows from the seed.
+/// A cluster that runs in one thread on simulated time.
 ///
-/// The nodes are the ones that ship: ``ShardCore``, log, recovery and all; clock, network, disk and
-/// chance are simulated.
+/// The seed determines every event.
+///
+/// The nodes run the production code, including ``ShardCore``, the log and recovery. The clock, the
+/// network, the disks and the random source are simulated.
 package final class World {
     typealias Action = (World) -> Void
 
@@ -15,29 +17,31 @@ package final class World {
     private(set) var now: UInt64 = 1_000_000_000
     var machines: [Machine] = []
     var links: [Link] = []
-    /// How many partitions block a direction: from · count + to.
+    /// The number of partitions that block each direction, at index `from * machines.count + to`.
     var blocks: [Int] = []
     var clients: [SimClient] = []
     let checker = SafetyChecker()
     var references = ReferenceNodes()
     let archive = SimArchive()
-    /// Its own chance, so that all else is as it was before there was an archive.
+    /// A separate random source, so that archiving does not change the other random choices.
     var archiveRandom: RandomSource
     let ledger: Ledger
     var trace: TraceRecorder
     var statistics = Statistics()
-    /// Whether faults are over: nobody restarts or is hurt any more by what is still planned.
+    /// Whether the fault phase is over.
+    ///
+    /// Faults that are still scheduled then have no effect.
     var isQuiet = false
-    /// Somebody has asked for the messages of `short` before this one to go.
+    /// The highest sequence before which a purge of the topic `short` was requested.
     var purged = Sequence(1)
-    /// What people may be told is done, by the numbers of their commands.
+    /// The fact that must be committed when each admin command succeeds, by token.
     var promises: [UInt64: CommandPromise] = [:]
-    /// Who waits for an answer, by the number of the command, and how many there were.
+    /// The callbacks of pending admin requests, by token.
     var questions: [UInt64: (World, AdminOutcome) -> Void] = [:]
     var questionCount: UInt64 = 0
-    /// Topics that are being made from backups.
+    /// The number of restores in progress.
     var restoresUnderWay = 0
-    /// The memory of a turn's effects, for the next one.
+    /// An empty buffer that each turn reuses for its effects.
     var usedEffects: [ShardEffect] = []
     /// Watches the run for an interactive guide, and never changes it.
     weak var guide: GuideRun?
@@ -70,13 +74,13 @@ package final class World {
 
     func after(_ span: UInt64, _ action: @escaping Action) { agenda.add(action, at: now &+ span) }
 
-    /// Runs until `end`, or until something is violated.
+    /// Runs until `end`, or until a check fails.
     func run(until end: UInt64) {
         while checker.violation == nil, let next = agenda.nextTime, next <= end { runNext() }
         now = max(now, end)
     }
 
-    /// Runs until something holds; returns whether it did within a time, in nanoseconds.
+    /// Runs until `condition` holds, and returns whether it did within `span` nanoseconds.
     func run(within span: UInt64, until condition: () -> Bool) -> Bool {
         let end = now + span
         var nextLook = now
@@ -94,7 +98,9 @@ package final class World {
         return false
     }
 
-    /// Runs the next action that is due by `end`, even after a violation; `false` if there is none.
+    /// Runs the next action that is due by `end`, even after a violation.
+    ///
+    /// Returns `false` if there is none.
     func step(until end: UInt64) -> Bool {
         guard let next = agenda.nextTime, next <= end else {
             now = max(now, end)
@@ -113,7 +119,9 @@ package final class World {
 
     // MARK: Machines
 
-    /// Lets something happen later, unless the process has ended by then.
+    /// Schedules an action for the current process.
+    ///
+    /// It is deferred during a pause, and dropped if the process stops.
     func onMachine(
         _ place: Int,
         after span: UInt64,
@@ -134,7 +142,7 @@ package final class World {
         }
     }
 
-    /// Does something now, or when the machine's pause is over.
+    /// Runs an action now, or when the machine's pause ends.
     func whenAwake(_ place: Int, _ action: @escaping Action) {
         if machines[place].isPaused {
             machines[place].waiting.append(action)
@@ -143,10 +151,12 @@ package final class World {
         }
     }
 
-    /// Machines that hold data and can run, and belong to the cluster.
+    /// The members that are able to run.
+    ///
+    /// Machines that refuse to start, or are stranded, are left out.
     var sound: [Machine] { members.filter { $0.refusal == nil && !isStranded($0) } }
 
-    /// The machine that leads a topic in the newest term, if one does.
+    /// The index of the machine that leads a topic in the newest term, if any.
     func leader(of topic: String) -> Int? {
         var best: (place: Int, term: Term)?
         for machine in machines {

@@ -2,7 +2,7 @@ import Testing
 
 @testable import WiberSim
 
-@Suite("The ledger of what clients were told")
+@Suite("The history of publishes and replies")
 struct LedgerTests {
     private func ledger(_ texts: String...) -> (Ledger, [Publish]) {
         let ledger = Ledger(shortWindow: 3_000_000_000)
@@ -11,7 +11,7 @@ struct LedgerTests {
         return (ledger, publishes)
     }
 
-    @Test func `what is committed and acknowledged in order is well`() {
+    @Test func `messages that are committed and acknowledged in order are accepted`() {
         let (ledger, publishes) = ledger("a", "b")
         #expect(ledger.committed("news", 1, 10, Array("a".utf8)) == nil)
         #expect(ledger.stored(publishes[0], at: 1, isDuplicate: false) == nil)
@@ -19,7 +19,7 @@ struct LedgerTests {
         #expect(ledger.stored(publishes[1], at: 2, isDuplicate: false) == nil)
     }
 
-    @Test func `a gap, a stranger and a second copy are seen`() {
+    @Test func `a gap, an unpublished message and a duplicate are detected`() {
         let (ledger, _) = ledger("a", "b")
         #expect(ledger.committed("news", 2, 10, Array("a".utf8)) != nil)
         #expect(ledger.committed("news", 1, 10, Array("x".utf8)) != nil)
@@ -27,20 +27,20 @@ struct LedgerTests {
         #expect(ledger.committed("news", 2, 20, Array("a".utf8)) != nil)
     }
 
-    @Test func `a message behind what its connection had sent later is seen`() {
+    @Test func `reordering within a connection is detected`() {
         let (ledger, _) = ledger("a", "b")
         #expect(ledger.committed("news", 1, 10, Array("b".utf8)) == nil)
         #expect(ledger.committed("news", 2, 20, Array("a".utf8)) != nil)
     }
 
-    @Test func `an acknowledgement of what is not committed there is seen`() {
+    @Test func `an acknowledgement with the wrong sequence is detected`() {
         let (ledger, publishes) = ledger("a", "b")
         #expect(ledger.committed("news", 1, 10, Array("a".utf8)) == nil)
         #expect(ledger.stored(publishes[1], at: 1, isDuplicate: false) != nil)
         #expect(ledger.stored(publishes[0], at: 2, isDuplicate: false) != nil)
     }
 
-    @Test func `a refused message that is stored is seen, whichever comes first`() {
+    @Test func `a message that is both refused and stored is detected in either order`() {
         let (ledger, publishes) = ledger("a", "b")
         #expect(ledger.refused(publishes[0]) == nil)
         #expect(ledger.committed("news", 1, 10, Array("a".utf8)) != nil)
@@ -48,7 +48,7 @@ struct LedgerTests {
         #expect(ledger.refused(publishes[1]) != nil)
     }
 
-    @Test func `a sequence below what was acknowledged before the request is seen`() {
+    @Test func `a sequence below an earlier acknowledgement is detected`() {
         let (ledger, publishes) = ledger("a", "b")
         #expect(ledger.committed("news", 1, 10, Array("a".utf8)) == nil)
         #expect(ledger.committed("news", 2, 20, Array("b".utf8)) == nil)
@@ -57,7 +57,7 @@ struct LedgerTests {
         #expect(ledger.stored(publishes[0], at: 1, isDuplicate: false) != nil)
     }
 
-    @Test func `history lines give sequences and payloads`() {
+    @Test func `a history reply is parsed into sequences and payloads`() {
         let line = Array(
             """
             OK {"topic":"t","count":2,"messages":[{"sequence":7,"subject":"t","data":"a"},\

@@ -7,7 +7,7 @@ import WiberLog
 @Suite("The simulated disk")
 struct SimDiskTests {
     @Test(arguments: 1...40 as ClosedRange<UInt64>)
-    func `what was synced survives a power cut, what was not may be there, in part, or not`(
+    func `a power cut keeps synced data, and keeps, tears or loses unsynced data`(
         seed: UInt64
     ) throws {
         let disk = SimDisk(seed: seed)
@@ -19,7 +19,7 @@ struct SimDiskTests {
         disk.cutPower()
         let bytes = try disk.read("file", at: 0, count: 1_024)
         for sector in 0..<2 {
-            // A torn sector is new to somewhere, and old from there on.
+            // A torn sector has a prefix of new bytes, followed by old ones.
             let part = bytes[sector * 512..<(sector + 1) * 512]
             #expect(part.drop { $0 == 2 }.allSatisfy { $0 == 1 })
         }
@@ -35,7 +35,7 @@ struct SimDiskTests {
         #expect(outcomes.contains(true) && outcomes.contains(false))
     }
 
-    @Test func `what was written last ends where the file does`() throws {
+    @Test func `the range of the last write is clamped to the file size`() throws {
         let disk = SimDisk(seed: 1)
         try disk.createZeroed("file", size: 512)
         try disk.write("file", at: 100, [UInt8](repeating: 1, count: 100))
@@ -46,7 +46,7 @@ struct SimDiskTests {
         #expect(disk.file("file")?.lastWritten.isEmpty == true)
     }
 
-    @Test func `a file that is gone does not come back by a write`() throws {
+    @Test func `a write does not recreate a lost file`() throws {
         let disk = SimDisk(seed: 1)
         #expect(throws: DiskError.self) { try disk.write("file", at: 0, [7]) }
         try disk.create("file")
@@ -58,7 +58,7 @@ struct SimDiskTests {
         #expect(try disk.size("file") == nil)
     }
 
-    @Test func `a process that dies leaves the page cache`() throws {
+    @Test func `the page cache survives a process crash`() throws {
         let disk = SimDisk(seed: 1)
         try disk.createZeroed("file", size: 512)
         try disk.write("file", at: 0, [7])
@@ -66,7 +66,7 @@ struct SimDiskTests {
         #expect(try disk.read("file", at: 0, count: 1) == [7])
     }
 
-    @Test func `a failed sync leaves pages that only look clean`() throws {
+    @Test func `a failed sync marks pages clean without writing them`() throws {
         let disk = SimDisk(seed: 1)
         try disk.createZeroed("file", size: 512)
         try disk.syncDirectory("")
@@ -75,12 +75,12 @@ struct SimDiskTests {
         #expect(throws: DiskError.self) { try disk.sync("file") }
         disk.processEnded()
         #expect(try disk.read("file", at: 0, count: 1) == [7])
-        try disk.sync("file")  // Nothing is dirty: nothing is written.
+        try disk.sync("file")  // No page is dirty, so nothing is written.
         disk.cutPower()
         #expect(try disk.read("file", at: 0, count: 1) == [0])
     }
 
-    @Test func `a full disk takes no new file and no growth, and still overwrites`() throws {
+    @Test func `a full disk refuses new files and growth, but allows overwrites`() throws {
         let disk = SimDisk(seed: 1)
         try disk.createZeroed("file", size: 512)
         disk.isFull = true

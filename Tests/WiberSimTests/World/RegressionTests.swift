@@ -3,7 +3,9 @@ import WiberSim
 
 @Suite("Seeds that once failed")
 struct RegressionTests {
-    /// A seed, and what was wrong; since the simulator has changed, it may tell another story now.
+    /// A seed and the bug that it found.
+    ///
+    /// The seed may produce a different run now, because the simulator has changed.
     struct Regression: Sendable, CustomTestStringConvertible {
         let seed: UInt64
         var scenario = Scenario.swarm
@@ -15,31 +17,31 @@ struct RegressionTests {
         Regression(
             seed: 500_014_316,
             scenario: .nodes,
-            name: "a violation of the old code that nobody looked into by itself"
+            name: "an undiagnosed violation in an earlier version"
         ),
-        Regression(seed: 500_014_299, scenario: .moves, name: "another one of that day"),
-        Regression(seed: 600_100_084, scenario: .nodes, name: "one of the next day"),
+        Regression(seed: 500_014_299, scenario: .moves, name: "a second undiagnosed violation in an earlier version"),
+        Regression(seed: 600_100_084, scenario: .nodes, name: "a third undiagnosed violation in an earlier version"),
         Regression(
             seed: 35,
             scenario: .removals,
-            name: "what was removed and what the topic counted did not agree"
+            name: "a topic's statistics disagreed with its deletions"
         ),
         Regression(
             seed: 700_610_001,
             name:
-                "once a disk had been full, the log waited for a file that only it could make free"
+                "after a full disk, the log waited for a file that only it could free"
         ),
         Regression(
             seed: 1_797_615_003_824,
-            name: "the reference did not know what a follower had verified before it was followed"
+            name: "the reference missed entries that a follower had verified before it attached"
         ),
         Regression(
             seed: 1_795_702_967_537,
-            name: "a member that had not heard of its cluster could not vote for one that had"
+            name: "a member that had not seen the cluster form could not vote for one that had"
         ),
         Regression(
             seed: 1_795_702_967_591,
-            name: "the checker counted on a node whose new disk the cluster had yet to refuse"
+            name: "the checker relied on a node whose new disk the cluster would refuse"
         ),
         Regression(
             seed: 1_795_702_968_164,
@@ -47,57 +49,57 @@ struct RegressionTests {
         ),
         Regression(
             seed: 1_795_702_968_961,
-            name: "two of three had to elect, one of them without an entry"
+            name: "two of three nodes had to elect a leader, and one had an empty log"
         ),
         Regression(
             seed: 1_795_727_419_638,
-            name: "damage of what was written last met a file that had lost its end"
+            name: "damage to the last write was injected into a truncated file"
         ),
         Regression(
             seed: 1_795_836_248_818,
-            name: "a follower whose lane to the leader was reset waited in vain for its word"
+            name: "a follower waited forever for the leader after their peer link was reset"
         ),
         Regression(
             seed: 14,
             scenario: .removals,
             name:
-                "a group that was not in use yet could not write a file anew with bodies of others"
+                "a group under repair could not rewrite a file with bodies from other replicas"
         ),
         Regression(
             seed: 1_795_846_391_416,
             name:
-                "a compressed file that could not be read for a moment was taken for a damaged one"
+                "a temporary read error in a compressed file was treated as corruption"
         ),
         Regression(
             seed: 9_308,
             scenario: .removals,
             name:
-                "a compressed segment that was damaged, and that the others had trimmed, was waited for"
+                "a repair waited for a compressed segment that all other replicas had trimmed"
         ),
         Regression(
             seed: 40_680,
             scenario: .removals,
-            name: "a group's word that it is whole was believed although a batch before it was lost"
+            name: "a group was recorded as intact although an earlier batch was lost"
         ),
         Regression(
             seed: 72_814,
             scenario: .absences,
-            name: "a compressed segment that had gone while it was in use was not fetched again"
+            name: "a compressed segment that was lost while in use was not fetched again"
         ),
         Regression(
             seed: 187,
             scenario: .nodes,
-            name: "a new node whose file had only nodes that are gone refused those that called it"
+            name: "a new node whose configuration listed only removed nodes refused its peers"
         ),
         Regression(
             seed: 140,
             scenario: .nodes,
-            name: "a removed node was taken for the one that replaced it, of the same name"
+            name: "a removed node was mistaken for its replacement of the same name"
         ),
         Regression(
             seed: 161,
             scenario: .nodes,
-            name: "a topic could not leave a node for one that was dead"
+            name: "a topic could not leave a node because the target of the move was dead"
         ),
         Regression(
             seed: 246,
@@ -107,119 +109,119 @@ struct RegressionTests {
         Regression(
             seed: 600_202_052,
             scenario: .nodes,
-            name: "a node that had guessed its number right was never entered"
+            name: "a node that had guessed its ID correctly was never registered"
         ),
         Regression(
             seed: 600_037_008,
             scenario: .turnover,
-            name: "a read waited for a node that had left, and with it all others"
+            name: "a read waited for a removed node, and blocked all other reads"
         ),
         Regression(
             seed: 16,
             scenario: .wipes,
-            name: "a founder that had lost its disk was never entered again"
+            name: "a founder that had lost its disk was never registered again"
         ),
         Regression(
             seed: 11,
             scenario: .removals,
-            name: "a purge was done before a removal was committed that it counted on"
+            name: "a purge was confirmed before a deletion that it relied on was committed"
         ),
         Regression(
             seed: 57,
             scenario: .nodes,
-            name: "a command was said to be done while the leader of meta handed over, and was not"
+            name: "an uncommitted command was confirmed during a transfer of the meta leader"
         ),
         Regression(
             seed: 135,
             scenario: .turnover,
-            name: "a node was entered by the number of another that had its name before"
+            name: "a node was registered with the ID of an earlier node of the same name"
         ),
         Regression(
             seed: 217,
             scenario: .turnover,
-            name: "a node that had lost its meta log took those who replaced others for them"
+            name: "a node that had lost its meta log mistook replacements for the old nodes"
         ),
         Regression(
             seed: 57,
             scenario: .damage,
-            name: "the checker did not know a hard state that a dying process had written"
+            name: "the checker missed a hard state that a crashing process had written"
         ),
         Regression(
             seed: 942,
             scenario: .damage,
-            name: "the checker did not see that a log had been healed before the process ended"
+            name: "the checker missed a log repair that finished just before a crash"
         ),
         Regression(
             seed: 1_169,
             scenario: .damage,
-            name: "the checker counted on a replica that was not in use"
+            name: "the checker relied on a replica that was out of service"
         ),
         Regression(
             seed: 1_629,
             scenario: .damage,
-            name: "the checker asked a repaired log for what others had committed without it"
+            name: "the checker expected a repaired log to have entries committed without it"
         ),
         Regression(
             seed: 402,
             scenario: .damage,
-            name: "a file that was gone came back by a write, as an empty one"
+            name: "a write recreated a lost file as an empty one"
         ),
         Regression(
             seed: 632,
             scenario: .damage,
-            name: "a sector in two places hid the last batch of a log"
+            name: "a misdirected sector hid the last batch of a log"
         ),
         Regression(
             seed: 28_005_227,
-            name: "a segment file that went after the start was never repaired, nor its topic used"
+            name: "a segment that was lost after startup was never repaired, and blocked its topic"
         ),
         Regression(
             seed: 30_000_009,
-            name: "what followed a log that had lost its end was in no other log any more"
+            name: "a truncated log needed entries that all other replicas had trimmed"
         ),
         Regression(
             seed: 6_161,
             scenario: .moves,
-            name: "a leader that led again stored a forwarded publish before one it had sent back"
+            name: "a re-elected leader stored a forwarded publish ahead of one that it had refused"
         ),
         Regression(
             seed: 38_000_020,
-            name: "the checker wanted a leader kept that somebody had asked to hand over"
+            name: "the checker expected a leader to stay despite a requested transfer"
         ),
         Regression(
             seed: 96,
             scenario: .moves,
-            name: "a node that came back to a topic voted by a configuration of before"
+            name: "a node that rejoined a topic voted by an old configuration"
         ),
         Regression(
             seed: 196,
             scenario: .moves,
-            name: "a start carried out an old decision against a replica of a later one"
+            name: "a restart applied an old placement decision to a newer replica"
         ),
         Regression(
             seed: 99,
             scenario: .moves,
-            name: "a replica's files came back with the power, after it had left"
+            name: "a removed replica's files reappeared after a power cut"
         ),
         Regression(
             seed: 166,
             scenario: .moves,
-            name: "a topic was given to nodes that were down, and one that had left held it on"
+            name: "a topic moved to nodes that were down, and a removed replica kept it"
         ),
         Regression(
             seed: 12,
             scenario: .moves,
-            name: "the checker counted on nodes that a change of members had left for others"
+            name: "the checker relied on nodes that a membership change had replaced"
         ),
         Regression(
             seed: 32,
             scenario: .absences,
-            name: "a replica could not read what had left all other logs, nor take what was left"
+            name: "a replica could neither repair trimmed entries nor install a snapshot"
         ),
         Regression(
             seed: 40_078,
             scenario: .absences,
-            name: "the checker took a term for durable that a snapshot's entry had brought"
+            name: "the checker treated the term of a snapshot's entry as durable"
         ),
         Regression(
             seed: 60_057,
@@ -229,132 +231,132 @@ struct RegressionTests {
         Regression(
             seed: 40_436,
             scenario: .absences,
-            name: "the checker counted on a node that had never joined"
+            name: "the checker relied on a node that had never joined"
         ),
         Regression(
             seed: 445,
             scenario: .absences,
-            name: "the checker took a replica for whole that could not be read"
+            name: "the checker treated an unreadable replica as intact"
         ),
         Regression(
             seed: 3_216,
             scenario: .absences,
-            name: "word of a durable entry was lost, and nobody asked again"
+            name: "an acknowledgement was lost, and the leader did not retry"
         ),
         Regression(
             seed: 30_000_052,
             scenario: .absences,
-            name: "the checker wanted messages that retention had removed while they were read"
+            name: "the checker expected messages that retention had deleted during the read"
         ),
         Regression(
             seed: 25_000_108,
             scenario: .restarts,
-            name: "the checker held it against a leader that a node of its quorum stopped"
+            name: "the checker expected a leader to stay although a node of its quorum stopped"
         ),
         Regression(
             seed: 201,
             scenario: .damage,
-            name: "damage in unused places kept a node from starting"
+            name: "damage to unused bytes kept a node from starting"
         ),
         Regression(
             seed: 14_001_182,
-            name: "the checker asked a quorum for what its damaged replica had lost"
+            name: "the checker expected a quorum to have entries that its damaged replica had lost"
         ),
         Regression(
             seed: 15_000_136,
-            name: "an acknowledgement came late, of a disk that was wiped meanwhile"
+            name: "an acknowledgement arrived after the sender's disk was wiped"
         ),
         Regression(
             seed: 15_000_750,
-            name: "a replica needed an entry that had left all other logs"
+            name: "a replica needed an entry that all other replicas had trimmed"
         ),
         Regression(
             seed: 3_001_262,
-            name: "two slow disks multiplied, and a job outlasted the run"
+            name: "two slow-disk faults multiplied, and a job outlasted the run"
         ),
         Regression(
             seed: 3_001_795,
-            name: "the answer to a forward of a process before was taken for that to another one"
+            name: "the reply to an earlier process's forward was matched to a new forward"
         ),
         Regression(
             seed: 7_000_403,
-            name: "new publishes joined a refused batch, ahead of older ones under way"
+            name: "new publishes joined a refused batch, ahead of older ones in flight"
         ),
         Regression(
             seed: 600_402_306,
-            name: "a segment went before the name of what took its place was durable"
+            name: "a segment was deleted before the name of its replacement was durable"
         ),
         Regression(
             seed: 473,
             scenario: .wipes,
-            name: "a node took up topics with another store than the one that was entered"
+            name: "a node opened topics with a store other than its registered one"
         ),
         Regression(
             seed: 1_797_640_926_187,
-            name: "a process without its superblock found out while a quorum had to work"
+            name: "a node noticed its lost superblock during the liveness check"
         ),
         Regression(
             seed: 700_000_090,
             scenario: .turnover,
-            name: "the checker waited for a topic that had no place"
+            name: "the checker waited for a topic that could not be placed"
         ),
         Regression(
             seed: 600_202_033,
             scenario: .nodes,
-            name: "learners far away fell behind as fast as clients published"
+            name: "learners on a slow network never caught up with the clients"
         ),
         Regression(
             seed: 700_301_411,
-            name: "a segment that could not be read at a start passed for a fault of the log"
+            name: "a segment read error at startup was reported as a bug in the log"
         ),
         Regression(
             seed: 700_406_078,
             scenario: .nodes,
-            name: "a topic was made on two nodes, of which one had been lost for good"
+            name: "a topic was created on two nodes, one of which was permanently lost"
         ),
         Regression(
             seed: 700_440_070,
             scenario: .nodes,
-            name: "a topic on its way to a node that died there waited for it for ever"
+            name: "a move waited forever for a target node that had died"
         ),
         Regression(
             seed: 41,
-            name: "a node said that there was no topic, which it had yet to hear of"
+            name: "a node denied the existence of a topic that it had not learned of yet"
         ),
         Regression(
             seed: 700_827_057,
             scenario: .visits,
-            name: "a clock that was behind and jumped ahead ended a topic that had just been used"
+            name: "a forward clock jump deleted a recently used topic as idle"
         ),
         Regression(
             seed: 32,
             scenario: .operations,
-            name: "a restore was told that there was no topic, which was made through another node"
+            name: "a restore did not find a topic that was created through another node"
         ),
         Regression(
             seed: 29,
             scenario: .absences,
-            name: "the checker asked too much of a leader by votes that a slow disk had kept"
+            name: "the checker was too strict with a leader whose votes a slow disk had delayed"
         ),
         Regression(
             seed: 702_001_078,
             scenario: .turnover,
-            name: "a node that knew a topic said that there was none, as a new replica of it did"
+            name: "a node denied the existence of a known topic because a new replica did"
         ),
         Regression(
             seed: 702_000_416,
             scenario: .wipes,
-            name: "the simulator lost one of the two disks that knew that a cluster was to form"
+            name: "the simulator wiped one of the only two disks with the form entry"
         ),
         Regression(
             seed: 703_011_703,
             scenario: .absences,
-            name: "the checker counted on a segment that was damaged just before the heal"
+            name: "the checker relied on a segment that was damaged just before healing"
         ),
         Regression(
             seed: 703_014_851,
             scenario: .absences,
-            name: "the checker counted on a replica whose damage showed only when it was read"
+            name: "the checker relied on a replica whose damage showed only on a read"
         ),
         Regression(
             seed: 711_014_010,
@@ -362,11 +364,11 @@ struct RegressionTests {
         ),
         Regression(
             seed: 711_052_661,
-            name: "a node that was to stay off came back, and hid that a disk of the quorum hung"
+            name: "a node outside the quorum restarted, and masked a hung disk in the quorum"
         ),
         Regression(
             seed: 711_084_239,
-            name: "a lost file that two processes had put back had no durable name"
+            name: "a lost file that two processes had recreated had no durable name"
         ),
         Regression(
             seed: 717_000_123,
@@ -375,51 +377,51 @@ struct RegressionTests {
         ),
         Regression(
             seed: 719_010_888,
-            name: "a leader was to be kept that nobody had heard for long"
+            name: "the checker expected a long-silent leader to stay"
         ),
-        Regression(seed: 719_013_917, name: "a leader was to be kept before its lanes were open"),
-        Regression(seed: 719_056_485, name: "a leader was to be kept by a node that was cut off"),
-        Regression(seed: 719_039_038, name: "a leader whose slow write went on handed over"),
+        Regression(seed: 719_013_917, name: "the checker expected a leader to stay before its peer links were open"),
+        Regression(seed: 719_056_485, name: "the checker expected a leader to stay although a voter was cut off"),
+        Regression(seed: 719_039_038, name: "a leader with a slow write transferred its leadership after healing"),
         Regression(seed: 719_064_962, name: "a slow write outlasted the probes of a quorum"),
         Regression(seed: 719_074_211, name: "a slow write began just before the faults ended"),
         Regression(seed: 719_064_371, name: "a full disk left no block for the seal"),
-        Regression(seed: 719_088_225, name: "rot of a full log's last block passed for torn"),
-        Regression(seed: 723_035_480, name: "a replaced leader found nothing to purge: done"),
+        Regression(seed: 719_088_225, name: "bit rot in the last block of a full log was treated as a torn write"),
+        Regression(seed: 723_035_480, name: "a deposed leader found nothing to purge, and confirmed the purge"),
         Regression(
             seed: 775,
             scenario: .absences,
-            name: "a damaged log that ended just before a snapshot did not take it"
+            name: "a damaged log that ended just before a snapshot did not install it"
         ),
         Regression(
             seed: 726_000_073,
             scenario: .removals,
-            name: "a file that had left the log was taken for its lost first one"
+            name: "a trimmed file was mistaken for the log's lost first file"
         ),
         Regression(
             seed: 728_000_402,
             scenario: .turnover,
-            name: "a second node of three was damaged, on the word of one that had not joined"
+            name: "the simulator damaged two of three nodes, misled by a node that had not joined"
         ),
         Regression(
             seed: 728_000_743,
             scenario: .turnover,
-            name: "a new replica that fetched at a pace was not waited for"
+            name: "the checker did not wait for a new replica whose fetches were throttled"
         ),
         Regression(
             seed: 728_000_149,
             scenario: .repairs,
-            name: "a node passed for whole while a replica waited for a repair"
+            name: "a node counted as intact while a replica waited for a repair"
         ),
         Regression(
             seed: 728_000_551,
             scenario: .operations,
-            name: "a replaced leader refused the next block of a restore"
+            name: "a deposed leader refused the next block of a restore"
         ),
         Regression(seed: 1_798_203_859_694, name: "a dial outlasted the probes of a quorum"),
     ]
 
     @Test(arguments: all)
-    func `a seed that once failed holds`(regression: Regression) {
+    func `a seed that once failed now passes`(regression: Regression) {
         let report = Simulation.run(
             seed: regression.seed,
             SimulationOptions(regression.scenario)

@@ -6,7 +6,7 @@ import Testing
 @Suite("A simulated cluster")
 struct SimulationTests {
     @Test(arguments: [3, 11] as [UInt64])
-    func `a seed tells the same story twice in a process`(seed: UInt64) {
+    func `two runs of a seed in one process have the same trace`(seed: UInt64) {
         let first = Simulation.run(seed: seed)
         let second = Simulation.run(seed: seed)
         #expect(first.traceHash == second.traceHash)
@@ -34,7 +34,7 @@ struct SimulationTests {
     }
 
     @Test(arguments: Scenario.allCases)
-    func `every scenario has its faults, and holds`(scenario: Scenario) {
+    func `every scenario injects its own faults and passes`(scenario: Scenario) {
         let report = Simulation.run(seed: 9, SimulationOptions(scenario))
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")
         #expect(report.statistics.faults >= (scenario == .swarm ? 5 : 25))
@@ -42,7 +42,7 @@ struct SimulationTests {
         #expect(scenario.kinds.map { kinds.isSubset(of: $0) } ?? true)
     }
 
-    @Test func `a story is rich enough to prove something`() {
+    @Test func `a run has enough publishes, faults and leader changes to be meaningful`() {
         let report = Simulation.run(seed: 3)
         #expect(report.statistics.acknowledged > 100)
         #expect(report.statistics.faults >= 5)
@@ -50,13 +50,13 @@ struct SimulationTests {
         #expect(report.simulated >= 60_000_000_000)
     }
 
-    @Test func `topics are backed up and restored, and publishes depend on others`() {
+    @Test func `the operations scenario has backups, restores and conditional publishes`() {
         let report = Simulation.run(seed: 9, SimulationOptions(.operations))
         #expect(report.statistics.backups > 0 && report.statistics.restores > 0)
         #expect(report.statistics.conditionsMet > 100)
     }
 
-    @Test func `faults that are left out do not happen`() {
+    @Test func `skipped faults are not injected`() {
         var options = SimulationOptions()
         options.faultsUntil = 0
         let report = Simulation.run(seed: 3, options)
@@ -70,13 +70,13 @@ struct SimulationTests {
         #expect(result?.runs == nil)
     }
 
-    @Test func `what is left of a story are the faults that its failure needs`() throws {
+    @Test func `shrinking keeps exactly the faults that the failure needs`() throws {
         let all = Simulation.faults(seed: 3, SimulationOptions()).map(\.number)
         let needed = Set([all[2], all[5]])
         let last = Simulation.faults(seed: 3, SimulationOptions())[5].at
         let result = Shrink.run(seed: 3) { options in
             let isThere = options.without.isDisjoint(with: needed) && options.faultsUntil > last
-            // Only some chances show it, as soon as it is another story.
+            // Once a fault is skipped, only some variations reproduce the failure.
             let isSeen = options.without.isEmpty || options.variation % 7 == 3
             return isThere && isSeen ? Shrink.Failure(check: "log", at: last + 1) : nil
         }
@@ -84,7 +84,7 @@ struct SimulationTests {
         #expect(Set(left) == needed)
     }
 
-    @Test func `a trace is one JSON object a line, in the form of a node's log`() throws {
+    @Test func `a trace has one JSON object per line, in the format of a node's log`() throws {
         var lines: [String] = []
         var options = SimulationOptions()
         options.faultsUntil = 0

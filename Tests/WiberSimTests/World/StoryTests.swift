@@ -2,17 +2,18 @@ import Foundation
 import Testing
 import WiberSim
 
-/// Trace hashes that one machine has written down, and each other one has to find again.
+/// Checks that every machine reproduces the recorded trace hashes.
 ///
-/// They change whenever nodes or the simulator do something else: `WIBER_REWRITE=1` writes them anew.
-@Suite("Stories that are kept")
+/// The hashes change whenever the behaviour of the nodes or of the simulator changes.
+/// `WIBER_REWRITE=1` regenerates them.
+@Suite("Golden traces")
 struct StoryTests {
-    /// Odd, so that nothing is compressed: another version of zstd may make other bytes.
+    /// An odd seed disables compression, whose output may differ between versions of zstd.
     private static let seed: UInt64 = 13
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appendingPathComponent("stories.txt")
 
-    @Test func `a seed tells the same story on every machine`() throws {
+    @Test func `a seed has the same trace hash on every machine`() throws {
         let told = Scenario.allCases.map { scenario in
             let report = Simulation.run(seed: Self.seed, SimulationOptions(scenario))
             return "\(scenario) \(Self.seed) \(String(report.traceHash, radix: 16))\n"
@@ -23,7 +24,7 @@ struct StoryTests {
         let kept = try String(contentsOf: Self.file, encoding: .utf8)
         #expect(
             told == kept,
-            "if nodes are meant to do something else: WIBER_REWRITE=1 ./dev check --filter StoryTests"
+            "After an intended change, run: WIBER_REWRITE=1 ./dev check --filter GoldenTraceTests"
         )
     }
 }

@@ -199,7 +199,7 @@ let package = Package(
                 "WiberBase", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft", "WiberSim",
                 "WiberTopic", "WiberWire",
             ],
-            exclude: ["World/stories.txt"]
+            exclude: ["World/golden-traces.txt"]
         ),
         tests(
             "WiberNIOTests",

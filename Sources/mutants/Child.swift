@@ -14,15 +14,15 @@ struct Child {
 
     /// `nil` for the control run, which has no mutant.
     let mutant: Mutant?
-    let place: Hunt.Place
+    let testbed: MutantRun.Testbed
     /// The read end of the pipe for the child's standard output and standard error.
     let descriptor: Int32
     private let process: pid_t
     private let start = ContinuousClock.now
-    private var said: [UInt8] = []
+    private var output: [UInt8] = []
 
     /// Starts the process, or returns `nil` if that fails.
-    init?(_ mutant: Mutant?, _ place: Hunt.Place, seeds: UInt64) {
+    init?(_ mutant: Mutant?, _ testbed: MutantRun.Testbed, seeds: UInt64) {
         var ends: [Int32] = [0, 0]
         guard pipe(&ends) == 0 else { return nil }
         var actions = posix_spawn_file_actions_t()
@@ -30,8 +30,8 @@ struct Child {
         posix_spawn_file_actions_adddup2(&actions, ends[1], 1)
         posix_spawn_file_actions_adddup2(&actions, ends[1], 2)
         for end in ends { posix_spawn_file_actions_addclose(&actions, end) }
-        let name = mutant?.rawValue ?? Hunt.control
-        let words = ["mutants", Hunt.flag, name, place.name, "\(seeds)"]
+        let name = mutant?.rawValue ?? MutantRun.control
+        let words = ["mutants", MutantRun.flag, name, testbed.name, "\(seeds)"]
         var arguments: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
         // A trap is an expected result, so skip the slow backtrace.
         var environment: [UnsafeMutablePointer<CChar>?] = [
@@ -44,7 +44,7 @@ struct Child {
         close(ends[1])
         guard code == 0 else { return nil }
         self.mutant = mutant
-        self.place = place
+        self.testbed = testbed
         self.process = process
         descriptor = ends[0]
     }
@@ -60,7 +60,7 @@ struct Child {
         var buffer = [UInt8](repeating: 0, count: 4_096)
         let count = Glibc.read(descriptor, &buffer, buffer.count)
         guard count > 0 else { return false }
-        said += buffer[..<count]
+        output += buffer[..<count]
         return true
     }
 
@@ -69,13 +69,13 @@ struct Child {
         close(descriptor)
         var status: Int32 = 0
         waitpid(process, &status, 0)
-        let lines = String(decoding: said, as: UTF8.self).split(separator: "\n")
-        let seed = lines.last { $0.hasPrefix(Hunt.seedPrefix) }
+        let lines = String(decoding: output, as: UTF8.self).split(separator: "\n")
+        let seed = lines.last { $0.hasPrefix(MutantRun.seedPrefix) }
         var outcome = Outcome(
-            seeds: seed.flatMap { UInt64($0.dropFirst(Hunt.seedPrefix.count)) } ?? 0
+            seeds: seed.flatMap { UInt64($0.dropFirst(MutantRun.seedPrefix.count)) } ?? 0
         )
-        if let caught = lines.last(where: { $0.hasPrefix(Hunt.caughtPrefix) }) {
-            let text = caught.dropFirst(Hunt.caughtPrefix.count)
+        if let caught = lines.last(where: { $0.hasPrefix(MutantRun.caughtPrefix) }) {
+            let text = caught.dropFirst(MutantRun.caughtPrefix.count)
             outcome.caughtBy = text.split(separator: ":").first.map(String.init)
             outcome.text = String(text)
         } else if let trap = lines.last(where: { $0.contains("Fatal error:") }) {

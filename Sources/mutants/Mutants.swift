@@ -17,14 +17,14 @@ enum Mutants {
             exit(2)
         }
         let arguments = CommandLine.arguments.dropFirst()
-        if arguments.first == Hunt.flag { return Hunt.run(Array(arguments.dropFirst())) }
+        if arguments.first == MutantRun.flag { return MutantRun.run(Array(arguments.dropFirst())) }
         guard let options = Options(Array(arguments)) else {
             say("mutants [--jobs N] [--seeds N] [--minutes N] [NAME ...]\n", to: 2)
             exit(2)
         }
-        var pack = Pack(options)
-        pack.run()
-        exit(pack.hasFailed ? 1 : 0)
+        var runner = MutantRunner(options)
+        runner.run()
+        exit(runner.hasFailed ? 1 : 0)
     }
 
     /// Writes without buffering, so that no output is lost if the process traps.

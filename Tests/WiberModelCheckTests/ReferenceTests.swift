@@ -22,7 +22,7 @@ struct ReferenceTests {
         scenario: String
     ) throws {
         var bounds = try #require(ExplorationBounds.named.first { $0.name == scenario }?.bounds)
-        bounds.isFollowed = true
+        bounds.usesReference = true
         bounds.statesMax = isExhaustive ? 200_000 : 2_000
         let report = Exploration.run(bounds)
         #expect(report.violation == nil, "\(report)")
@@ -56,11 +56,13 @@ struct ReferenceTests {
     @Test func `simulated nodes conform to the paper`() {
         let report = Simulation.run(seed: 8)
         #expect(report.violation == nil, "\(report.violation?.text ?? "")")
-        #expect(report.statistics.followedSteps > 10_000)
+        #expect(report.statistics.validatedSteps > 10_000)
     }
 
     @Test(arguments: ObservationMutation.allCases)
-    func `the reference refuses each falsified step of simulated nodes`(mutation: ObservationMutation) {
+    func `the reference refuses each falsified step of simulated nodes`(
+        mutation: ObservationMutation
+    ) {
         for seed in 8..<20 as Range<UInt64> {
             var options = SimulationOptions(.leaders)
             options.falsified = mutation

@@ -43,7 +43,7 @@ public enum GuideExport {
         var script = Array("window.wiberStories = [\n".utf8)
         for guide in Guide.allCases {
             do {
-                script += try GuideStory.json(of: guide) + ",\n".utf8
+                script += try GuideScript.json(of: guide) + ",\n".utf8
             } catch {
                 throw Failure(description: "Cannot export the guide \(guide.rawValue). \(error)")
             }

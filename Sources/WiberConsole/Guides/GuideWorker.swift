@@ -20,7 +20,7 @@ public enum GuideWorker {
         let words = readLine()?.split(separator: " ").map(String.init) ?? []
         guard words.count >= 2, let guide = Guide(rawValue: words[1]) else { return }
         do {
-            guard words.count == 3 else { return reply(try GuideStory.json(of: guide)) }
+            guard words.count == 3 else { return reply(try GuideScript.json(of: guide)) }
             let sandbox = try GuideSandbox(guide, seed: .random(in: 1...(1 << 32)))
             reply(sandbox.opening(name: words[2]))
             while let line = readLine() {

@@ -40,7 +40,7 @@ package struct ExplorationBounds: Equatable, Sendable {
     /// Pre-votes do not affect safety, and would otherwise account for most of the states.
     package var isPreVoteAtOnce = true
     /// Whether the reference implementation validates every Raft step.
-    package var isFollowed = false
+    package var usesReference = false
     /// Whether the set of voters never changes.
     package var isMembershipFixed = true
     /// The number of distinct states after which the search stops.

@@ -49,7 +49,8 @@ struct RaftHistory {
     mutating func committed(_ entry: RaftEntry, at index: LogIndex, by term: Term) -> String? {
         let position = Int(index.rawValue) - 1
         if position < committed.count {
-            return committed[position].entry == entry ? nil : "two entries are committed at \(index)"
+            return committed[position].entry == entry
+                ? nil : "two entries are committed at \(index)"
         }
         committed.append(Committed(entry: entry, by: term))
         return nil

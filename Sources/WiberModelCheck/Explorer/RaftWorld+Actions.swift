@@ -21,7 +21,9 @@ extension RaftWorld {
         for (position, envelope) in envelopes.enumerated()
         where replicas[envelope.to].value.raft != nil && isNext(position) {
             actions.append(.deliver(envelope: position))
-            if spent.duplicates < bounds.duplicatesMax { actions.append(.duplicate(envelope: position)) }
+            if spent.duplicates < bounds.duplicatesMax {
+                actions.append(.duplicate(envelope: position))
+            }
         }
         if spent.drops < bounds.dropsMax {
             for position in envelopes.indices { actions.append(.drop(envelope: position)) }
@@ -31,7 +33,8 @@ extension RaftWorld {
 
     /// Whether the ordering rules allow this message to be delivered now.
     private func isNext(_ position: Int) -> Bool {
-        !bounds.isInOrder || position == 0 || !envelopes[position - 1].hasSameRoute(as: envelopes[position])
+        !bounds.isInOrder || position == 0
+            || !envelopes[position - 1].hasSameRoute(as: envelopes[position])
     }
 
     private func listLeadership(_ nodeIndex: Int, _ raft: Raft, _ actions: inout [RaftAction]) {
@@ -53,7 +56,8 @@ extension RaftWorld {
         }
         // New nodes are symmetric, so fix the first timeout: node 1 asks node 2.
         let isFirst = spent.timeouts == 0 && !bounds.isEstablished
-        for other in replicas.indices where other != nodeIndex && replicas[other].value.raft != nil {
+        for other in replicas.indices where other != nodeIndex && replicas[other].value.raft != nil
+        {
             if isFirst, nodeIndex != 0 || other != 1 { continue }
             actions.append(.timeout(node: nodeIndex, asking: other))
         }

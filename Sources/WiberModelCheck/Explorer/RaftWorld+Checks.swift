@@ -29,7 +29,8 @@ extension RaftWorld {
         for replica in replicas {
             guard let raft = replica.value.raft, raft.role == .leader else { continue }
             let log = replica.value.log
-            for (position, known) in history.committed.enumerated() where known.by < raft.currentTerm {
+            for (position, known) in history.committed.enumerated()
+            where known.by < raft.currentTerm {
                 if position >= log.count || log[position] != known.entry {
                     return fail("leader \(raft.id) of \(raft.currentTerm) lacks \(position + 1)")
                 }

@@ -49,7 +49,7 @@ package struct RaftWorld: StateSpace {
             replica.start(now: now)
             replicas.append(SharedReplica(replica))
         }
-        if bounds.isFollowed { references = ReferenceCluster(voters) }
+        if bounds.usesReference { references = ReferenceCluster(voters) }
         if bounds.isEstablished { establish() }
     }
 

@@ -93,7 +93,10 @@ extension RaftHarness {
         post(.append(message), entries.map(\.payload), from: nodeIndex, to: collection.to)
         let through = LogIndex(UInt64(end))
         let bytes = entries.count * 100
-        step(nodeIndex, .sent(to: collection.to, through: through, bytes: bytes, term: request.term))
+        step(
+            nodeIndex,
+            .sent(to: collection.to, through: through, bytes: bytes, term: request.term)
+        )
     }
 
     private func committed(_ nodeIndex: Int, _ through: LogIndex) {
@@ -173,7 +176,7 @@ extension RaftHarness {
         step(envelope.to, .received(envelope.message, from: envelope.sender), entries: entries)
     }
 
-    func beat() {
+    func heartbeat() {
         for from in nodes.indices where nodes[from].raft != nil {
             for to in nodes.indices where to != from && !blocked.contains([from, to]) {
                 let id = NodeID(UInt64(from + 1))

@@ -24,7 +24,7 @@ final class RaftHarness {
         case laneEnded(at: Int, of: Int)
         case laneRefused(at: Int, of: Int)
         case reconnect(Int, Int)
-        case beat
+        case heartbeat
     }
 
     /// A message in flight, with the payloads of its entries.
@@ -88,7 +88,7 @@ final class RaftHarness {
             nodes.append(HarnessNode(id: id, initial: initial, seed: random.next()))
             nodes[nodeIndex].start(now)
         }
-        schedule(.beat, after: 0)
+        schedule(.heartbeat, after: 0)
     }
 
     func roll(_ thousandths: UInt64) -> Bool {
@@ -157,9 +157,9 @@ final class RaftHarness {
         case .laneRefused(let at, let of):
             if nodes[of].raft == nil { step(at, .laneRefused(NodeID(UInt64(of + 1)))) }
         case .reconnect(let one, let other): reconnect(one, other)
-        case .beat:
-            beat()
-            schedule(.beat, after: 50_000_000)
+        case .heartbeat:
+            heartbeat()
+            schedule(.heartbeat, after: 50_000_000)
         }
     }
 }

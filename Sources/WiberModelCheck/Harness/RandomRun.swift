@@ -72,7 +72,10 @@ package final class RandomRun {
             let other = randomNodeIndex()
             guard other != nodeIndex else { return }
             harness.step(nodeIndex, .laneEnded(NodeID(UInt64(other + 1))))
-            harness.schedule(.reconnect(nodeIndex, other), after: harness.pick(1_000_000...50_000_000))
+            harness.schedule(
+                .reconnect(nodeIndex, other),
+                after: harness.pick(1_000_000...50_000_000)
+            )
         }
         for nodeIndex in harness.nodes.indices { harness.startDisk(nodeIndex) }
     }
@@ -101,7 +104,9 @@ package final class RandomRun {
         }
         if raft.refusal(of: target) == nil {
             changes += 1
-            for nodeIndex in newcomers { harness.renew(nodeIndex, since: LogIndex(UInt64(changes))) }
+            for nodeIndex in newcomers {
+                harness.renew(nodeIndex, since: LogIndex(UInt64(changes)))
+            }
         }
         harness.step(leader, .changeConfiguration(target))
     }
@@ -120,7 +125,9 @@ package final class RandomRun {
 
     private func split() -> [[Int]] {
         var parts: [[Int]] = [[], []]
-        for nodeIndex in harness.nodes.indices { parts[harness.roll(400) ? 0 : 1].append(nodeIndex) }
+        for nodeIndex in harness.nodes.indices {
+            parts[harness.roll(400) ? 0 : 1].append(nodeIndex)
+        }
         return parts
     }
 

@@ -90,7 +90,7 @@ package struct ReferenceWalk {
     /// Actions that make progress are the most likely.
     private mutating func act() {
         let kind = ActionKind(random.draw(0...999))
-        let nodeIndex = random.place(world.replicas.count)
+        let nodeIndex = random.index(below: world.replicas.count)
         switch kind {
         case .transfer: world.step(nodeIndex, .transfer(to: nil))
         case .read: world.step(nodeIndex, .readIndex(context: random.next()))
@@ -99,7 +99,8 @@ package struct ReferenceWalk {
             let actions = world.actions
             let wanted = actions.filter { kind == ActionKind($0) }
             guard let action = random.pick(wanted) else {
-                guard let envelope = random.pick(actions.filter { ActionKind($0) == .deliver }) else {
+                guard let envelope = random.pick(actions.filter { ActionKind($0) == .deliver })
+                else {
                     return
                 }
                 return world.perform(envelope)

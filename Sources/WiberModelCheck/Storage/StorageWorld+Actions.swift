@@ -35,8 +35,12 @@ extension StorageWorld {
         }
         for other in replicas.indices where other != replicaIndex {
             if mayVote(replicaIndex, for: other) { actions.append(.vote(replicaIndex, for: other)) }
-            if mayReplicate(replicaIndex, to: other) { actions.append(.replicate(replicaIndex, to: other)) }
-            if mayRepair(replicaIndex, from: other) { actions.append(.repair(replicaIndex, from: other)) }
+            if mayReplicate(replicaIndex, to: other) {
+                actions.append(.replicate(replicaIndex, to: other))
+            }
+            if mayRepair(replicaIndex, from: other) {
+                actions.append(.repair(replicaIndex, from: other))
+            }
         }
         if replica.isSuspect, mayClear(replicaIndex) { actions.append(.clear(replicaIndex)) }
     }
@@ -84,7 +88,8 @@ extension StorageWorld {
             guard leader.isUp, case .leader(_, let barrier) = leader.role,
                 leader.vote.term == replicas[replicaIndex].vote.term
             else { return false }
-            return replicas[replicaIndex].match(with: leader, stopsAtHole: true) >= barrier[replicaIndex]
+            return replicas[replicaIndex].match(with: leader, stopsAtHole: true)
+                >= barrier[replicaIndex]
         }
     }
 
@@ -104,12 +109,16 @@ extension StorageWorld {
             actions.append(.syncLog(replicaIndex))
         }
         if mayFail, hasSlotWork { actions.append(.failSlots(replicaIndex)) }
-        if mayFail, replica.slotsToSync == 0, replica.isWriting { actions.append(.failLog(replicaIndex)) }
+        if mayFail, replica.slotsToSync == 0, replica.isWriting {
+            actions.append(.failLog(replicaIndex))
+        }
     }
 
     private func listCrashes(_ replicaIndex: Int, _ actions: inout [StorageAction]) {
         let replica = replicas[replicaIndex]
-        if replica.isRunning, spent.crashes < bounds.crashesMax { actions.append(.crash(replicaIndex)) }
+        if replica.isRunning, spent.crashes < bounds.crashesMax {
+            actions.append(.crash(replicaIndex))
+        }
         guard spent.powerCuts < bounds.powerCutsMax, replica.role != .refused else { return }
         let outcomes = replica.disk.powerCuts
         guard replica.isRunning || outcomes.count > 1 else { return }

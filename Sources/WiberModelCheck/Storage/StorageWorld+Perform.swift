@@ -67,7 +67,9 @@ extension StorageWorld {
     }
 
     private mutating func syncSlot(_ replicaIndex: Int) {
-        for slot in replicas[replicaIndex].disk.slots.indices { replicas[replicaIndex].disk.slots[slot].sync() }
+        for slot in replicas[replicaIndex].disk.slots.indices {
+            replicas[replicaIndex].disk.slots[slot].sync()
+        }
         advanceSlots(replicaIndex)
     }
 
@@ -138,7 +140,10 @@ extension StorageWorld {
         guard case .leader(var match, let barrier) = replicas[other].role,
             replicas[other].vote.term == replicas[replicaIndex].vote.term
         else { return }
-        match[replicaIndex] = max(match[replicaIndex], matchAnswered(replicaIndex, to: replicas[other]))
+        match[replicaIndex] = max(
+            match[replicaIndex],
+            matchAnswered(replicaIndex, to: replicas[other])
+        )
         replicas[other].role = .leader(match: match, barrier: barrier)
         let index = match.sorted()[1]
         guard index > 0, replicas[other].log[index - 1].term == replicas[other].vote.term else {
@@ -166,7 +171,9 @@ extension StorageWorld {
         spent.failedSyncs += 1
         let written = replicas[replicaIndex].disk.wal.filter { $0.location == .cache }
         replicas[replicaIndex].disk.failSync()
-        if keeps(.failedSyncIsFatal) || replicas[replicaIndex].role == .starting { return end(replicaIndex) }
+        if keeps(.failedSyncIsFatal) || replicas[replicaIndex].role == .starting {
+            return end(replicaIndex)
+        }
         replicas[replicaIndex].synced(written)
         acknowledgeToLeader(replicaIndex)
     }
@@ -177,7 +184,9 @@ extension StorageWorld {
         where replicas[replicaIndex].disk.slots[slot].cache != nil {
             replicas[replicaIndex].disk.slots[slot].isClean = true
         }
-        if keeps(.failedSyncIsFatal) || replicas[replicaIndex].role == .starting { return end(replicaIndex) }
+        if keeps(.failedSyncIsFatal) || replicas[replicaIndex].role == .starting {
+            return end(replicaIndex)
+        }
         advanceSlots(replicaIndex)
     }
 

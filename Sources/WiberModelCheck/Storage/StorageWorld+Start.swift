@@ -19,7 +19,9 @@ extension StorageWorld {
         let found = ModelRecovery(replica.disk, breaking: broken)
         guard let vote = found.vote ?? (keeps(.refusedWithoutSlot) ? nil : ModelVote()) else {
             replicas[replicaIndex].role = .refused
-            if spent.rots == 0 { fail("\(replicaIndex + 1) refuses to start, but nothing is corrupted") }
+            if spent.rots == 0 {
+                fail("\(replicaIndex + 1) refuses to start, but nothing is corrupted")
+            }
             return
         }
         replica.role = .starting

@@ -57,7 +57,8 @@ struct StorageWorld: StateSpace {
 
     func changes(since before: StorageWorld) -> [String] {
         var lines: [String] = []
-        for (replicaIndex, replica) in replicas.enumerated() where replica != before.replicas[replicaIndex] {
+        for (replicaIndex, replica) in replicas.enumerated()
+        where replica != before.replicas[replicaIndex] {
             lines.append("\(replicaIndex + 1): \(replica)")
         }
         if history.committed != before.history.committed {

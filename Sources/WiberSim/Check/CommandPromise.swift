@@ -5,7 +5,7 @@ enum CommandPromise {
     /// The node is marked as leaving.
     case leaves(NodeID)
     /// These sequences of the topic are deleted.
-    case gone(String, [Range<UInt64>])
+    case deleted(String, [Range<UInt64>])
 }
 
 extension SafetyChecker {
@@ -14,9 +14,9 @@ extension SafetyChecker {
         let broken: String?
         switch promise {
         case .leaves(let node): broken = isStaying(node) ? "node \(node) is not leaving" : nil
-        case .gone(let topic, let ranges):
+        case .deleted(let topic, let ranges):
             let range = ranges.first {
-                !world.ledger.areGone(topic, $0.lowerBound, before: $0.upperBound)
+                !world.history.areDeleted(topic, $0.lowerBound, before: $0.upperBound)
             }
             broken = range.map { "some of \($0) are still in \(topic)" }
         }

@@ -5,12 +5,12 @@ import WiberNode
 extension World {
     /// Searches the WAL and segment files of every machine that reports no pending erasure.
     func checkErasures() {
-        guard let keys = ledger.topics["keys"], !keys.erased.isEmpty else { return }
+        guard let keys = history.topics["keys"], !keys.erased.isEmpty else { return }
         let bodies = keys.erased.sorted().compactMap { sequence in
             keys.bodies[sequence].map { PatternSearch.Pattern(number: sequence, bytes: $0) }
         }
         let search = PatternSearch(bodies)
-        for machine in sound where !machine.isDamaged && machine.core?.erasures == 0 {
+        for machine in healthyMachines where !machine.isDamaged && machine.core?.erasures == 0 {
             for path in machine.disk.paths
             where path.hasPrefix("wal/") || path.hasPrefix("topics/") {
                 guard let file = machine.disk.file(path) else { continue }
@@ -47,7 +47,7 @@ struct PatternSearch {
     }
 
     /// The non-overlapping occurrences of a pattern, which must have at least eight bytes.
-    static func places(of pattern: [UInt8], in bytes: [UInt8]) -> [Range<Int>] {
+    static func ranges(of pattern: [UInt8], in bytes: [UInt8]) -> [Range<Int>] {
         guard pattern.count >= 8 else { return [] }
         let start = pattern.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
         return bytes.withUnsafeBytes { raw in

@@ -8,12 +8,16 @@ extension World {
     /// Whether all healthy machines have applied their entire logs, up to the same index in each
     /// group.
     var isSettled: Bool {
-        if canMove, sound.contains(where: { $0.core?.needlesslyMisplaced != nil }) { return false }
+        if canMove, healthyMachines.contains(where: { $0.core?.needlesslyMisplaced != nil }) {
+            return false
+        }
         for (id, group) in checker.groups
-        where sound.contains(where: { $0.core?.knows(id) == true }) {
-            if canMove, sound.contains(where: { $0.core?.isMoving(id) == true }) { return false }
+        where healthyMachines.contains(where: { $0.core?.knows(id) == true }) {
+            if canMove, healthyMachines.contains(where: { $0.core?.isMoving(id) == true }) {
+                return false
+            }
             var ends: Set<LogIndex> = []
-            for machine in sound
+            for machine in healthyMachines
             where group.replicas.contains(where: { $0.node == machine.id }) || id == .meta {
                 guard let core = machine.core, let view = view(core, id) else { return false }
                 guard view.leader != nil else { return false }
@@ -23,20 +27,22 @@ extension World {
             }
             guard ends.count <= 1 else { return false }
         }
-        return areLimitsKept && restoresUnderWay == 0
-            && sound.allSatisfy { $0.core?.erasures ?? 0 == 0 }
+        return areLimitsKept && restoresInProgress == 0
+            && healthyMachines.allSatisfy { $0.core?.erasures ?? 0 == 0 }
     }
 
     /// Whether the topic `keys` has deleted every message that its limits, TTLs and rollups
     /// require.
     private var areLimitsKept: Bool {
-        guard let place = leader(of: "keys"), let core = machines[place].core else { return true }
-        let floor = core.keepFrom("keys")
-        let isOverdue = ledger.topics["keys"]?.live.keys.contains { sequence in
-            sequence < floor ?? .max && checker.expiry.isOverdue(sequence, of: "keys", at: now)
+        guard let machineIndex = leader(of: "keys"), let core = machines[machineIndex].core else {
+            return true
         }
-        return isOverdue != true && ledger.isWithin(settings.keysMax, "keys", floor: floor)
-            && ledger.isRolledUp("keys")
+        let hold = core.keepFrom("keys")
+        let isOverdue = history.topics["keys"]?.live.keys.contains { sequence in
+            sequence < hold ?? .max && checker.expiry.isOverdue(sequence, of: "keys", at: now)
+        }
+        return isOverdue != true && history.isWithin(settings.keysMax, "keys", hold: hold)
+            && history.isRolledUp("keys")
     }
 
     private func view(_ core: ShardCore, _ id: GroupID) -> GroupView? {
@@ -79,10 +85,10 @@ extension World {
                     + " \(view.applied)"
             )
             for chunk in chunks {
-                let place = Int(chunk.header.index.rawValue) - 1
-                guard place < group.entries.count else { continue }
+                let position = Int(chunk.header.index.rawValue) - 1
+                guard position < group.entries.count else { continue }
                 checker.require(
-                    group.entries[place].checksum == chunk.header.checksum,
+                    group.entries[position].checksum == chunk.header.checksum,
                     "replicas are equal",
                     "\(machine.name) has different bytes at \(chunk.id) of \(view.name)"
                 )
@@ -103,7 +109,7 @@ extension World {
         guard chunk.header.kind == .messages else { return }
         checkErased(of: chunk, view, machine)
         chunk.forEachMessage { message in
-            let text = ledger.topics[view.name]?.texts[message.sequence.rawValue]
+            let text = history.topics[view.name]?.texts[message.sequence.rawValue]
             checker.require(
                 text?.isSame(as: message.body.payload) ?? false,
                 "replicas are equal",
@@ -119,7 +125,7 @@ extension World {
         var missing = chunk.header.baseSequence.rawValue
         func require(goneBefore end: UInt64) {
             checker.require(
-                ledger.areGone(view.name, missing, before: end),
+                history.areDeleted(view.name, missing, before: end),
                 "erased is gone",
                 "\(machine.name) is missing a message of \(view.name) between \(missing) and"
                     + " \(end)"
@@ -137,7 +143,7 @@ extension World {
         for topic in settings.topics {
             // With too few nodes to complete a move, a new replica may still be catching up.
             let voters = checker.id(named: topic).flatMap { checker.groups[$0]?.replicas } ?? []
-            let holders = sound.filter { machine in
+            let holders = healthyMachines.filter { machine in
                 canMove || voters.contains { $0.node == machine.id }
             }
             let firsts = Set(holders.compactMap { $0.core?.view(of: topic)?.firstSequence })
@@ -152,7 +158,7 @@ extension World {
     /// Checks that replicas with the same applied index report the same statistics.
     private func checkStatistics() {
         var known: [GroupID: [LogIndex: GroupView]] = [:]
-        for core in sound.compactMap(\.core) {
+        for core in healthyMachines.compactMap(\.core) {
             for view in (0..<core.groupCount).compactMap({ core.view($0) }) {
                 let other = known[view.id]?[view.applied] ?? view
                 known[view.id, default: [:]][view.applied] = other
@@ -169,15 +175,15 @@ extension World {
 
     /// Checks that every replica treats the same messages as deleted.
     private func checkRemovals() {
-        guard let keys = ledger.topics["keys"], keys.first <= keys.last else { return }
-        for machine in sound where machine.core?.view(of: "keys") != nil {
+        guard let keys = history.topics["keys"], keys.first <= keys.last else { return }
+        for machine in healthyMachines where machine.core?.view(of: "keys") != nil {
             for sequence in keys.first...keys.last {
-                let isGone = machine.core?.isRemoved("keys", Sequence(sequence))
+                let isDeleted = machine.core?.isRemoved("keys", Sequence(sequence))
                 checker.require(
-                    isGone == (keys.gone[sequence] != nil),
+                    isDeleted == (keys.deleted[sequence] != nil),
                     "removed",
                     "\(machine.name) treats message \(sequence) of topic keys as"
-                        + " \(isGone == true ? "deleted" : "present")"
+                        + " \(isDeleted == true ? "deleted" : "present")"
                 )
             }
         }
@@ -187,7 +193,7 @@ extension World {
     var areClientsServed: Bool {
         for client in clients where client.link != nil {
             let isAnswered = client.pending.isEmpty || client.hasOnlyUnknownOutcomes(self)
-            guard isAnswered || waitsForPlace(client) else { return false }
+            guard isAnswered || waitsForPlacement(client) else { return false }
             guard client.subscriptions.allSatisfy(isServed) else { return false }
         }
         return true
@@ -195,15 +201,15 @@ extension World {
 
     /// Whether the client's next reply waits for a topic that cannot be created until more nodes
     /// are available.
-    private func waitsForPlace(_ client: SimClient) -> Bool {
+    private func waitsForPlacement(_ client: SimClient) -> Bool {
         guard case .publish(let publish) = client.pending.first else { return false }
         return machines.contains { $0.core?.waitsForPlace(publish.topic) ?? false }
     }
 
     /// Whether a subscription has received every message in its topic.
     func isServed(_ subscription: SimClient.Subscription) -> Bool {
-        let last = ledger.topics[subscription.topic]?.last ?? 0
+        let last = history.topics[subscription.topic]?.last ?? 0
         guard let next = subscription.next else { return true }
-        return ledger.areGone(subscription.topic, next, before: last + 1)
+        return history.areDeleted(subscription.topic, next, before: last + 1)
     }
 }

@@ -14,14 +14,14 @@ extension World {
     func watchLeaders() {
         for machine in machines {
             guard let core = machine.core, !machine.isPaused,
-                now - machine.awakeSince > Self.silenceMax
+                now - machine.runningSince > Self.silenceMax
             else { continue }
             for slot in 0..<core.groupCount {
                 guard let view = core.view(slot), view.role == .leader,
                     let elected = checker.groups[view.id]?.elections[view.term],
                     // Skip a new leader, because a slow disk may have delayed its votes for any
                     // length of time.
-                    time(machine.place).now.since(elected.now).nanoseconds > Self.silenceMax
+                    time(machine.index).now.since(elected.now).nanoseconds > Self.silenceMax
                 else { continue }
                 watch(view, machine)
             }
@@ -32,7 +32,7 @@ extension World {
     private func watch(_ view: GroupView, _ machine: Machine) {
         let heard = view.configuration.members.filter { node in
             guard node.node != machine.id else { return true }
-            let last = self.machine(node).flatMap { machine.heard[$0.place] } ?? 0
+            let last = self.machine(node).flatMap { machine.heard[$0.index] } ?? 0
             return now - last <= Self.silenceMax
         }
         checker.require(

@@ -9,7 +9,7 @@ extension SafetyChecker {
     /// Checks the archive for the messages `start..<end` of the topic `short`, which have just
     /// expired.
     func checkArchive(_ view: GroupID, from start: UInt64, to end: UInt64, _ world: World) {
-        guard world.settings.archives, let topic = world.ledger.topics["short"] else { return }
+        guard world.settings.archives, let topic = world.history.topics["short"] else { return }
         // Purged messages are not archived.
         var next = max(start, world.purged.rawValue)
         while next < end {
@@ -17,7 +17,7 @@ extension SafetyChecker {
                 found.0.from.rawValue == next
             else {
                 require(
-                    topic.gone[next] != nil,
+                    topic.deleted[next] != nil,
                     "archive",
                     "message \(next) of topic short has expired but is not in the archive"
                 )
@@ -45,12 +45,12 @@ extension SafetyChecker {
     private func check(
         _ message: ImportedMessage?,
         _ sequence: UInt64,
-        _ topic: Ledger.Topic,
+        _ topic: ClientHistory.Topic,
         _ part: ArchivePart
     ) {
         guard let message else {
             return require(
-                topic.gone[sequence] != nil,
+                topic.deleted[sequence] != nil,
                 "archive",
                 "\(part.name) of topic short is missing message \(sequence)"
             )
@@ -59,7 +59,7 @@ extension SafetyChecker {
             (try? MessageBody.decode(bytes)).map { Array($0.payload) }
         }
         require(
-            topic.gone[sequence] == nil && payload == topic.texts[sequence],
+            topic.deleted[sequence] == nil && payload == topic.texts[sequence],
             "archive",
             "\(part.name) of topic short has a different message \(sequence)"
         )

@@ -102,7 +102,7 @@ extension SafetyChecker {
         guard last.index < needed, last.term <= before.logTerm else { return }
         let replicas = groups[id]?.replicas ?? []
         let holders = world.machines.filter { other in
-            other.place != machine.place && replicas.contains { $0.node == other.id }
+            other.index != machine.index && replicas.contains { $0.node == other.id }
                 && other.durable[id]?.through ?? .zero >= needed
         }
         require(
@@ -194,14 +194,14 @@ extension SafetyChecker {
                 "\(machine.name) votes for \(candidate.name) in term \(peek.term) of group"
                     + " \(peek.group), but its disk has \(disk)"
             )
-            let before = groups[peek.group]?.votes[peek.term]?[machine.place] ?? candidate.place
+            let before = groups[peek.group]?.votes[peek.term]?[machine.index] ?? candidate.index
             require(
-                before == candidate.place,
+                before == candidate.index,
                 "one vote per term",
-                "\(machine.name) votes for m\(before + 1) and m\(candidate.place + 1) in term"
+                "\(machine.name) votes for m\(before + 1) and m\(candidate.index + 1) in term"
                     + " \(peek.term) of group \(peek.group)"
             )
-            groups[peek.group]?.votes[peek.term, default: [:]][machine.place] = candidate.place
+            groups[peek.group]?.votes[peek.term, default: [:]][machine.index] = candidate.index
         case .match(let index):
             require(
                 index <= disk.through,
@@ -221,7 +221,7 @@ extension SafetyChecker {
         _ incarnation: UInt64,
         _ world: World
     ) {
-        for other in world.machines where other.place != machine.place {
+        for other in world.machines where other.index != machine.index {
             let match = other.core?.match(view.id, of: machine.id, incarnation: incarnation)
             require(
                 match ?? .zero <= view.durable,

@@ -10,9 +10,9 @@ extension SafetyChecker {
     func checkRetention(_ chunk: Chunk, _ view: GroupView, _ world: World) {
         let header = chunk.header
         let first = header.firstSequence.rawValue
-        guard let topic = world.ledger.topics[view.name], first > topic.first else { return }
-        guard view.name == "short" else { return world.ledger.trimmed(view.name, to: first) }
-        defer { world.ledger.trimmed(view.name, to: first) }
+        guard let topic = world.history.topics[view.name], first > topic.first else { return }
+        guard view.name == "short" else { return world.history.trimmed(view.name, to: first) }
+        defer { world.history.trimmed(view.name, to: first) }
         if view.isArchived { checkArchive(view.id, from: topic.first, to: first, world) }
         let length = UInt64(topic.texts[first - 1]?.count ?? 0) + Self.bodySlack
         let isTooMuch =

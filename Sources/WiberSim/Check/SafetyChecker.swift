@@ -76,9 +76,9 @@ final class SafetyChecker {
 
     // MARK: After a turn
 
-    func look(at place: Int, _ world: World) {
+    func inspect(at machineIndex: Int, _ world: World) {
         now = world.now
-        let machine = world.machines[place]
+        let machine = world.machines[machineIndex]
         guard let core = machine.core else { return }
         if core.isFormed {
             if !machine.hasFormed { checkFounders(of: core, world.settings) }
@@ -88,7 +88,7 @@ final class SafetyChecker {
         if !core.isClockConfirmed { machine.unconfirmedAt = now }
         checkLevel(of: core, on: machine, world)
         let total = core.totalStepCount
-        if total != machine.seenInTotal { look(at: core, on: machine, world) }
+        if total != machine.seenInTotal { inspect(at: core, on: machine, world) }
         machine.seenInTotal = total
         if world.statistics.turns % 64 == 0 {
             ClockChecker(world: world).checkBounds(of: core, on: machine)
@@ -97,7 +97,7 @@ final class SafetyChecker {
         }
     }
 
-    private func look(at core: ShardCore, on machine: Machine, _ world: World) {
+    private func inspect(at core: ShardCore, on machine: Machine, _ world: World) {
         for slot in 0..<core.groupCount {
             if slot >= machine.seen.count { machine.seen.append(Machine.Seen()) }
             let count = core.stepCount(slot)
@@ -109,7 +109,7 @@ final class SafetyChecker {
                 healed(view, core.recoveredHardState(view.id), on: machine, world)
                 checkMatches(view, of: machine, core.incarnation, world)
             }
-            look(at: view, slot, core, machine, world)
+            inspect(at: view, slot, core, machine, world)
             machine.seen[slot] = Machine.Seen(
                 id: view.id,
                 configuration: view.configuration,
@@ -120,7 +120,7 @@ final class SafetyChecker {
         }
     }
 
-    private func look(
+    private func inspect(
         at view: GroupView,
         _ slot: Int,
         _ core: ShardCore,
@@ -165,15 +165,15 @@ final class SafetyChecker {
         guard let group = groups[view.id] else { return }
         if let other = group.leaders[view.term] {
             return require(
-                other == machine.place,
+                other == machine.index,
                 "election safety",
                 "n\(other + 1) and \(machine.name) lead \(view.name) in term \(view.term)"
             )
         }
-        groups[view.id]?.leaders[view.term] = machine.place
-        groups[view.id]?.elections[view.term] = world.time(machine.place)
+        groups[view.id]?.leaders[view.term] = machine.index
+        groups[view.id]?.elections[view.term] = world.time(machine.index)
         if !group.leaders.isEmpty { world.statistics.leaderChanges += 1 }
-        world.trace.note(.role, machine.place, view.id.rawValue, view.term.rawValue, world.now)
+        world.trace.note(.role, machine.index, view.id.rawValue, view.term.rawValue, world.now)
         world.trace.record(
             "leader",
             node: machine.name,
@@ -228,15 +228,15 @@ final class SafetyChecker {
         var index = applied.next
         while index <= view.applied, violation == nil {
             defer { index = index.next }
-            let place = Int(index.rawValue) - 1
+            let position = Int(index.rawValue) - 1
             let known = groups[view.id]?.entries.count ?? 0
             guard let chunk = core.chunk(view.id, at: index) ?? coldChunk(core, view.id, index)
             else {
-                require(place < known, "log", "entry \(index) of \(view.name) cannot be read")
+                require(position < known, "log", "entry \(index) of \(view.name) cannot be read")
                 continue
             }
-            if world.ledger.restores[view.name] == nil { causality.applied(chunk, on: machine) }
-            if place < known, let entry = groups[view.id]?.entries[place] {
+            if world.history.restores[view.name] == nil { causality.applied(chunk, on: machine) }
+            if position < known, let entry = groups[view.id]?.entries[position] {
                 require(
                     entry.checksum == chunk.header.checksum && entry.term == chunk.header.term,
                     "state machine safety",
@@ -245,7 +245,7 @@ final class SafetyChecker {
                 )
                 continue
             }
-            require(place == known, "log", "entry \(index) of \(view.name) follows \(known)")
+            require(position == known, "log", "entry \(index) of \(view.name) follows \(known)")
             groups[view.id]?.entries.append(
                 (chunk.header.term, chunk.header.checksum, view.term)
             )
@@ -278,14 +278,14 @@ final class SafetyChecker {
             if let topic = placements.expired { expired(topic, world) }
         } else if ended.contains(view.id) {
             return  // This replica has not learned of the deletion yet.
-        } else if world.ledger.restores[view.name] != nil {
-            let problem = world.ledger.restored(view.name, chunk)
+        } else if world.history.restores[view.name] != nil {
+            let problem = world.history.restored(view.name, chunk)
             return require(problem == nil, "restore", problem ?? "")
         } else {
             let limit = view.name == "keys" ? world.settings.keysMax : nil
-            let problem = world.ledger.counted(view.name, chunk, limit: limit)
+            let problem = world.history.counted(view.name, chunk, limit: limit)
             require(problem == nil, "statistics", problem ?? "")
-            for sequence in world.ledger.topic(view.name).expired {
+            for sequence in world.history.topic(view.name).expired {
                 expiry.checkExpired(sequence, of: view.name, world)
             }
         }
@@ -300,14 +300,14 @@ final class SafetyChecker {
         let leader = groups[view.id]?.leaders[chunk.header.term].map { world.machines[$0] }
         chunk.forEachMessage { message in
             let bytes = Array(message.body.payload)
-            let problem = world.ledger.committed(
+            let problem = world.history.committed(
                 view.name,
                 message.sequence.rawValue,
                 message.time.rawValue,
                 bytes
             )
             require(problem == nil, "log and clients", problem ?? "")
-            if let publish = world.ledger.publish(bytes, in: view.name) {
+            if let publish = world.history.publish(bytes, in: view.name) {
                 checkTimes(of: message, publish, leader: leader, world)
             }
             return problem == nil

@@ -15,14 +15,14 @@ enum HistoryLine {
         var rest = line
         while let start = end(of: sequence, in: rest) {
             var number: UInt64 = 0
-            var place = start
-            while place < rest.endIndex, (48...57).contains(rest[place]) {
-                number = number &* 10 &+ UInt64(rest[place] - 48)
-                place += 1
+            var position = start
+            while position < rest.endIndex, (48...57).contains(rest[position]) {
+                number = number &* 10 &+ UInt64(rest[position] - 48)
+                position += 1
             }
-            rest = rest[place...]
+            rest = rest[position...]
             guard let first = end(of: data, in: rest),
-                let last = rest[first...].place(of: UInt8(ascii: "\""))
+                let last = rest[first...].position(of: UInt8(ascii: "\""))
             else { return }
             visit(number, rest[first..<last])
             rest = rest[last...]
@@ -32,7 +32,7 @@ enum HistoryLine {
     /// The index after the first occurrence of `pattern` in `bytes`.
     private static func end(of pattern: [UInt8], in bytes: ArraySlice<UInt8>) -> Int? {
         var rest = bytes
-        while let next = rest.place(of: pattern[0]) {
+        while let next = rest.position(of: pattern[0]) {
             if rest[next...].starts(with: pattern) { return next + pattern.count }
             rest = rest[(next + 1)...]
         }
@@ -42,13 +42,13 @@ enum HistoryLine {
 
 extension ArraySlice<UInt8> {
     /// Like `firstIndex(of:)`, but examines eight bytes at a time.
-    func place(of byte: UInt8) -> Int? {
+    func position(of byte: UInt8) -> Int? {
         withUnsafeBytes { ByteSearch.firstIndex(of: byte, in: $0, from: 0) }.map { startIndex + $0 }
     }
 
     /// Removes and returns the text before the first space, and removes the space.
     mutating func takeWord() -> String {
-        let end = place(of: UInt8(ascii: " ")) ?? endIndex
+        let end = position(of: UInt8(ascii: " ")) ?? endIndex
         defer { self = self[end...].dropFirst() }
         return String(decoding: self[..<end], as: UTF8.self)
     }

@@ -19,7 +19,7 @@ extension SimClient {
         speaksNATS && server(world)?.core?.owesNATSReplies == false
     }
 
-    func greetInNATS(_ world: World) {
+    func sendNATSHandshake(_ world: World) {
         send(
             "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true}\r\n"
                 + "SUB \(inbox).* 1\r\n",
@@ -58,10 +58,10 @@ extension SimClient {
         let age = random.chance(perMille: 150) ? random.draw(1...3) : 0
         switch random.draw(0...9) {
         case 0...1:
-            let last = world.ledger.topics["keys"]?.last ?? 0
+            let last = world.history.topics["keys"]?.last ?? 0
             conditions.lastSequence = last - min(last, age)
         case 2...5:
-            let last = world.ledger.newest(of: publish.subject ?? "", in: "keys")
+            let last = world.history.newest(of: publish.subject ?? "", in: "keys")
             conditions.lastSubjectSequence = last - min(last, age)
         default: break
         }
@@ -74,7 +74,7 @@ extension SimClient {
         return conditions
     }
 
-    func heardInNATS(_ line: ArraySlice<UInt8>, _ world: World) {
+    func handleNATSLine(_ line: ArraySlice<UInt8>, _ world: World) {
         if line.starts(with: "PING".utf8) { return send("PONG\r\n", world) }
         if line.starts(with: "MSG ".utf8) || line.starts(with: "HMSG ".utf8) {
             let subject = line.split(separator: UInt8(ascii: " "))[1]
@@ -92,12 +92,12 @@ extension SimClient {
 
     /// Finds the request by its reply subject, because replies can arrive in any order.
     private func answeredRequest(_ line: ArraySlice<UInt8>, _ world: World) -> Request? {
-        let place = (answering ?? -1) - answeredFromFirst
-        guard place >= 0, place < pending.count, case .publish = pending[place] else {
+        let position = (answering ?? -1) - answeredFromFirst
+        guard position >= 0, position < pending.count, case .publish = pending[position] else {
             return replyToNothing(line, world)
         }
-        let request = pending[place]
-        pending[place] = .other
+        let request = pending[position]
+        pending[position] = .other
         while case .other? = pending.first {
             pending.popFirst()
             answeredFromFirst += 1
@@ -114,8 +114,8 @@ extension SimClient {
         let text = String(decoding: line, as: UTF8.self)
         let words = text.split { "{}:,\"".contains($0) }
         guard words.contains("error") else {
-            let place = words.firstIndex(of: "seq").map { $0 + 1 } ?? words.count
-            let sequence = place < words.count ? UInt64(words[place]) : nil
+            let position = words.firstIndex(of: "seq").map { $0 + 1 } ?? words.count
+            let sequence = position < words.count ? UInt64(words[position]) : nil
             world.checker.require(
                 sequence != nil,
                 "reply",
@@ -125,8 +125,8 @@ extension SimClient {
             return .stored(sequence ?? 0, isDuplicate: words.contains("duplicate"))
         }
         // Every error promises that the message was not stored. An unknown outcome gets no reply.
-        if let place = words.firstIndex(of: "wrong last sequence"), place + 1 < words.count,
-            let last = UInt64(words[place + 1].dropFirst())
+        if let position = words.firstIndex(of: "wrong last sequence"), position + 1 < words.count,
+            let last = UInt64(words[position + 1].dropFirst())
         {
             let conditions = publish.conditions
             let isRight =

@@ -39,10 +39,10 @@ extension SimClient {
 
     /// The machine at the other end of the connection, while it runs the same process.
     func server(_ world: World) -> Machine? {
-        guard case .node(let place, let epoch, _)? = link?.ends[1],
-            world.machines[place].epoch == epoch
+        guard case .node(let machineIndex, let epoch, _)? = link?.ends[1],
+            world.machines[machineIndex].epoch == epoch
         else { return nil }
-        return world.machines[place]
+        return world.machines[machineIndex]
     }
 
     /// Records that a publish is about to be sent.
@@ -50,7 +50,7 @@ extension SimClient {
         // Either attempt of a repeated publish may be the one that is stored.
         publish.past =
             publish.past == nil ? server(world).map(world.checker.causality.past) ?? .zero : .zero
-        world.ledger.sent(publish, on: connection)
+        world.history.sent(publish, on: connection)
     }
 
     // MARK: Subscribing
@@ -68,7 +68,7 @@ extension SimClient {
         world.after(random.draw(10_000_000...500_000_000)) { [self] in readInOrder($0) }
     }
 
-    func heardInOrder(_ line: ArraySlice<UInt8>, _ world: World) {
+    func handleOrderedLine(_ line: ArraySlice<UInt8>, _ world: World) {
         guard link != nil else { return }
         if line.starts(with: "ERR ".utf8) { return disconnect(world) }
         let text = String(decoding: line, as: UTF8.self)

@@ -83,7 +83,7 @@ final class SimClient {
         switch random.draw(0...99) {
         case 0...64: publishSome(world)
         case 65...79: readHistory(world)
-        case 80...87: follow(world)
+        case 80...87: subscribe(world)
         case 88...93: retry(world)
         case 94...97: ask("STATS\r\n", .other, world)
         default: disconnect(world)
@@ -96,15 +96,15 @@ final class SimClient {
     func reconnect(_ world: World) {
         let members = world.members
         guard !members.isEmpty else { return }
-        connect(world, to: members[random.place(members.count)].place)
+        connect(world, to: members[random.index(below: members.count)].index)
     }
 
-    func connect(_ world: World, to place: Int) {
+    func connect(_ world: World, to machineIndex: Int) {
         epoch += 1
         rest = []
         lastStored = [:]
-        link = world.connect(self, to: place)
-        if speaksNATS { greetInNATS(world) }
+        link = world.connect(self, to: machineIndex)
+        if speaksNATS { sendNATSHandshake(world) }
     }
 
     func disconnect(_ world: World) {
@@ -118,7 +118,7 @@ final class SimClient {
         epoch += 1
         subscriptions = []
         while let request = pending.popFirst() {
-            if case .publish(let publish) = request { world.ledger.unknown(publish) }
+            if case .publish(let publish) = request { world.history.unknown(publish) }
         }
     }
 
@@ -158,18 +158,18 @@ final class SimClient {
 
     /// Resends a publish whose outcome is unknown.
     private func retry(_ world: World) {
-        guard let publish = world.ledger.retries.popLast() else { return }
+        guard let publish = world.history.retries.popLast() else { return }
         self.publish(publish, world)
     }
 
     private func readHistory(_ world: World) {
         let topic = random.pick(world.settings.topics) ?? "news"
-        let known = world.ledger.acknowledged(topic)
+        let known = world.history.acknowledged(topic)
         var request = HistoryRequest(
             topic: topic,
             from: 1,
             acknowledged: known,
-            applied: world.ledger.applied
+            applied: world.history.applied
         )
         var line = "HISTORY \(topic)"
         if random.chance(perMille: 700) {
@@ -179,7 +179,7 @@ final class SimClient {
         ask(line + "\r\n", .history(request), world)
     }
 
-    private func follow(_ world: World) {
+    private func subscribe(_ world: World) {
         guard subscriptions.count < 2, let topic = random.pick(world.settings.topics),
             !subscriptions.contains(where: { $0.topic == topic })
         else { return }
@@ -208,19 +208,19 @@ final class SimClient {
     func receive(_ bytes: [UInt8], _ world: World) {
         rest += bytes
         var start = 0
-        while let end = rest[start...].place(of: UInt8(ascii: "\n")) {
+        while let end = rest[start...].position(of: UInt8(ascii: "\n")) {
             let line = rest[start..<max(start, end - 1)]
             start = end + 1
-            heard(line, world)
+            handleLine(line, world)
             if rest.isEmpty { return }  // The client has disconnected.
         }
         rest.removeFirst(start)
     }
 
-    private func heard(_ line: ArraySlice<UInt8>, _ world: World) {
+    private func handleLine(_ line: ArraySlice<UInt8>, _ world: World) {
         if line.starts(with: "INFO ".utf8) { return }
-        if speaksNATS { return heardInNATS(line, world) }
-        if ordered != nil { return heardInOrder(line, world) }
+        if speaksNATS { return handleNATSLine(line, world) }
+        if ordered != nil { return handleOrderedLine(line, world) }
         if line.starts(with: "MSG ".utf8) { return message(line, world) }
         guard let request = nextRequest(line, world) else { return }
         switch request {
@@ -279,7 +279,7 @@ final class SimClient {
         var problem: String?
         switch answer {
         case .stored(let sequence, let isDuplicate):
-            problem = world.ledger.stored(publish, at: sequence, isDuplicate: isDuplicate)
+            problem = world.history.stored(publish, at: sequence, isDuplicate: isDuplicate)
             stored.insert(publish.topic)
             if let server = server(world), publish.sentAt == 0 {
                 world.checker.causality.acknowledged(sequence, of: publish.topic, by: server)
@@ -291,10 +291,10 @@ final class SimClient {
                 }
                 lastStored[publish.topic] = sequence
             }
-        case .unknown: world.ledger.unknown(publish)
+        case .unknown: world.history.unknown(publish)
         case .refused:
-            problem = world.ledger.refused(publish)
-            if publish.isRepeatable { world.ledger.unknown(publish) }
+            problem = world.history.refused(publish)
+            if publish.isRepeatable { world.history.unknown(publish) }
         }
         world.checker.require(problem == nil, "publish", problem ?? "")
     }
@@ -316,25 +316,25 @@ final class SimClient {
         }
         var last: UInt64 = 0
         // The reply may skip messages that retention deleted during the read.
-        let first = world.ledger.topics[topic]?.first ?? 0
+        let first = world.history.topics[topic]?.first ?? 0
         HistoryLine.forEachMessage(in: line) { sequence, data in
             check(topic, sequence, data, "history", world)
             world.checker.require(
                 last == 0
                     || sequence > last
-                        && world.ledger.areGone(topic, max(last + 1, first), before: sequence),
+                        && world.history.areDeleted(topic, max(last + 1, first), before: sequence),
                 "history",
                 "\(name) read \(sequence) of \(topic) after \(last)"
             )
             world.checker.require(
-                world.ledger.removal(of: sequence, topic) ?? .max > request.applied,
+                world.history.removal(of: sequence, topic) ?? .max > request.applied,
                 "removed",
                 "\(name) read \(sequence) of \(topic), which had been removed before it asked"
             )
             last = sequence
         }
         world.checker.require(
-            world.ledger.areGone(
+            world.history.areDeleted(
                 topic,
                 max(last + 1, request.from),
                 before: request.acknowledged + 1
@@ -352,7 +352,7 @@ final class SimClient {
         _ check: String,
         _ world: World
     ) {
-        let stored = world.ledger.topics[topic]?.texts[sequence]
+        let stored = world.history.topics[topic]?.texts[sequence]
         world.checker.require(
             data.withUnsafeBytes { stored?.isSame(as: $0) ?? false },
             check,
@@ -365,23 +365,23 @@ final class SimClient {
         var rest = line.dropFirst("MSG ".utf8.count)
         let topic = rest.takeWord()
         guard let sequence = UInt64(rest.takeWord()),
-            let timeEnd = rest.place(of: UInt8(ascii: " "))
+            let timeEnd = rest.position(of: UInt8(ascii: " "))
         else {
             let text = String(decoding: line, as: UTF8.self)
             return world.checker.require(false, "subscription", "\(name) got \(text)")
         }
         check(topic, sequence, rest[(timeEnd + 1)...], "subscription", world)
-        guard let place = subscriptions.firstIndex(where: { $0.topic == topic }) else { return }
+        guard let position = subscriptions.firstIndex(where: { $0.topic == topic }) else { return }
         // The subscription may skip deleted messages.
-        let next = subscriptions[place].next
+        let next = subscriptions[position].next
         let isNext = next.map {
-            sequence >= $0 && world.ledger.areGone(topic, $0, before: sequence)
+            sequence >= $0 && world.history.areDeleted(topic, $0, before: sequence)
         }
         world.checker.require(
             isNext ?? true,
             "subscription",
             "\(name) got \(sequence) of \(topic) where \(next ?? 0) was expected"
         )
-        subscriptions[place].next = sequence + 1
+        subscriptions[position].next = sequence + 1
     }
 }

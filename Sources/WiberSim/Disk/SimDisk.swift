@@ -75,7 +75,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
     package func create(_ path: String) throws(DiskError) {
         guard names[path] == nil else { return }
         try requireDirectory(Self.parent(of: path), "create", path)
-        let isCut = try begin("create", path, needsRoom: true)
+        let isCut = try begin("create", path, needsSpace: true)
         link(path, SimFile(zeros: 0))
         if isCut { throw Self.error("create", path, 5) }
     }
@@ -87,17 +87,17 @@ package final class SimDisk: Disk, @unchecked Sendable {
     ) throws(DiskError) {
         let file = names[path]
         let grows = offset + bytes.count > file?.bytes.count ?? 0
-        let isCut = try begin("write", path, needsRoom: grows)
+        let isCut = try begin("write", path, needsSpace: grows)
         guard let file else { throw Self.error("write", path, 2) }
         if path.utf8.starts(with: "wal/".utf8) { newestWAL = path }
-        let count = isCut ? random.place(bytes.count + 1) : bytes.count
+        let count = isCut ? random.index(below: bytes.count + 1) : bytes.count
         file.write(UnsafeRawBufferPointer(rebasing: bytes[..<count]), at: offset)
         if isCut { throw Self.error("write", path, 5) }
     }
 
     package func createZeroed(_ path: String, size: Int) throws(DiskError) {
         try requireDirectory(Self.parent(of: path), "create", path)
-        let isCut = try begin("create", path, needsRoom: true)
+        let isCut = try begin("create", path, needsSpace: true)
         link(path, SimFile(zeros: isCut ? size / 2 : size))
         if isCut { throw Self.error("create", path, 5) }
     }
@@ -193,10 +193,10 @@ package final class SimDisk: Disk, @unchecked Sendable {
     private func begin(
         _ what: String,
         _ path: String,
-        needsRoom: Bool = false
+        needsSpace: Bool = false
     ) throws(DiskError) -> Bool {
         guard !isDead else { throw Self.error(what, path, 5) }
-        guard !isFull || !needsRoom else { throw Self.error(what, path, 28) }
+        guard !isFull || !needsSpace else { throw Self.error(what, path, 28) }
         operations += 1
         guard operations == crashAt else { return false }
         isDead = true
@@ -235,7 +235,7 @@ package final class SimDisk: Disk, @unchecked Sendable {
     // MARK: Faults
 
     /// Schedules a crash during one of the next `calls` mutating calls.
-    func crash(within calls: Int) { crashAt = operations + 1 + random.place(calls) }
+    func crash(within calls: Int) { crashAt = operations + 1 + random.index(below: calls) }
 
     /// Fails all further calls, because the process is terminating with an error.
     func die() { isDead = true }
@@ -256,9 +256,9 @@ package final class SimDisk: Disk, @unchecked Sendable {
     /// combination. A rename is atomic.
     func cutPower() {
         let isOrdered = random.chance(perMille: 700)
-        let kept = random.place(pending.count + 1)
-        for (place, change) in pending.enumerated() {
-            let isKept = isOrdered ? place < kept : random.chance(perMille: 500)
+        let kept = random.index(below: pending.count + 1)
+        for (position, change) in pending.enumerated() {
+            let isKept = isOrdered ? position < kept : random.chance(perMille: 500)
             if isKept { Self.apply(change, to: &durableNames) }
         }
         pending = []

@@ -21,7 +21,7 @@ final class SimFile {
     /// The real contents of sectors whose sync failed.
     ///
     /// The page cache has newer bytes, but considers them clean.
-    private var ghosts: [Int: [UInt8]] = [:]
+    private var staleSectors: [Int: [UInt8]] = [:]
 
     init(zeros count: Int) {
         bytes = [UInt8](repeating: 0, count: count)
@@ -52,8 +52,8 @@ final class SimFile {
         bytes.withUnsafeMutableBytes { target in
             UnsafeMutableRawBufferPointer(rebasing: target[offset..<end]).copyMemory(from: source)
         }
-        guard !ghosts.isEmpty else { return }
-        for sector in offset / Self.sector...(end - 1) / Self.sector { ghosts[sector] = nil }
+        guard !staleSectors.isEmpty else { return }
+        for sector in offset / Self.sector...(end - 1) / Self.sector { staleSectors[sector] = nil }
     }
 
     func truncate(to size: Int) {
@@ -69,8 +69,8 @@ final class SimFile {
 
     /// Fails a sync and marks the pages clean, so that they are never written (Rebello 2020).
     func failSync() {
-        let platter = durableImage()
-        for sector in touchedSectors() { ghosts[sector] = Self.part(platter, sector) }
+        let image = durableImage()
+        for sector in touchedSectors() { staleSectors[sector] = Self.part(image, sector) }
         sync()
     }
 
@@ -79,7 +79,7 @@ final class SimFile {
         let cache = bytes
         let touched = touchedSectors()
         let size = cache.count
-        var platter = durableImage()
+        var image = durableImage()
         let keep = random.draw(0...4)
         let isTearing = random.chance(perMille: 300)
         for sector in touched where random.draw(0...3) < keep {
@@ -87,20 +87,20 @@ final class SimFile {
             var end = min(start + Self.sector, size)
             guard start < end else { continue }
             if isTearing, random.chance(perMille: 800) {
-                end = start + random.place(end - start) + 1
+                end = start + random.index(below: end - start) + 1
             }
-            if platter.count < end {
-                platter.append(contentsOf: repeatElement(0, count: end - platter.count))
+            if image.count < end {
+                image.append(contentsOf: repeatElement(0, count: end - image.count))
             }
-            platter.replaceSubrange(start..<end, with: cache[start..<end])
+            image.replaceSubrange(start..<end, with: cache[start..<end])
         }
-        for (sector, old) in ghosts {
+        for (sector, old) in staleSectors {
             let start = sector * Self.sector
-            guard start + old.count <= platter.count else { continue }
-            platter.replaceSubrange(start..<start + old.count, with: old)
+            guard start + old.count <= image.count else { continue }
+            image.replaceSubrange(start..<start + old.count, with: old)
         }
-        ghosts = [:]
-        bytes = platter
+        staleSectors = [:]
+        bytes = image
         sync()
     }
 

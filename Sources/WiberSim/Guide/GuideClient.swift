@@ -15,7 +15,7 @@ final class GuideClient {
 
     private struct Pending {
         let label: String
-        let place: Int
+        let nodeIndex: Int
         let connection: ConnectionID
     }
 
@@ -31,8 +31,8 @@ final class GuideClient {
         self.timeline = timeline
     }
 
-    func publish(_ request: Request, through place: Int) {
-        var text = "The client sends \(request.label) to \(GuideNode.name(place))"
+    func publish(_ request: Request, through nodeIndex: Int) {
+        var text = "The client sends \(request.label) to \(GuideNode.name(nodeIndex))"
         var command = "PUB \(Guide.topicName)"
         if let id = request.id {
             text += " with the ID \(id)"
@@ -41,16 +41,17 @@ final class GuideClient {
             text += ", \(age) ms after its event"
             command = "PUBAT \(Guide.topicName) \(MachineClock.epoch + world.now - age * 1_000_000)"
         }
-        note(.published, place, request.label, text)
+        note(.published, nodeIndex, request.label, text)
         let flight = world.now...world.now + Self.delay
-        timeline.addMessage("client", request.label, from: nil, to: place, during: flight)
+        timeline.addMessage("client", request.label, from: nil, to: nodeIndex, during: flight)
         let line = Array("\(command) \(request.label)\r\n".utf8)
-        world.after(Self.delay) { [weak self] _ in self?.deliver(line, request.label, to: place) }
+        world.after(Self.delay) { [weak self] _ in self?.deliver(line, request.label, to: nodeIndex)
+        }
     }
 
     /// Handles bytes that a node writes to a client, which may be the reply to a publish.
-    func written(_ bytes: [UInt8], by place: Int, on connection: ConnectionID) {
-        let found = pending.firstIndex { $0.place == place && $0.connection == connection }
+    func written(_ bytes: [UInt8], by nodeIndex: Int, on connection: ConnectionID) {
+        let found = pending.firstIndex { $0.nodeIndex == nodeIndex && $0.connection == connection }
         guard let found else { return }
         let lines = bytes.split { $0 == 10 || $0 == 13 }.filter { !$0.starts(with: "INFO".utf8) }
         guard let line = lines.first else { return }
@@ -61,48 +62,59 @@ final class GuideClient {
         let flight = world.now...world.now + Self.delay
         let sequence = UInt64(words[1])
         let look = sequence == nil ? "no" : "yes"
-        timeline.addMessage(look, reply, from: place, to: nil, during: flight)
+        timeline.addMessage(look, reply, from: nodeIndex, to: nil, during: flight)
         let kind: GuideEvent.Kind =
             if sequence != nil {
                 words.count > 2 ? .duplicate : .acknowledged
             } else {
                 words[1] == "UNKNOWN" ? .unknown : .refused
             }
-        world.onMachine(place, after: Self.delay) { world, _ in
-            world.handle(place, .closed(connection, wasReset: false))
+        world.onMachine(nodeIndex, after: Self.delay) { world, _ in
+            world.handle(nodeIndex, .closed(connection, wasReset: false))
         }
         world.after(Self.delay) { [weak self] _ in
-            self?.note(kind, place, label, "The client gets \(reply) for \(label)", sequence ?? 0)
+            self?.note(
+                kind,
+                nodeIndex,
+                label,
+                "The client gets \(reply) for \(label)",
+                sequence ?? 0
+            )
         }
     }
 
     /// Gives up the publishes that were waiting on a node that has stopped.
-    func nodeStopped(_ place: Int) {
-        for request in pending where request.place == place {
-            note(.unknown, place, request.label, "The client gets no answer for \(request.label)")
+    func nodeStopped(_ nodeIndex: Int) {
+        for request in pending where request.nodeIndex == nodeIndex {
+            note(
+                .unknown,
+                nodeIndex,
+                request.label,
+                "The client gets no answer for \(request.label)"
+            )
         }
-        pending.removeAll { $0.place == place }
+        pending.removeAll { $0.nodeIndex == nodeIndex }
     }
 
-    private func deliver(_ line: [UInt8], _ label: String, to place: Int) {
-        guard world.machines[place].isUp else {
-            let text = "The client cannot connect to \(GuideNode.name(place)) to send \(label)"
-            return note(.refused, place, label, text)
+    private func deliver(_ line: [UInt8], _ label: String, to nodeIndex: Int) {
+        guard world.machines[nodeIndex].isUp else {
+            let text = "The client cannot connect to \(GuideNode.name(nodeIndex)) to send \(label)"
+            return note(.refused, nodeIndex, label, text)
         }
-        let connection = world.machines[place].accept()
-        pending.append(Pending(label: label, place: place, connection: connection))
-        world.handle(place, .clientOpened(connection, address: "client"))
-        world.receive(place, connection, line)
+        let connection = world.machines[nodeIndex].accept()
+        pending.append(Pending(label: label, nodeIndex: nodeIndex, connection: connection))
+        world.handle(nodeIndex, .clientOpened(connection, address: "client"))
+        world.receive(nodeIndex, connection, line)
     }
 
     private func note(
         _ kind: GuideEvent.Kind,
-        _ place: Int,
+        _ nodeIndex: Int,
         _ label: String,
         _ text: String,
         _ sequence: UInt64 = 0
     ) {
-        var event = GuideEvent(kind, on: place, text)
+        var event = GuideEvent(kind, on: nodeIndex, text)
         event.labels = [label]
         event.sequence = sequence
         timeline.add(event, at: world.now)

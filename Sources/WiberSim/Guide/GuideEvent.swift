@@ -16,7 +16,7 @@ struct GuideEvent {
 
     var kind: Kind
     /// The index of the node on which the event happened.
-    var place: Int?
+    var nodeIndex: Int?
     /// One sentence without a full stop.
     var text: String
     /// The other node that is involved.
@@ -35,11 +35,11 @@ struct GuideEvent {
     /// The story's caption for this event.
     var caption: (heading: String, text: String)?
 
-    init(_ kind: Kind, on place: Int?, _ text: String) {
+    init(_ kind: Kind, on nodeIndex: Int?, _ text: String) {
         self.kind = kind
-        self.place = place
+        self.nodeIndex = nodeIndex
         self.text = text
     }
 
-    var node: String { place.map(GuideNode.name) ?? "the cluster" }
+    var node: String { nodeIndex.map(GuideNode.name) ?? "the cluster" }
 }

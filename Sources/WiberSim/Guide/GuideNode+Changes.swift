@@ -2,9 +2,9 @@ import WiberBase
 
 /// Turns the difference between two snapshots of a node into events.
 extension GuideNode {
-    func events(since old: GuideNode, on place: Int) -> [GuideEvent] {
+    func events(since old: GuideNode, on nodeIndex: Int) -> [GuideEvent] {
         guard role.isActive else { return [] }
-        let name = Self.name(place)
+        let name = Self.name(nodeIndex)
         var old = old
         var changes: [Change] = []
         if old.role.isActive {
@@ -20,7 +20,7 @@ extension GuideNode {
         }
         changes += logChanges(since: old)
         return changes.map { change in
-            var event = GuideEvent(change.kind, on: place, "\(name) \(change.text)")
+            var event = GuideEvent(change.kind, on: nodeIndex, "\(name) \(change.text)")
             event.term = term
             event.peer = leader
             event.labels = change.entries.flatMap(\.messages).map(\.label)

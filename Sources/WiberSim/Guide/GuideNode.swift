@@ -34,7 +34,7 @@ struct GuideNode: Equatable {
     /// When it last heard from a leader that can no longer reach it, in the timeline's time.
     var silentSince: Int64?
 
-    static func name(_ place: Int) -> String { "n\(place + 1)" }
+    static func name(_ nodeIndex: Int) -> String { "n\(nodeIndex + 1)" }
 
     func write(into json: inout JSONWriter) {
         json.field("role", role.rawValue)

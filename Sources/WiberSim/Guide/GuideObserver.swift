@@ -30,61 +30,63 @@ final class GuideObserver {
         isOutlier = Array(repeating: false, count: guide.nodeCount)
         guard guide == .eventTime else { return }
         // The story's window reads last, so that at a caption all windows have read the same entry.
-        let others = GuideSubscriber.windows.filter { $0 != GuideSubscriber.storyWindow }
-        subscribers = (others + [GuideSubscriber.storyWindow]).map {
+        let others = GuideSubscriber.windows.filter { $0 != GuideSubscriber.scriptWindow }
+        subscribers = (others + [GuideSubscriber.scriptWindow]).map {
             GuideSubscriber(window: $0, timeline: timeline)
         }
     }
 
     /// Records the state of every node, as the start of the timeline.
     func recordAll() {
-        for place in nodes.indices {
-            record(nodes[place], place)
-            sampleClock(place)
+        for nodeIndex in nodes.indices {
+            record(nodes[nodeIndex], nodeIndex)
+            sampleClock(nodeIndex)
         }
     }
 
     /// Records the changes of a node since its last snapshot.
-    func look(at place: Int) {
-        let (old, new) = (nodes[place], snapshot(place))
-        sampleClock(place)
+    func inspect(at nodeIndex: Int) {
+        let (old, new) = (nodes[nodeIndex], snapshot(nodeIndex))
+        sampleClock(nodeIndex)
         guard new != old else { return }
-        record(new, place)
-        for event in new.events(since: old, on: place) { timeline.add(event, at: world.now) }
-        if guide == .clocks, new.role == .leader { noteStamps(new.log, since: old.log, on: place) }
+        record(new, nodeIndex)
+        for event in new.events(since: old, on: nodeIndex) { timeline.add(event, at: world.now) }
+        if guide == .clocks, new.role == .leader {
+            noteStamps(new.log, since: old.log, on: nodeIndex)
+        }
         if new.role == .repairing, old.role != .repairing {
-            let text = "\(GuideNode.name(place)) finds a wrong checksum in its log"
-            timeline.add(GuideEvent(.damageFound, on: place, text), at: world.now)
+            let text = "\(GuideNode.name(nodeIndex)) finds a wrong checksum in its log"
+            timeline.add(GuideEvent(.damageFound, on: nodeIndex, text), at: world.now)
         }
         if new.role.isActive, old.role == .repairing {
-            let text = "\(GuideNode.name(place)) has repaired its log"
-            timeline.add(GuideEvent(.repaired, on: place, text), at: world.now)
+            let text = "\(GuideNode.name(nodeIndex)) has repaired its log"
+            timeline.add(GuideEvent(.repaired, on: nodeIndex, text), at: world.now)
         }
         while committed < new.commit {
             committed += 1
-            if let entry = entry(committed, on: place) { store(entry) }
+            if let entry = entry(committed, on: nodeIndex) { store(entry) }
         }
     }
 
-    func markCorrupt(_ index: UInt64, on place: Int) {
-        var node = nodes[place]
+    func markCorrupt(_ index: UInt64, on nodeIndex: Int) {
+        var node = nodes[nodeIndex]
         node.corrupt.append(index)
-        record(node, place)
+        record(node, nodeIndex)
     }
 
-    private func record(_ node: GuideNode, _ place: Int) {
-        nodes[place] = node
+    private func record(_ node: GuideNode, _ nodeIndex: Int) {
+        nodes[nodeIndex] = node
         timeline.add(to: .states, at: world.now) { json in
-            json.field("node", GuideNode.name(place))
+            json.field("node", GuideNode.name(nodeIndex))
             node.write(into: &json)
         }
     }
 
     // MARK: Snapshots
 
-    private func snapshot(_ place: Int) -> GuideNode {
-        let machine = world.machines[place]
-        var node = nodes[place]
+    private func snapshot(_ nodeIndex: Int) -> GuideNode {
+        let machine = world.machines[nodeIndex]
+        var node = nodes[nodeIndex]
         node.skew = machine.clock.offset
         node.silentSince = nil
         guard let view = machine.core?.view(of: Guide.topicName) else {
@@ -105,10 +107,10 @@ final class GuideObserver {
         node.firstSequence = view.firstSequence.rawValue
         let last = view.last.index.rawValue
         node.log = (last - min(last, Self.logLengthMax)..<last).compactMap {
-            entry($0 + 1, on: place)
+            entry($0 + 1, on: nodeIndex)
         }
         if let leader = node.leader, node.role == .follower,
-            !world.machines[leader].isUp || world.isBlocked(from: leader, to: place)
+            !world.machines[leader].isUp || world.isBlocked(from: leader, to: nodeIndex)
         {
             node.silentSince = machine.heard[leader].map(timeline.time)
         }
@@ -124,8 +126,8 @@ final class GuideObserver {
         }
     }
 
-    private func entry(_ index: UInt64, on place: Int) -> GuideEntry? {
-        guard let core = world.machines[place].core, let group,
+    private func entry(_ index: UInt64, on nodeIndex: Int) -> GuideEntry? {
+        guard let core = world.machines[nodeIndex].core, let group,
             let slot = (0..<core.groupCount).last(where: { core.view($0)?.id == group }),
             let term = core.term(slot, at: LogIndex(index))
         else { return nil }
@@ -139,10 +141,10 @@ final class GuideObserver {
 
     // MARK: Time
 
-    private func noteStamps(_ log: [GuideEntry], since old: [GuideEntry], on place: Int) {
+    private func noteStamps(_ log: [GuideEntry], since old: [GuideEntry], on nodeIndex: Int) {
         for message in log.filter({ !old.contains($0) }).flatMap(\.messages) {
             let text = "stamps \(message.label) with the Lamport value \(message.lamport)"
-            var event = GuideEvent(.stamped, on: place, "\(GuideNode.name(place)) \(text)")
+            var event = GuideEvent(.stamped, on: nodeIndex, "\(GuideNode.name(nodeIndex)) \(text)")
             event.labels = [message.label]
             timeline.add(event, at: world.now)
         }
@@ -160,11 +162,13 @@ final class GuideObserver {
                 json.field("eventTime", millisecondsOf: eventTime)
             }
         }
-        for place in subscribers.indices { subscribers[place].read(entry, at: world.now) }
+        for index in subscribers.indices { subscribers[index].read(entry, at: world.now) }
     }
 
-    private func sampleClock(_ place: Int) {
-        guard timeline.hasBegun, let status = world.machines[place].core?.timeStatus else { return }
+    private func sampleClock(_ nodeIndex: Int) {
+        guard timeline.hasBegun, let status = world.machines[nodeIndex].core?.timeStatus else {
+            return
+        }
         if guide == .clocks {
             let hlc = status.latest.hlc > .zero ? timeline.time(of: status.latest.hlc) : nil
             timeline.add(to: .clocks, at: world.now) { [own = status.own, last = status.latest] in
@@ -176,12 +180,20 @@ final class GuideObserver {
             }
         }
         let state = status.own.state
-        guard isOutlier[place] ? state == .ok : state == .outlier else { return }
-        isOutlier[place].toggle()
+        guard isOutlier[nodeIndex] ? state == .ok : state == .outlier else { return }
+        isOutlier[nodeIndex].toggle()
         let event =
-            isOutlier[place]
-            ? GuideEvent(.outlier, on: place, "\(status.own.name) finds that its clock is wrong")
-            : GuideEvent(.clockRecovered, on: place, "\(status.own.name) trusts its clock again")
+            isOutlier[nodeIndex]
+            ? GuideEvent(
+                .outlier,
+                on: nodeIndex,
+                "\(status.own.name) finds that its clock is wrong"
+            )
+            : GuideEvent(
+                .clockRecovered,
+                on: nodeIndex,
+                "\(status.own.name) trusts its clock again"
+            )
         timeline.add(event, at: world.now)
     }
 }

@@ -39,7 +39,7 @@ final class GuideRun {
         observer = GuideObserver(guide, world: world, timeline: timeline)
         client = GuideClient(world: world, timeline: timeline)
         world.guide = self
-        for place in places { world.start(place) }
+        for nodeIndex in nodeIndexes { world.start(nodeIndex) }
         advance(milliseconds: 1_500)
         world.handle(0, .admin(1, .createTopic(guide.topic)))
         guard run(until: { nodes.allSatisfy { $0.commit > 0 } }) else {
@@ -51,7 +51,7 @@ final class GuideRun {
         note(.began, leader, "\(GuideNode.name(leader ?? 0)) leads the topic \(Guide.topicName)")
     }
 
-    var places: Range<Int> { 0..<guide.nodeCount }
+    var nodeIndexes: Range<Int> { 0..<guide.nodeCount }
     var nodes: [GuideNode] { observer.nodes }
     var leader: Int? { world.leader(of: Guide.topicName) }
     /// Nanoseconds since the timeline began.
@@ -88,7 +88,7 @@ final class GuideRun {
             }
         }
         guard guide == .eventTime else { return }
-        json.field("window", GuideSubscriber.storyWindow)
+        json.field("window", GuideSubscriber.scriptWindow)
         json.array("windows", GuideSubscriber.windows) { json, window in
             json.object { $0.field("window", window) }
         }
@@ -96,19 +96,19 @@ final class GuideRun {
 
     // MARK: Callbacks from the world
 
-    func turnEnded(_ place: Int, _ effects: [ShardEffect]) {
-        observer.look(at: place)
+    func turnEnded(_ nodeIndex: Int, _ effects: [ShardEffect]) {
+        observer.inspect(at: nodeIndex)
         for effect in effects {
             if case .write(let connection, let bytes) = effect {
-                client.written(bytes, by: place, on: connection)
+                client.written(bytes, by: nodeIndex, on: connection)
             } else if case .fatal = effect {
-                world.after(0) { [weak self] _ in self?.noteGivingUp(place) }
+                world.after(0) { [weak self] _ in self?.noteGivingUp(nodeIndex) }
             }
         }
     }
 
     func sent(_ item: Link.Item, on link: Link, from side: Int, arriving arrival: UInt64) {
-        guard timeline.hasBegun, link.isLane, side == 0, case .bytes(let bytes) = item,
+        guard timeline.hasBegun, link.isPeerLink, side == 0, case .bytes(let bytes) = item,
             let from = link.ends[0].node, let to = link.ends[1].node, let group = observer.group
         else { return }
         for traffic in GuideTraffic.decode(bytes, group: group, to: GuideNode.name(to)) {
@@ -125,49 +125,53 @@ final class GuideRun {
         }
     }
 
-    private func noteGivingUp(_ place: Int) {
-        guard world.machines[place].refusal != nil else { return }
-        observer.look(at: place)
-        note(.gaveUp, place, "\(GuideNode.name(place)) cannot recover its data and stays down")
-        client.nodeStopped(place)
+    private func noteGivingUp(_ nodeIndex: Int) {
+        guard world.machines[nodeIndex].refusal != nil else { return }
+        observer.inspect(at: nodeIndex)
+        note(
+            .gaveUp,
+            nodeIndex,
+            "\(GuideNode.name(nodeIndex)) cannot recover its data and stays down"
+        )
+        client.nodeStopped(nodeIndex)
     }
 
-    private func note(_ kind: GuideEvent.Kind, _ place: Int?, _ text: String) {
-        timeline.add(GuideEvent(kind, on: place, text), at: world.now)
+    private func note(_ kind: GuideEvent.Kind, _ nodeIndex: Int?, _ text: String) {
+        timeline.add(GuideEvent(kind, on: nodeIndex, text), at: world.now)
     }
 
     // MARK: Nodes
 
-    func publish(_ request: GuideClient.Request, through place: Int) {
-        client.publish(request, through: place)
+    func publish(_ request: GuideClient.Request, through nodeIndex: Int) {
+        client.publish(request, through: nodeIndex)
     }
 
     /// Stops nodes until they are restarted.
     func stop(_ victims: [Int], cuttingPower: Bool) {
         let victims = victims.filter { world.machines[$0].isUp }
         guard !victims.isEmpty else { return }
-        for place in victims {
-            world.machines[place].downFaults = 1
-            if cuttingPower { world.cutPower(place) } else { world.kill(place) }
-            world.machines[place].isDiskHung = false
+        for nodeIndex in victims {
+            world.machines[nodeIndex].downFaults = 1
+            if cuttingPower { world.cutPower(nodeIndex) } else { world.kill(nodeIndex) }
+            world.machines[nodeIndex].isDiskHung = false
         }
-        for place in places { observer.look(at: place) }
-        let place = victims.count == 1 ? victims.first : nil
-        let name = place.map(GuideNode.name) ?? "Every node"
+        for nodeIndex in nodeIndexes { observer.inspect(at: nodeIndex) }
+        let nodeIndex = victims.count == 1 ? victims.first : nil
+        let name = nodeIndex.map(GuideNode.name) ?? "Every node"
         note(
             cuttingPower ? .powerCut : .crashed,
-            place,
+            nodeIndex,
             name + (cuttingPower ? " loses power" : " crashes")
         )
         victims.forEach(client.nodeStopped)
     }
 
-    func restart(_ place: Int) {
-        guard !world.machines[place].isUp else { return }
-        world.machines[place].downFaults = 0
-        world.start(place)
-        guard world.machines[place].isUp else { return noteGivingUp(place) }
-        note(.restarted, place, "\(GuideNode.name(place)) restarts")
+    func restart(_ nodeIndex: Int) {
+        guard !world.machines[nodeIndex].isUp else { return }
+        world.machines[nodeIndex].downFaults = 0
+        world.start(nodeIndex)
+        guard world.machines[nodeIndex].isUp else { return noteGivingUp(nodeIndex) }
+        note(.restarted, nodeIndex, "\(GuideNode.name(nodeIndex)) restarts")
     }
 
     /// Blocks all writes until the nodes are stopped, so that a scripted power cut precedes them.
@@ -176,27 +180,27 @@ final class GuideRun {
     }
 
     /// Flips a bit of the oldest intact message on a node's disk.
-    func corrupt(_ place: Int) throws(GuideError) {
-        let (node, machine) = (nodes[place], world.machines[place])
+    func corrupt(_ nodeIndex: Int) throws(GuideError) {
+        let (node, machine) = (nodes[nodeIndex], world.machines[nodeIndex])
         for entry in node.log where !entry.messages.isEmpty && !node.corrupt.contains(entry.index) {
             // Damage to the last write cannot be told from a torn write until the log is sealed.
-            machine.noteRest(world.now)
+            machine.noteIdleLog(world.now)
             guard let group = observer.group,
                 entry.index <= machine.sealed[group]?.through.rawValue ?? 0
             else { break }
             var isFound = false
             for file in machine.disk.paths.compactMap(machine.disk.file) {
-                for range in PatternSearch.places(of: entry.bytes, in: file.bytes) {
+                for range in PatternSearch.ranges(of: entry.bytes, in: file.bytes) {
                     file.corrupt(at: range.upperBound - 1, [file.bytes[range.upperBound - 1] ^ 1])
                     isFound = true
                 }
             }
             guard isFound else { continue }
             machine.isDamaged = true
-            observer.markCorrupt(entry.index, on: place)
+            observer.markCorrupt(entry.index, on: nodeIndex)
             let text =
                 "A bit flips in \(GuideEntry.describe([entry])) on the disk of \(machine.name)"
-            return note(.corrupted, place, text)
+            return note(.corrupted, nodeIndex, text)
         }
         throw GuideError(
             "\(machine.name) has no message on disk to corrupt. Publish one and wait a moment."
@@ -206,23 +210,23 @@ final class GuideRun {
     // MARK: Clocks
 
     /// Sets how far a node's system clock is ahead of true time.
-    func skew(_ place: Int, milliseconds: Int64) {
-        world.machines[place].clock.step(to: milliseconds * 1_000_000, at: world.now)
-        observer.look(at: place)
+    func skew(_ nodeIndex: Int, milliseconds: Int64) {
+        world.machines[nodeIndex].clock.step(to: milliseconds * 1_000_000, at: world.now)
+        observer.inspect(at: nodeIndex)
         let change = "\(milliseconds.magnitude) ms \(milliseconds < 0 ? "behind" : "ahead")"
-        let text = "The clock of \(GuideNode.name(place)) is now"
-        note(.skewed, place, "\(text) \(milliseconds == 0 ? "correct" : change)")
+        let text = "The clock of \(GuideNode.name(nodeIndex)) is now"
+        note(.skewed, nodeIndex, "\(text) \(milliseconds == 0 ? "correct" : change)")
     }
 
     /// Notes what a node has measured of another node's clock.
-    func noteMeasurement(on place: Int) {
-        guard let peer = world.machines[place].core?.timeStatus.peers.first,
+    func noteMeasurement(on nodeIndex: Int) {
+        guard let peer = world.machines[nodeIndex].core?.timeStatus.peers.first,
             let reading = peer.reading
         else { return }
         let text =
-            "\(GuideNode.name(place)) measures the clock of \(peer.name):"
+            "\(GuideNode.name(nodeIndex)) measures the clock of \(peer.name):"
             + " \(reading.offset / 1_000_000) ms from its own, ± \(reading.bound / 1_000_000) ms"
-        note(.measured, place, text)
+        note(.measured, nodeIndex, text)
     }
 
     // MARK: Links
@@ -257,31 +261,31 @@ final class GuideRun {
     private func dropConnections(between pair: Set<Int>) {
         for link in world.links where Set(link.ends.compactMap(\.node)) == pair {
             link.isClosed = [true, true]
-            for case .node(let place, let epoch, let connection) in link.ends {
-                let machine = world.machines[place]
+            for case .node(let nodeIndex, let epoch, let connection) in link.ends {
+                let machine = world.machines[nodeIndex]
                 guard machine.epoch == epoch,
                     machine.links.removeValue(forKey: connection.rawValue) != nil
                 else { continue }
-                world.handle(place, .closed(connection, wasReset: true))
+                world.handle(nodeIndex, .closed(connection, wasReset: true))
             }
         }
     }
 
     private func recordCuts() {
-        let pairs = places.flatMap { one in
-            places.filter { $0 > one && world.isBlocked(from: one, to: $0) }.map { [one, $0] }
+        let pairs = nodeIndexes.flatMap { one in
+            nodeIndexes.filter { $0 > one && world.isBlocked(from: one, to: $0) }.map { [one, $0] }
         }
         timeline.add(to: .cuts, at: world.now) { json in
             json.array("links", pairs) { json, pair in
                 json.array(pair) { $0.string(GuideNode.name($1)) }
             }
         }
-        for place in places { observer.look(at: place) }
+        for nodeIndex in nodeIndexes { observer.inspect(at: nodeIndex) }
     }
 
     /// `n1, n2 and n3`.
-    static func list(_ places: [Int]) -> String {
-        let names = places.sorted().map(GuideNode.name)
+    static func list(_ nodeIndexes: [Int]) -> String {
+        let names = nodeIndexes.sorted().map(GuideNode.name)
         guard let last = names.last, names.count > 1 else { return names.joined() }
         return names.dropLast().joined(separator: ", ") + " and " + last
     }

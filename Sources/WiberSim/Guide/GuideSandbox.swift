@@ -51,7 +51,7 @@ package final class GuideSandbox {
     }
 
     private func perform(_ command: Command) throws(GuideError) {
-        let all = Array(run.places)
+        let all = Array(run.nodeIndexes)
         switch command.action {
         case "advance":
             guard run.elapsed < Self.lengthMax else {
@@ -59,21 +59,21 @@ package final class GuideSandbox {
             }
             run.advance(milliseconds: UInt64(try milliseconds(command, in: 1...1_000)))
         case "publish": try publish(command)
-        case "crash": run.stop([try place(command.node)], cuttingPower: false)
-        case "power-cut": run.stop([try place(command.node)], cuttingPower: true)
-        case "restart": run.restart(try place(command.node))
-        case "corrupt": try run.corrupt(place(command.node))
+        case "crash": run.stop([try nodeIndex(command.node)], cuttingPower: false)
+        case "power-cut": run.stop([try nodeIndex(command.node)], cuttingPower: true)
+        case "restart": run.restart(try nodeIndex(command.node))
+        case "corrupt": try run.corrupt(nodeIndex(command.node))
         case "skew":
             let offset = try milliseconds(command, in: -3_600_000...3_600_000)
-            run.skew(try place(command.node), milliseconds: offset)
+            run.skew(try nodeIndex(command.node), milliseconds: offset)
         case "cut":
-            let node = try place(command.node)
-            let others = command.peer == nil ? all : [try place(command.peer)]
+            let node = try nodeIndex(command.node)
+            let others = command.peer == nil ? all : [try nodeIndex(command.peer)]
             guard others != [node] else { throw GuideError("Name two different nodes.") }
             run.cut([node], from: others.filter { $0 != node })
         case "heal":
-            let side = command.node == nil ? all : [try place(command.node)]
-            run.heal(side, with: command.peer == nil ? all : [try place(command.peer)])
+            let side = command.node == nil ? all : [try nodeIndex(command.node)]
+            run.heal(side, with: command.peer == nil ? all : [try nodeIndex(command.peer)])
         default:
             throw GuideError(
                 "Unknown action: use advance, publish, crash, power-cut, restart, corrupt, skew,"
@@ -86,7 +86,7 @@ package final class GuideSandbox {
         guard publishCount < Self.publishesMax else {
             throw GuideError("A sandbox takes \(Self.publishesMax) publishes. Start a new one.")
         }
-        let place = try place(command.node)
+        let nodeIndex = try nodeIndex(command.node)
         let letter = String(UnicodeScalar(UInt8(ascii: "A") + UInt8(publishCount % 26)))
         var request = GuideClient.Request(
             label: publishCount < 26 ? letter : "\(letter)\(publishCount / 26 + 1)"
@@ -104,14 +104,14 @@ package final class GuideSandbox {
             request.age = UInt64(try milliseconds(command, in: 0...60_000))
         }
         publishCount += 1
-        run.publish(request, through: place)
+        run.publish(request, through: nodeIndex)
     }
 
-    private func place(_ name: String?) throws(GuideError) -> Int {
-        guard let place = run.places.first(where: { GuideNode.name($0) == name }) else {
-            throw GuideError("Unknown node: use one of \(GuideRun.list(Array(run.places))).")
+    private func nodeIndex(_ name: String?) throws(GuideError) -> Int {
+        guard let nodeIndex = run.nodeIndexes.first(where: { GuideNode.name($0) == name }) else {
+            throw GuideError("Unknown node: use one of \(GuideRun.list(Array(run.nodeIndexes))).")
         }
-        return place
+        return nodeIndex
     }
 
     private func milliseconds(

@@ -9,7 +9,7 @@ struct GuideSubscriber {
     /// The stops of the slider, in milliseconds.
     static let windows: [UInt64] = [1, 50, 100, 150, 200, 300, 400, 600, 1_000]
     /// The window that the story describes, in milliseconds.
-    static let storyWindow: UInt64 = 200
+    static let scriptWindow: UInt64 = 200
 
     private let window: UInt64
     private let timeline: GuideTimeline

@@ -70,8 +70,8 @@ final class GuideTimeline {
     }
 
     func caption(_ event: GuideEvent, _ heading: String, _ text: String) {
-        guard let place = events.firstIndex(where: { $0.time == event.time }) else { return }
-        events[place].caption = (heading, text)
+        guard let position = events.firstIndex(where: { $0.time == event.time }) else { return }
+        events[position].caption = (heading, text)
     }
 
     /// Writes everything that was added since the last call, and forgets it.
@@ -91,7 +91,7 @@ final class GuideTimeline {
     private static func write(_ event: GuideEvent, into json: inout JSONWriter) {
         json.field("t", millisecondsOf: event.time)
         json.field("kind", event.kind.rawValue)
-        json.field("node", event.place.map(GuideNode.name))
+        json.field("node", event.nodeIndex.map(GuideNode.name))
         json.field("text", event.text)
         if let window = event.window { json.field("window", window) }
         guard let caption = event.caption else { return }

@@ -27,9 +27,9 @@ final class Link {
     /// The dialing end (side 0), then the accepting end (side 1).
     let ends: [End]
     /// Whether this is a peer link, which carries frames from side 0 to side 1.
-    let isLane: Bool
+    let isPeerLink: Bool
     /// The items in flight, by the sender's side, oldest first.
-    var underway: [RingBuffer<Item>] = [RingBuffer(), RingBuffer()]
+    var inFlight: [RingBuffer<Item>] = [RingBuffer(), RingBuffer()]
     /// The earliest time at which the next item may arrive, by the sender's side.
     var arrivals: [UInt64] = [0, 0]
     /// The number of items that a partition or stall is holding back, by the sender's side.
@@ -39,9 +39,9 @@ final class Link {
     /// No item is delivered before this true time.
     var stalledUntil: UInt64 = 0
 
-    init(dialer: End, acceptor: End, isLane: Bool) {
+    init(dialer: End, acceptor: End, isPeerLink: Bool) {
         ends = [dialer, acceptor]
-        self.isLane = isLane
+        self.isPeerLink = isPeerLink
     }
 
     var isOver: Bool { isClosed[0] && isClosed[1] }

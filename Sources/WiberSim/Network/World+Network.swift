@@ -7,25 +7,25 @@ import WiberWire
 /// As with TCP, a partition holds bytes back and does not drop them.
 extension World {
     /// Connects a client to a node, or returns `nil` if the node is down or paused.
-    func connect(_ client: SimClient, to place: Int) -> Link? {
-        let machine = machines[place]
+    func connect(_ client: SimClient, to machineIndex: Int) -> Link? {
+        let machine = machines[machineIndex]
         guard machine.core != nil, !machine.isPaused else { return nil }
         let connection = machine.accept()
         let link = Link(
             dialer: .client(client, epoch: client.epoch),
-            acceptor: .node(place, epoch: machine.epoch, connection),
-            isLane: false
+            acceptor: .node(machineIndex, epoch: machine.epoch, connection),
+            isPeerLink: false
         )
         add(link)
-        handle(place, .clientOpened(connection, address: client.name))
+        handle(machineIndex, .clientOpened(connection, address: client.name))
         return link
     }
 
     func add(_ link: Link) {
         links.append(link)
         for (side, end) in link.ends.enumerated() {
-            guard case .node(let place, _, let connection) = end else { continue }
-            machines[place].links[connection.rawValue] = (link, side)
+            guard case .node(let machineIndex, _, let connection) = end else { continue }
+            machines[machineIndex].links[connection.rawValue] = (link, side)
         }
     }
 
@@ -66,33 +66,33 @@ extension World {
 
     // MARK: Dialing
 
-    func dial(_ place: Int, _ connection: ConnectionID, _ port: Int) {
+    func dial(_ machineIndex: Int, _ connection: ConnectionID, _ port: Int) {
         let target = port % 1_000
         guard target < machines.count else { return }
-        onMachine(place, after: random.draw(50_000...500_000)) { world, machine in
+        onMachine(machineIndex, after: random.draw(50_000...500_000)) { world, machine in
             let other = world.machines[target]
             let isCut =
-                world.isBlocked(from: place, to: target)
-                || world.isBlocked(from: target, to: place)
+                world.isBlocked(from: machineIndex, to: target)
+                || world.isBlocked(from: target, to: machineIndex)
             guard other.core != nil, !isCut, !other.isPaused else {
                 let isSilent = other.isSilent || isCut || other.isPaused
                 let reason = isSilent ? "timed out" : "refused"
                 let wait: UInt64 = isSilent ? 1_000_000_000 : 1_000_000
-                return world.onMachine(place, after: wait) { world, _ in
-                    world.handle(place, .dialFailed(connection, reason: reason))
+                return world.onMachine(machineIndex, after: wait) { world, _ in
+                    world.handle(machineIndex, .dialFailed(connection, reason: reason))
                 }
             }
             let accepted = other.accept()
-            let isLane = port >= Machine.rpcPort
+            let isPeerLink = port >= Machine.rpcPort
             let link = Link(
-                dialer: .node(place, epoch: machine.epoch, connection),
+                dialer: .node(machineIndex, epoch: machine.epoch, connection),
                 acceptor: .node(target, epoch: other.epoch, accepted),
-                isLane: isLane
+                isPeerLink: isPeerLink
             )
             world.add(link)
             world.handle(
                 target,
-                isLane
+                isPeerLink
                     ? .peerAccepted(accepted, address: machine.name)
                     : .clientOpened(accepted, address: machine.name)
             )
@@ -102,14 +102,15 @@ extension World {
 
     // MARK: Bytes
 
-    func write(_ place: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
-        guard let (link, side) = machines[place].links[connection.rawValue], !link.isClosed[side]
+    func write(_ machineIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
+        guard let (link, side) = machines[machineIndex].links[connection.rawValue],
+            !link.isClosed[side]
         else { return }
-        guard link.isLane, side == 0 else { return send(.bytes(bytes), on: link, from: side) }
+        guard link.isPeerLink, side == 0 else { return send(.bytes(bytes), on: link, from: side) }
         if let target = link.ends[1].node {
-            checker.sent(bytes, by: machines[place], to: target, self)
+            checker.sent(bytes, by: machines[machineIndex], to: target, self)
         }
-        if settings.network.losesFrames, !isQuiet {
+        if settings.network.losesFrames, !areFaultsOver {
             for piece in mangle(bytes) { send(.bytes(piece), on: link, from: side) }
         } else {
             send(.bytes(bytes), on: link, from: side)
@@ -141,12 +142,12 @@ extension World {
         if random.chance(perMille: settings.network.spikes) {
             delay += random.draw(settings.network.spike)
         }
-        if link.isLane, let from = link.ends[side].node {
+        if link.isPeerLink, let from = link.ends[side].node {
             delay += settings.network.outboundDelays[from] ?? 0
         }
         let arrival = max(link.arrivals[side], now + delay)
         link.arrivals[side] = arrival
-        link.underway[side].append(item)
+        link.inFlight[side].append(item)
         guide?.sent(item, on: link, from: side, arriving: arrival)
         at(arrival) { world in world.arrive(link, from: side) }
     }
@@ -160,20 +161,20 @@ extension World {
     }
 
     private func deliver(_ link: Link, _ side: Int) {
-        guard let item = link.underway[side].popFirst() else { return }
+        guard let item = link.inFlight[side].popFirst() else { return }
         let other = 1 - side
         guard !link.isClosed[other] else { return }
         switch link.ends[other] {
         case .client(let client, let epoch): deliver(item, to: client, epoch, link)
-        case .node(let place, let epoch, let connection):
-            guard machines[place].epoch == epoch else { return }
+        case .node(let machineIndex, let epoch, let connection):
+            guard machines[machineIndex].epoch == epoch else { return }
             if case .end = item { link.isClosed[other] = true }
-            if machines[place].isPaused {
-                machines[place].waiting.append { world in
-                    world.deliver(item, to: place, epoch, connection, link, side)
+            if machines[machineIndex].isPaused {
+                machines[machineIndex].waiting.append { world in
+                    world.deliver(item, to: machineIndex, epoch, connection, link, side)
                 }
             } else {
-                deliver(item, to: place, epoch, connection, link, side)
+                deliver(item, to: machineIndex, epoch, connection, link, side)
             }
         }
         if link.isOver { removeClosedLinks() }
@@ -181,22 +182,22 @@ extension World {
 
     private func deliver(
         _ item: Link.Item,
-        to place: Int,
+        to machineIndex: Int,
         _ epoch: Int,
         _ connection: ConnectionID,
         _ link: Link,
         _ side: Int
     ) {
-        let machine = machines[place]
+        let machine = machines[machineIndex]
         guard machine.core != nil, machine.epoch == epoch else { return }
         switch item {
-        case .opened: handle(place, .dialed(connection))
+        case .opened: handle(machineIndex, .dialed(connection))
         case .bytes(let bytes):
-            if link.isLane, let from = link.ends[side].node { machine.heard[from] = now }
-            receive(place, connection, bytes)
+            if link.isPeerLink, let from = link.ends[side].node { machine.heard[from] = now }
+            receive(machineIndex, connection, bytes)
         case .end(let wasReset):
             machine.links[connection.rawValue] = nil
-            handle(place, .closed(connection, wasReset: wasReset))
+            handle(machineIndex, .closed(connection, wasReset: wasReset))
         }
     }
 
@@ -213,14 +214,15 @@ extension World {
 
     // MARK: Closing
 
-    func close(_ place: Int, _ connection: ConnectionID) {
-        guard let (link, side) = machines[place].links[connection.rawValue], !link.isClosed[side]
+    func close(_ machineIndex: Int, _ connection: ConnectionID) {
+        guard let (link, side) = machines[machineIndex].links[connection.rawValue],
+            !link.isClosed[side]
         else { return }
         link.isClosed[side] = true
         send(.end(wasReset: false), on: link, from: side)
-        onMachine(place, after: random.draw(10_000...100_000)) { world, machine in
+        onMachine(machineIndex, after: random.draw(10_000...100_000)) { world, machine in
             machine.links[connection.rawValue] = nil
-            world.handle(place, .closed(connection, wasReset: false))
+            world.handle(machineIndex, .closed(connection, wasReset: false))
         }
     }
 
@@ -235,11 +237,11 @@ extension World {
     ///
     /// After a power cut, this is called only when the machine is back. Until then, the other ends
     /// notice nothing.
-    func resetLinks(of place: Int) {
-        let epoch = machines[place].epoch
+    func resetLinks(of machineIndex: Int) {
+        let epoch = machines[machineIndex].epoch
         for link in links {
             for side in 0...1 {
-                guard case .node(place, let old, _) = link.ends[side], old != epoch,
+                guard case .node(machineIndex, let old, _) = link.ends[side], old != epoch,
                     !link.isClosed[side]
                 else { continue }
                 link.isClosed[side] = true

@@ -109,9 +109,9 @@ extension ObservationMutation {
         _ effects: inout [Effect],
         _ change: (Effect) -> Effect?
     ) -> Bool {
-        for place in effects.indices {
-            if let other = change(effects[place]) {
-                effects[place] = other
+        for position in effects.indices {
+            if let other = change(effects[position]) {
+                effects[position] = other
                 return true
             }
         }

@@ -17,11 +17,11 @@ struct ReferenceNodes {
     private(set) var steps = 0
 
     /// Discards the references of a machine whose process has restarted.
-    mutating func started(_ place: Int) { servers[place] = nil }
+    mutating func started(_ machineIndex: Int) { servers[machineIndex] = nil }
 
     /// Validates a step, and returns a refusal if it violates figure 2 of the Raft paper.
-    mutating func observe(_ place: Int, _ step: RaftStep) -> RaftRefusal? {
-        var server = servers[place]?.removeValue(forKey: step.group)
+    mutating func observe(_ machineIndex: Int, _ step: RaftStep) -> RaftRefusal? {
+        var server = servers[machineIndex]?.removeValue(forKey: step.group)
         if server?.count.addingReportingOverflow(1).partialValue != step.count {
             // Start validating only at a follower without a leader, which has no hidden volatile
             // state.
@@ -43,7 +43,7 @@ struct ReferenceNodes {
         } catch {
             return error
         }
-        servers[place, default: [:]][step.group] = server
+        servers[machineIndex, default: [:]][step.group] = server
         return nil
     }
 }

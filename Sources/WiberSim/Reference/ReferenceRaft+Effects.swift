@@ -13,7 +13,7 @@ extension ReferenceRaft {
             try require(state == hardState, .persistentState) {
                 "makes \(state) durable, but has \(hardState)"
             }
-            if toldDurable != nil { onTheirWay.append((state, lastIndex)) }
+            if reportedDurable != nil { pendingHardStates.append((state, lastIndex)) }
         case .appendControl(let entry, let kind): try appendControl(entry, kind)
         case .accept(let from, let through): try accept(from, through, step.input)
         case .send(let message, let node):
@@ -111,7 +111,7 @@ extension ReferenceRaft {
         try require(from > commitIndex, .truncation) {
             "deletes \(from), but \(commitIndex) is committed"
         }
-        log.removeSubrange(place(of: from)...)
+        log.removeSubrange(position(of: from)...)
         loseDurable(from: from)
         for entry in request.entries.suffix(Int(through.rawValue - from.rawValue) + 1) {
             log.append(Entry(term: entry.term, kind: entry.kind))
@@ -246,7 +246,7 @@ extension AppendRequest {
     /// `nil` if the request does not contain `index`.
     fileprivate func term(at index: LogIndex) -> Term? {
         guard index > previous.index else { return nil }
-        let place = index.rawValue - previous.index.rawValue - 1
-        return place < entries.count ? entries[Int(place)].term : nil
+        let position = index.rawValue - previous.index.rawValue - 1
+        return position < entries.count ? entries[Int(position)].term : nil
     }
 }

@@ -16,16 +16,16 @@ extension ReferenceRaft {
         base = raft.log.base
         var index = base.index.next
         while index <= raft.lastIndex {
-            let placed = history.dropFirst().first { $0.index == index }
-            let kind = placed.map { EntryKind.configuration($0.configuration) } ?? .normal
+            let change = history.dropFirst().first { $0.index == index }
+            let kind = change.map { EntryKind.configuration($0.configuration) } ?? .normal
             log.append(Entry(term: raft.log.term(at: index) ?? .zero, kind: kind))
             index = index.next
         }
         currentTerm = raft.hardState.term
         votedFor = raft.hardState.votedFor
         durableHardState = raft.durableHardState
-        onTheirWay = raft.hardStatesOnTheirWay
-        toldDurable = raft.durableIndex
+        pendingHardStates = raft.hardStatesOnTheirWay
+        reportedDurable = raft.durableIndex
         commitIndex = raft.commitIndex
     }
 
@@ -33,31 +33,36 @@ extension ReferenceRaft {
 
     /// Records that the log is durable up to `through`.
     mutating func becomeDurable(_ through: LogIndex) {
-        toldDurable = toldDurable.map { max($0, min(through, lastIndex)) }
+        reportedDurable = reportedDurable.map { max($0, min(through, lastIndex)) }
     }
 
     /// Records that a hard state is durable, together with the entries that were appended before
     /// it.
     mutating func becomeDurable(_ state: HardState) {
-        guard let place = onTheirWay.lastIndex(where: { $0.state == state }) else { return }
+        guard let position = pendingHardStates.lastIndex(where: { $0.state == state }) else {
+            return
+        }
         durableHardState = state
-        becomeDurable(onTheirWay[place].through)
-        onTheirWay.removeFirst(place + 1)
+        becomeDurable(pendingHardStates[position].through)
+        pendingHardStates.removeFirst(position + 1)
     }
 
     /// Records that the log was truncated at `index`, so the durable entries from there on no
     /// longer count.
     mutating func loseDurable(from index: LogIndex) {
-        toldDurable = toldDurable.map { min($0, index.previous) }
-        for place in onTheirWay.indices {
-            onTheirWay[place].through = min(onTheirWay[place].through, index.previous)
+        reportedDurable = reportedDurable.map { min($0, index.previous) }
+        for position in pendingHardStates.indices {
+            pendingHardStates[position].through = min(
+                pendingHardStates[position].through,
+                index.previous
+            )
         }
     }
 
     /// Trims the log up to and including `through`.
     mutating func forget(_ through: LogIndex) {
         guard through > base.index, let term = term(at: through) else { return }
-        let gone = log.prefix(place(of: through) + 1)
+        let gone = log.prefix(position(of: through) + 1)
         for entry in gone {
             if case .configuration(let configuration) = entry.kind { initial = configuration }
         }

@@ -24,11 +24,11 @@ package struct ReferenceRaft: Sendable {
     var areTermsDivided = false
     /// The durable index that the driver has reported, or `nil` if ``durableLog`` is tracked
     /// instead.
-    var toldDurable: LogIndex?
+    var reportedDurable: LogIndex?
     /// Hard states that are being written.
     ///
     /// Each makes the log durable up to `through` when it completes.
-    var onTheirWay: [(state: HardState, through: LogIndex)] = []
+    var pendingHardStates: [(state: HardState, through: LogIndex)] = []
 
     // MARK: Persistent state
 
@@ -71,7 +71,7 @@ package struct ReferenceRaft: Sendable {
     var last: EntryID { EntryID(index: lastIndex, term: log.last?.term ?? base.term) }
 
     /// The position of an entry in ``log``.
-    func place(of index: LogIndex) -> Int { Int(index.rawValue - base.index.rawValue) - 1 }
+    func position(of index: LogIndex) -> Int { Int(index.rawValue - base.index.rawValue) - 1 }
 
     /// The last configuration in the log, committed or not (§6).
     var configuration: Configuration {
@@ -83,9 +83,9 @@ package struct ReferenceRaft: Sendable {
 
     /// The index of the entry that contains ``configuration``, or 0 if it is the initial one.
     var configurationIndex: LogIndex {
-        for (place, entry) in log.enumerated().reversed() {
+        for (position, entry) in log.enumerated().reversed() {
             if case .configuration = entry.kind {
-                return LogIndex(base.index.rawValue + UInt64(place + 1))
+                return LogIndex(base.index.rawValue + UInt64(position + 1))
             }
         }
         return .zero
@@ -97,7 +97,7 @@ package struct ReferenceRaft: Sendable {
     func term(at index: LogIndex) -> Term? {
         if index == base.index { return base.term }
         guard index > base.index, index <= lastIndex else { return nil }
-        return log[place(of: index)].term
+        return log[position(of: index)].term
     }
 
     /// Whether the log contains the entry.
@@ -132,7 +132,7 @@ package struct ReferenceRaft: Sendable {
 
     /// The index up to which the log on the disk equals the log in memory.
     var durableIndex: LogIndex {
-        if let toldDurable { return min(toldDurable, lastIndex) }
+        if let reportedDurable { return min(reportedDurable, lastIndex) }
         var count = 0
         while count < log.count, count < durableLog.count, log[count] == durableLog[count] {
             count += 1

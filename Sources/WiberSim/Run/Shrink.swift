@@ -43,9 +43,9 @@ package enum Shrink {
         runsMax: Int = Shrink.runsMax,
         _ attempt: (SimulationOptions) throws -> Failure?
     ) rethrows -> Result? {
-        let whole = SimulationOptions(scenario)
-        guard let failure = try attempt(whole) else { return nil }
-        var best = Result(options: whole, failure: failure, runs: 1)
+        let original = SimulationOptions(scenario)
+        guard let failure = try attempt(original) else { return nil }
+        var best = Result(options: original, failure: failure, runs: 1)
         if let end = failure.at {
             // Later faults cannot have caused the failure.
             best.options.faultsUntil = end + 1
@@ -53,16 +53,16 @@ package enum Shrink {
         var faults = Simulation.faults(seed: seed, best.options).map(\.number)
         var size = max(1, faults.count / 2)
         while size > 0 {
-            var place = 0
-            while place < faults.count {
+            var position = 0
+            while position < faults.count {
                 guard best.runs < runsMax else { return best }
-                let dropped = faults[place...].prefix(size)
+                let dropped = faults[position...].prefix(size)
                 var options = best.options
                 options.without.formUnion(dropped)
                 if try retry(&best, options, attempt) {
-                    faults.removeSubrange(place..<place + dropped.count)
+                    faults.removeSubrange(position..<position + dropped.count)
                 } else {
-                    place += size
+                    position += size
                 }
             }
             size /= 2

@@ -46,9 +46,9 @@ package enum Simulation {
     static let length: UInt64 = 60_000_000_000
     /// The time within which a healed quorum must make progress and a healed cluster must converge,
     /// in nanoseconds.
-    static let patience: UInt64 = 20_000_000_000
+    static let recoveryTimeout: UInt64 = 20_000_000_000
     /// The time for which a healed quorum must keep its leaders, in nanoseconds.
-    static let calm: UInt64 = 4_000_000_000
+    static let stablePeriod: UInt64 = 4_000_000_000
 
     /// Returns the faults that a seed plans, without those that `options` skips.
     package static func faults(seed: UInt64, _ options: SimulationOptions) -> [Fault] {
@@ -64,7 +64,7 @@ package enum Simulation {
         trace: TraceRecorder = TraceRecorder()
     ) -> SimulationReport {
         var settings = Settings(drawing: seed, options.scenario)
-        if options.falsified != nil { settings.isFollowed = true }
+        if options.falsified != nil { settings.usesReference = true }
         let plan = FaultPlan(faults: faults(seed: seed, options))
         let world = World(settings, trace: trace)
         if options.variation > 0 {
@@ -77,11 +77,11 @@ package enum Simulation {
         world.checkConvergence()
         world.run(until: length)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
-        world.statistics.followedSteps = world.references.steps
+        world.statistics.validatedSteps = world.references.steps
         world.statistics.refusals = world.machines.count { $0.refusal != nil }
         world.statistics.snapshots = world.machines.reduce(0) { $0 + $1.installs }
-        world.statistics.acknowledged = world.ledger.acknowledgedCount
-        world.statistics.conditionsMet = world.ledger.conditionsMet
+        world.statistics.acknowledged = world.history.acknowledgedCount
+        world.statistics.conditionsMet = world.history.conditionsMet
         return SimulationReport(
             seed: seed,
             traceHash: world.trace.hash,

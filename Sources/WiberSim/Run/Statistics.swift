@@ -24,7 +24,7 @@ package struct Statistics: Sendable {
     package var backups = 0
     package var restores = 0
     /// The number of Raft steps that the reference implementation validated.
-    package var followedSteps = 0
+    package var validatedSteps = 0
     /// The number of machines that refused to start because of damaged data.
     package var refusals = 0
 }

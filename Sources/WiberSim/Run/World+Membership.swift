@@ -8,11 +8,12 @@ extension World {
     /// Whether a machine returned with an empty disk after the cluster had registered its old one.
     ///
     /// The cluster refuses it until the node is replaced.
-    func isForeign(_ place: Int) -> Bool {
-        guard let own = machines[place].core?.storeID, machines[place].id != .zero else {
+    func isForeign(_ machineIndex: Int) -> Bool {
+        guard let own = machines[machineIndex].core?.storeID, machines[machineIndex].id != .zero
+        else {
             return false
         }
-        let id = machines[place].id
+        let id = machines[machineIndex].id
         return machines.contains { machine in
             guard let named = machine.core?.storesInLog?[id] else { return false }
             return named != .zero && named != own
@@ -23,15 +24,17 @@ extension World {
     ///
     /// One of them must have a log that is at least as up to date as those of a quorum, and that
     /// names the stores of that quorum.
-    func canElect(_ places: [Int]) -> Bool {
+    func canElect(_ machineIndexes: [Int]) -> Bool {
         let isFormed = machines.contains { $0.core?.isFormed == true }
-        let mayForm = settings.mayForm(among: places.count, machines)
-        return places.contains { candidate in
+        let mayForm = settings.mayForm(among: machineIndexes.count, machines)
+        return machineIndexes.contains { candidate in
             guard let core = machines[candidate].core, let own = core.view(0) else { return false }
             guard let stores = core.storesInLog else { return !isFormed && mayForm }
-            let voters = places.filter { place in
-                guard let core = machines[place].core, let view = core.view(0) else { return false }
-                return stores[machines[place].id] == core.storeID
+            let voters = machineIndexes.filter { machineIndex in
+                guard let core = machines[machineIndex].core, let view = core.view(0) else {
+                    return false
+                }
+                return stores[machines[machineIndex].id] == core.storeID
                     && (view.last.term, view.last.index) <= (own.last.term, own.last.index)
             }
             let ids = voters.map { machines[$0].id }

@@ -33,7 +33,7 @@ package struct Fault: Sendable {
         /// occasionally.
         ///
         /// Not in the `swarm` scenario.
-        case visit
+        case idleExpiry = "visit"
         /// An operator backs a topic up and may restore it, or a node gets a temporary disk quota.
         ///
         /// Not in the `swarm` scenario.
@@ -74,7 +74,7 @@ package struct Fault: Sendable {
                 .oneWay, .split, .partial, .reset, .stall, .slowDisk, .hungDisk, .failedSync,
                 .fullDisk, .unreadable, .clockJump, .transfer, .move, .scratch, .drain, .purge,
                 .remove, .cutAtInstall, .addNode, .removeNode, .replaceNode, .loseNode,
-                .upgrade, .downgrade, .visit, .backup, .quota, .crashLoop:
+                .upgrade, .downgrade, .idleExpiry, .backup, .quota, .crashLoop:
                 false
             }
         }
@@ -133,7 +133,8 @@ struct FaultPlan {
     private static func isForScenarios(_ kind: Fault.Kind) -> Bool {
         switch kind {
         case .lostPromise, .lostFounder, .rotAlone, .cutAtInstall, .move, .scratch, .drain, .remove,
-            .addNode, .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup,
+            .addNode, .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry,
+            .backup,
             .quota, .crashLoop:
             true
         default: false

@@ -11,7 +11,7 @@ struct LostWrites {
     /// Returns `nil` if the victim is already damaged, or if no other machine leads a topic.
     init?(_ world: World, victim: Machine, _ random: inout RandomSource) {
         let topics = world.settings.topics.filter { topic in
-            world.leader(of: topic).map { $0 != victim.place } ?? false
+            world.leader(of: topic).map { $0 != victim.index } ?? false
         }
         guard victim.damageCount == 0, let topic = random.pick(topics),
             let leader = world.leader(of: topic)
@@ -19,9 +19,9 @@ struct LostWrites {
         self.world = world
         self.victim = victim
         self.leader = leader
-        let places = world.machines.indices
-        links = places.filter { $0 != leader && $0 != victim.place }.flatMap { other in
-            places.filter { $0 != other }.flatMap { [(other, $0), ($0, other)] }
+        let machineIndexes = world.machines.indices
+        links = machineIndexes.filter { $0 != leader && $0 != victim.index }.flatMap { other in
+            machineIndexes.filter { $0 != other }.flatMap { [(other, $0), ($0, other)] }
         }
     }
 
@@ -30,7 +30,7 @@ struct LostWrites {
         world.machines[leader].isDiskHung = true
         partition(for: random.draw(50_000_000...300_000_000)) {
             guard mayDamage, let path = victim.disk.newestWAL else { return }
-            world.kill(victim.place)
+            world.kill(victim.index)
             damage { victim.disk.lose(path) }
         }
         world.after(1_500_000_000) { [leader] in $0.releaseDisk(leader) }
@@ -55,7 +55,7 @@ struct LostWrites {
         partition(for: writing + 100_000_000) {
             guard mayDamage, hasWritten, victim.epoch == epoch else { return }
             world.endProcess(leader, fault) { $0.kill(leader) }
-            if cutsPower { world.cutPower(victim.place) } else { world.kill(victim.place) }
+            if cutsPower { world.cutPower(victim.index) } else { world.kill(victim.index) }
             victim.disk.file("durable")?.sync()  // The kernel writes it back.
             damage {
                 zero(path, from: start)
@@ -65,7 +65,7 @@ struct LostWrites {
     }
 
     private var mayDamage: Bool {
-        !world.isQuiet && victim.damageCount == 0 && world.mayDamage(victim)
+        !world.areFaultsOver && victim.damageCount == 0 && world.mayDamage(victim)
     }
 
     private func partition(for nanoseconds: UInt64, then action: @escaping () -> Void) {
@@ -81,7 +81,7 @@ struct LostWrites {
         victim.damageCount += 1
         world.trace.record("damaged", node: victim.name, [("file", "wal")], world.now)
         harm()
-        world.after(10_000_000) { [victim] in $0.start(victim.place) }
+        world.after(10_000_000) { [victim] in $0.start(victim.index) }
     }
 
     private func zero(_ path: String, from offset: Int) {

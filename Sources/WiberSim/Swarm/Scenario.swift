@@ -37,7 +37,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Upgrades and downgrades, with membership changes, crashes and network faults.
     case upgrades
     /// Occasional use of topics that are deleted when idle, while their leaders are cut off.
-    case visits
+    case idleExpiry = "visits"
     /// Backups, restores and disk quotas, while NATS clients publish with conditions and rollups.
     case operations
     /// A minority of the clocks is wrong and jumps, with crashes and network faults.
@@ -100,9 +100,10 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .pause, .powerCut, .powerCut, .crashAtEffect, .transfer, .reset, .stall, .split,
                 .shutdown, .addNode, .addNode, .replaceNode, .removeNode,
             ]
-        case .visits:
+        case .idleExpiry:
             [
-                .visit, .visit, .visit, .visit, .visit, .visit, .stall, .stall, .isolate, .isolate,
+                .idleExpiry, .idleExpiry, .idleExpiry, .idleExpiry, .idleExpiry, .idleExpiry,
+                .stall, .stall, .isolate, .isolate,
                 .oneWay, .split, .partial, .kill, .pause, .powerCut, .transfer, .reset, .clockJump,
                 .hungDisk,
             ]
@@ -142,7 +143,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     var pace: UInt64? {
         switch self {
         case .swarm: nil
-        case .power, .damage, .restarts, .visits: 500_000_000
+        case .power, .damage, .restarts, .idleExpiry: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
         case .leaders, .wipes, .absences: 1_000_000_000
@@ -168,7 +169,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .visits: 4_000_000_000
+        case .idleExpiry: 4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -176,22 +177,22 @@ package enum Scenario: String, CaseIterable, Sendable {
     /// Adapts the seed's settings to this scenario.
     func adjust(_ settings: inout Settings, _ random: inout RandomSource) {
         switch self {
-        case .swarm, .power, .damage, .wipes, .visits: break
+        case .swarm, .power, .damage, .wipes, .idleExpiry: break
         case .leaders:
-            for place in settings.clock.offsets.indices {
-                settings.clock.offsets[place] = Int64(random.draw(0...10_000_000_000))
+            for machineIndex in settings.clock.offsets.indices {
+                settings.clock.offsets[machineIndex] = Int64(random.draw(0...10_000_000_000))
             }
             settings.workload.pause = 10_000_000...200_000_000
         case .clocks:
             settings.clock.drawMinorityWrong(&random)
-            settings.keysLife = random.pick([1_000_000_000, 3_000_000_000, 8_000_000_000])
+            settings.keysTimeToLive = random.pick([1_000_000_000, 3_000_000_000, 8_000_000_000])
             settings.workload.burst = min(settings.workload.burst, 4)
         case .restarts:
             settings.disk.job = 2_000_000...20_000_000
             settings.workload.pause = 5_000_000...100_000_000
         case .upgrades:
             settings.levelsVary = true
-            settings.letFetchingEnd()
+            settings.adaptSegmentsToNetwork()
             settings.spares = Int(random.draw(1...4))
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
@@ -201,18 +202,18 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
             settings.hasTags = random.chance(perMille: 400)
-            settings.letFetchingEnd()
+            settings.adaptSegmentsToNetwork()
         case .repairs:
             // Draining one of three nodes leaves two replicas, which cannot tolerate corruption.
             settings.mayDrain = settings.nodes > 3
-            settings.letFetchingEnd()
+            settings.adaptSegmentsToNetwork()
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
         case .moves:
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
             settings.hasTags = random.chance(perMille: 400)
-            settings.letFetchingEnd()
+            settings.adaptSegmentsToNetwork()
         case .removals:
             settings.keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
             // Small segments close sooner, so that compaction has work to do.
@@ -220,10 +221,10 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.limits.rewritePause = .milliseconds(random.draw(50...2_000))
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
-            let lives = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
-            settings.keysLife = random.pick(lives) ?? nil
-            settings.keysFloor = random.pick([nil, nil, 20, 100] as [UInt64?]) ?? nil
-            if let most = settings.keysMax, settings.keysFloor == nil,
+            let timesToLive = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
+            settings.keysTimeToLive = random.pick(timesToLive) ?? nil
+            settings.keysHold = random.pick([nil, nil, 20, 100] as [UInt64?]) ?? nil
+            if let most = settings.keysMax, settings.keysHold == nil,
                 random.chance(perMille: 500)
             {
                 let others = Settings.subjects - 1
@@ -231,7 +232,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             }
         case .operations:
             settings.keysMax = random.pick([1, 2, 5, nil] as [UInt64?]) ?? nil
-            settings.keysLife = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
+            settings.keysTimeToLive = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
             settings.limits.rewritePause = .milliseconds(random.draw(50...2_000))
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000

@@ -79,9 +79,9 @@ struct Settings {
     var keysMax: UInt64?
     /// The initial default TTL of `keys`, in nanoseconds of log time.
     ///
-    /// `keysFloor` is its initial retention hold.
-    var keysLife: UInt64?
-    var keysFloor: UInt64?
+    /// `keysHold` is its initial retention hold.
+    var keysTimeToLive: UInt64?
+    var keysHold: UInt64?
     /// The message quota of `keys`.
     ///
     /// It is so high that at least one subject is at its limit when the quota is reached, so
@@ -95,7 +95,7 @@ struct Settings {
     var archives = false
     var archiveTime: ClosedRange<UInt64> = 100_000...20_000_000
     /// Whether the reference implementation validates every Raft step, which slows the run down.
-    var isFollowed = false
+    var usesReference = false
     /// Whether `drain` faults take effect.
     var mayDrain = true
     /// Whether nodes have tags, and topics have placement rules that use them.
@@ -136,7 +136,9 @@ struct Settings {
         limits.catchUpStepBytes = limits.catchUpBytes > 1 ? 8 << 10 : 1 << 20
         if scenario == .clocks || random.chance(perMille: 300) {
             let most = min(3 * network.delay.upperBound, 10_000_000)
-            for place in 0..<nodes { network.outboundDelays[place] = random.draw(0...most) }
+            for machineIndex in 0..<nodes {
+                network.outboundDelays[machineIndex] = random.draw(0...most)
+            }
         }
         hasEventTimes = scenario == .clocks || random.chance(perMille: 300)
         // Derive these from the seed without a random draw, so that other random choices stay the
@@ -144,7 +146,7 @@ struct Settings {
         compresses = seed.isMultiple(of: 2)
         archives = seed % 3 == 1
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
-        isFollowed = seed.isMultiple(of: 8)
+        usesReference = seed.isMultiple(of: 8)
         // In these seeds, the scrubber starts early enough to work during the run.
         if seed % 13 == 7 {
             limits.scrubDelay = .seconds(3)
@@ -161,7 +163,7 @@ struct Settings {
     ///
     /// A new replica fetches one segment per round trip, so with small segments it would never
     /// catch up with the clients.
-    mutating func letFetchingEnd() {
+    mutating func adaptSegmentsToNetwork() {
         if network.delay.upperBound > 20_000_000 { log.segmentSize = 32 << 10 }
     }
 
@@ -205,20 +207,20 @@ struct Settings {
     // MARK: Node configuration
 
     /// The address of a machine.
-    func address(_ place: Int, _ name: String) -> NodeAddress {
+    func address(_ machineIndex: Int, _ name: String) -> NodeAddress {
         NodeAddress(
             name: name,
-            host: "m\(place + 1)",
-            port: Machine.clientPort + place,
-            rpcPort: nodes == 1 ? nil : Machine.rpcPort + place,
-            httpPort: 8_000 + place,
-            listen: "m\(place + 1)"
+            host: "m\(machineIndex + 1)",
+            port: Machine.clientPort + machineIndex,
+            rpcPort: nodes == 1 ? nil : Machine.rpcPort + machineIndex,
+            httpPort: 8_000 + machineIndex,
+            listen: "m\(machineIndex + 1)"
         )
     }
 
     /// A machine's configuration file, which lists the founding nodes and the machine itself.
     func configuration(of machine: Machine) -> NodeConfiguration {
-        let own = address(machine.place, machine.name)
+        let own = address(machine.index, machine.name)
         let others = (0..<nodes).map { address($0, "n\($0 + 1)") }.filter { $0.name != own.name }
         var configuration = NodeConfiguration(
             cluster: "sim",
@@ -226,8 +228,8 @@ struct Settings {
             nodes: (others + [own]).sorted { $0.name < $1.name },
             topics: topicConfigurations
         )
-        configuration.onlyJoins = machine.place >= nodes && sparesOnlyJoin
-        configuration.forcesBootstrap = forcesBootstrap && machine.place < nodes
+        configuration.onlyJoins = machine.index >= nodes && sparesOnlyJoin
+        configuration.forcesBootstrap = forcesBootstrap && machine.index < nodes
         configuration.tags = tags(of: machine)
         configuration.levels = machine.levels
         configuration.releaseLevels = machine.levels
@@ -243,12 +245,13 @@ struct Settings {
     /// `ssd` at each start. Otherwise each machine has its own zone.
     private func tags(of machine: Machine) -> [String] {
         guard hasTags else { return [] }
-        let place = machine.place
-        guard scenario.hasMoves else { return ["ssd", "zone:z\(place)"] }
+        let machineIndex = machine.index
+        guard scenario.hasMoves else { return ["ssd", "zone:z\(machineIndex)"] }
         // The epoch increases at each start and at each stop.
         let starts = machine.epoch / 2
-        let isOther = nodes == 5 && (place == 0 || place == 4) && !starts.isMultiple(of: 2)
-        return (isOther ? [] : ["ssd"]) + ["zone:z\(place % 3)"]
+        let isOther =
+            nodes == 5 && (machineIndex == 0 || machineIndex == 4) && !starts.isMultiple(of: 2)
+        return (isOther ? [] : ["ssd"]) + ["zone:z\(machineIndex % 3)"]
     }
 
     /// The configured topics.
@@ -280,8 +283,8 @@ struct Settings {
         var keys = TopicConfiguration(name: "keys", replicas: replicas)
         keys.retention.maxPerSubject = keysMax
         keys.allowsTimeToLive = true
-        keys.timeToLiveDefault = keysLife
-        keys.keepFrom = keysFloor
+        keys.timeToLiveDefault = keysTimeToLive
+        keys.keepFrom = keysHold
         keys.allowsRollup = scenario == .operations
         keys.quota.messages = keysQuota
         keys.compression = compresses ? .zstd : .none

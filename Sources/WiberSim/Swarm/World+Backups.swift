@@ -21,68 +21,72 @@ final class SimBackup {
     var blocks: [[UInt8]] = []
     var messages: [UInt64: BackedUp] = [:]
 
-    init(_ topic: String, copy: String?, _ ledger: Ledger) {
+    init(_ topic: String, copy: String?, _ history: ClientHistory) {
         self.topic = topic
         self.copy = copy
-        acknowledged = ledger.acknowledged(topic)
-        first = ledger.topics[topic]?.first ?? 1
-        applied = ledger.applied
+        acknowledged = history.acknowledged(topic)
+        first = history.topics[topic]?.first ?? 1
+        applied = history.applied
     }
 }
 
 /// Backups of topics under load, their restores, and disk quotas.
 extension World {
     /// The timeout of an admin request, in nanoseconds.
-    private static let answerWait: UInt64 = 15_000_000_000
+    private static let requestTimeout: UInt64 = 15_000_000_000
 
     /// Sends an admin request to a node.
     ///
     /// The callback gets `.late` if the node stops or does not answer in time.
     func ask(
-        _ place: Int,
+        _ machineIndex: Int,
         _ command: AdminCommand,
         then answered: @escaping (World, AdminOutcome) -> Void
     ) {
-        questionCount += 1
-        let token = questionCount + 7 << 32
-        let epoch = machines[place].epoch
-        questions[token] = answered
-        handle(place, .admin(token, command))
-        wait(for: token, place, epoch, until: now + Self.answerWait)
+        requestCount += 1
+        let token = requestCount + 7 << 32
+        let epoch = machines[machineIndex].epoch
+        pendingRequests[token] = answered
+        handle(machineIndex, .admin(token, command))
+        wait(for: token, machineIndex, epoch, until: now + Self.requestTimeout)
     }
 
-    private func wait(for token: UInt64, _ place: Int, _ epoch: Int, until end: UInt64) {
-        guard questions[token] != nil else { return }
-        guard machines[place].core != nil, machines[place].epoch == epoch, now < end else {
-            questions.removeValue(forKey: token)?(self, .late("no answer"))
+    private func wait(for token: UInt64, _ machineIndex: Int, _ epoch: Int, until end: UInt64) {
+        guard pendingRequests[token] != nil else { return }
+        guard machines[machineIndex].core != nil, machines[machineIndex].epoch == epoch, now < end
+        else {
+            pendingRequests.removeValue(forKey: token)?(self, .late("no answer"))
             return
         }
-        after(50_000_000) { world in world.wait(for: token, place, epoch, until: end) }
+        after(50_000_000) { world in world.wait(for: token, machineIndex, epoch, until: end) }
     }
 
     // MARK: Backups
 
-    func backUp(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func backUp(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let topic = random.pick(settings.topics) ?? "news"
         let isRestored = random.chance(perMille: 500)
-        begin(SimBackup(topic, copy: isRestored ? "copy-\(fault.number)" : nil, ledger), place)
+        begin(
+            SimBackup(topic, copy: isRestored ? "copy-\(fault.number)" : nil, history),
+            machineIndex
+        )
     }
 
-    private func begin(_ backup: SimBackup, _ place: Int) {
-        ask(place, .beginBackup(topic: backup.topic)) { world, outcome in
+    private func begin(_ backup: SimBackup, _ machineIndex: Int) {
+        ask(machineIndex, .beginBackup(topic: backup.topic)) { world, outcome in
             guard case .block(let session, let block, _) = outcome else { return }
-            backup.laterFirst = world.ledger.topics[backup.topic]?.first ?? 1
-            backup.laterApplied = world.ledger.applied
+            backup.laterFirst = world.history.topics[backup.topic]?.first ?? 1
+            backup.laterApplied = world.history.applied
             world.take(block, backup)
-            world.goOn(backup, session, place)
+            world.readNextBlock(backup, session, machineIndex)
         }
     }
 
-    private func goOn(_ backup: SimBackup, _ session: UInt64, _ place: Int) {
-        ask(place, .readBackup(session)) { world, outcome in
+    private func readNextBlock(_ backup: SimBackup, _ session: UInt64, _ machineIndex: Int) {
+        ask(machineIndex, .readBackup(session)) { world, outcome in
             guard case .block(_, let block, let isLast) = outcome else { return }
             world.take(block, backup)
-            isLast ? world.finish(backup) : world.goOn(backup, session, place)
+            isLast ? world.finish(backup) : world.readNextBlock(backup, session, machineIndex)
         }
     }
 
@@ -109,13 +113,13 @@ extension World {
         statistics.backups += 1
         let problem = problem(with: backup)
         checker.require(problem == nil, "backup", "\(backup.topic): \(problem ?? "")")
-        guard let name = backup.copy, !isQuiet, checker.violation == nil,
+        guard let name = backup.copy, !areFaultsOver, checker.violation == nil,
             var topic = backup.contents?.restored(as: name)
         else { return }
         topic.subjects = []
-        restoresUnderWay += 1
-        ledger.restores[name] = backup.messages
-        ledger.unfinishedRestores.insert(name)
+        restoresInProgress += 1
+        history.restores[name] = backup.messages
+        history.unfinishedRestores.insert(name)
         var commands: [AdminCommand] = [.createTopic(topic)]
         commands += backup.blocks.dropFirst().map { .importBlock(topic: name, $0) }
         commands.append(.finishRestore(topic: name))
@@ -132,9 +136,9 @@ extension World {
             return
                 "the backup ends before \(next), but \(backup.acknowledged) had been acknowledged"
         }
-        let topic = ledger.topic(backup.topic)
+        let topic = history.topic(backup.topic)
         for sequence in 1..<next {
-            let removal = topic.gone[sequence]
+            let removal = topic.deleted[sequence]
             if let message = backup.messages[sequence] {
                 guard message.text == topic.texts[sequence] else {
                     return "the backup has a different message \(sequence)"
@@ -156,8 +160,8 @@ extension World {
     /// Each is retried on random nodes until it succeeds.
     private func restore(_ commands: [AdminCommand], as name: String) {
         guard let command = commands.first else { return restored(name) }
-        if commands.count == 1 { ledger.unfinishedRestores.remove(name) }
-        ask(random.place(settings.nodes), command) { world, outcome in
+        if commands.count == 1 { history.unfinishedRestores.remove(name) }
+        ask(random.index(below: settings.nodes), command) { world, outcome in
             switch outcome {
             case .done: return world.restore(Array(commands.dropFirst()), as: name)
             case .refused(let text):
@@ -173,24 +177,24 @@ extension World {
     }
 
     private func restored(_ name: String) {
-        restoresUnderWay -= 1
+        restoresInProgress -= 1
         statistics.restores += 1
-        let missing = ledger.missing(in: name)
+        let missing = history.missing(in: name)
         checker.require(missing == nil, "restore", "\(name) lacks \(missing ?? 0)")
     }
 
     // MARK: Quotas
 
     /// Restarts a node with a tight disk quota, and lifts the quota later.
-    func limitDisk(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
-        machines[place].diskQuota = random.draw(100_000...600_000)
-        endProcess(place, fault) { $0.kill(place) }
-        after(fault.length * 4) { world in world.liftQuota(place) }
+    func limitDisk(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
+        machines[machineIndex].diskQuota = random.draw(100_000...600_000)
+        endProcess(machineIndex, fault) { $0.kill(machineIndex) }
+        after(fault.length * 4) { world in world.liftQuota(machineIndex) }
     }
 
-    func liftQuota(_ place: Int) {
-        guard machines[place].diskQuota != nil else { return }
-        machines[place].diskQuota = nil
-        kill(place)
+    func liftQuota(_ machineIndex: Int) {
+        guard machines[machineIndex].diskQuota != nil else { return }
+        machines[machineIndex].diskQuota = nil
+        kill(machineIndex)
     }
 }

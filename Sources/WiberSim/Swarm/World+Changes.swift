@@ -4,12 +4,12 @@ import WiberNode
 /// Admin commands that operators send at random times.
 extension World {
     /// Moves a topic to a random set of nodes, and sometimes to a second set right away.
-    func move(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func move(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let topic = random.pick(settings.topics) ?? "news"
         for number in 0..<(random.chance(perMille: 200) ? 2 : 1) {
             let nodes = someNodes(&random)
             let token = UInt64(fault.number * 4 + number) + 1 << 32
-            handle(place, .admin(token, .moveTopic(name: topic, nodes: nodes)))
+            handle(machineIndex, .admin(token, .moveTopic(name: topic, nodes: nodes)))
         }
     }
 
@@ -26,43 +26,43 @@ extension World {
     /// Creates or deletes a topic that no client uses.
     ///
     /// A few names are reused.
-    func scratch(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func scratch(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let name = "scratch-\(random.draw(0...2))"
         let token = UInt64(fault.number) + 2 << 32
         guard random.chance(perMille: 500) else {
-            return handle(place, .admin(token, .deleteTopic(name: name)))
+            return handle(machineIndex, .admin(token, .deleteTopic(name: name)))
         }
         let topic = TopicConfiguration(name: name, replicas: min(3, machines.count))
-        handle(place, .admin(token, .createTopic(topic)))
+        handle(machineIndex, .admin(token, .createTopic(topic)))
     }
 
     /// Drains a node for the duration of the fault.
-    func drain(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func drain(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         guard settings.mayDrain else { return }
-        let node = machines[random.place(machines.count)].name
+        let node = machines[random.index(below: machines.count)].name
         let token = UInt64(fault.number) + 3 << 32
-        handle(place, .admin(token, .drain(node: node, true)))
+        handle(machineIndex, .admin(token, .drain(node: node, true)))
         after(fault.length) { world in
-            world.handle(place, .admin(token + 1 << 31, .drain(node: node, false)))
+            world.handle(machineIndex, .admin(token + 1 << 31, .drain(node: node, false)))
         }
     }
 
     /// Deletes one message from the middle of `keys`, purges subjects, or changes the topic's
     /// retention.
-    func remove(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
-        guard let keys = ledger.topics["keys"], keys.last > 0 else { return }
+    func remove(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
+        guard let keys = history.topics["keys"], keys.last > 0 else { return }
         let token = UInt64(fault.number) + 5 << 32
         if random.chance(perMille: 300) {
-            return handle(place, .admin(token, .updateTopic(name: "keys", changes(&random))))
+            return handle(machineIndex, .admin(token, .updateTopic(name: "keys", changes(&random))))
         }
         if random.chance(perMille: 600) {
             let sequence = keys.last - random.draw(0...min(keys.last - 1, 30))
-            ledger.topics["keys"]?.asked.insert(sequence)
+            history.topics["keys"]?.deletionRequests.insert(sequence)
             let one = Sequence(sequence)
-            promises[token] = .gone("keys", [sequence..<sequence + 1])
+            promises[token] = .deleted("keys", [sequence..<sequence + 1])
             let isErasing = random.chance(perMille: 500)
             return handle(
-                place,
+                machineIndex,
                 .admin(token, isErasing ? .erase(topic: "keys", one) : .remove(topic: "keys", one))
             )
         }
@@ -72,12 +72,12 @@ extension World {
         var asked: [Range<UInt64>] = []
         for (sequence, message) in keys.live
         where number == Settings.subjects || message.subject == subject {
-            ledger.topics["keys"]?.asked.insert(sequence)
+            history.topics["keys"]?.deletionRequests.insert(sequence)
             asked.append(sequence..<sequence + 1)
         }
-        if kept == 0, settings.keysFloor == nil { promises[token] = .gone("keys", asked) }
+        if kept == 0, settings.keysHold == nil { promises[token] = .deleted("keys", asked) }
         handle(
-            place,
+            machineIndex,
             .admin(
                 token,
                 .purgeSubject(
@@ -93,19 +93,19 @@ extension World {
     /// Chooses a new default TTL or a higher retention hold.
     private func changes(_ random: inout RandomSource) -> TopicChanges {
         var changes = TopicChanges()
-        if settings.keysFloor != nil, random.chance(perMille: 500) {
-            let floor = (ledger.topics["keys"]?.last ?? 0) + random.draw(0...40)
-            ledger.raiseFloor("keys", to: floor)
-            changes.keepFrom = .some(ledger.topics["keys"]?.floor)
+        if settings.keysHold != nil, random.chance(perMille: 500) {
+            let hold = (history.topics["keys"]?.last ?? 0) + random.draw(0...40)
+            history.raiseHold("keys", to: hold)
+            changes.keepFrom = .some(history.topics["keys"]?.hold)
         } else {
-            let lives = [nil, 1_000_000_000, 2_000_000_000, 6_000_000_000] as [UInt64?]
-            changes.timeToLiveDefault = .some(random.pick(lives) ?? nil)
+            let timesToLive = [nil, 1_000_000_000, 2_000_000_000, 6_000_000_000] as [UInt64?]
+            changes.timeToLiveDefault = .some(random.pick(timesToLive) ?? nil)
         }
         return changes
     }
 
     /// Purges some or all messages of the topic `short`.
-    func purge(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func purge(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         guard let view = leader(of: "short").flatMap({ machines[$0].core?.view(of: "short") })
         else {
             return
@@ -114,7 +114,7 @@ extension World {
         let before = Sequence(next - random.draw(0...min(next - 1, 20)))
         purged = max(purged, before)
         let token = UInt64(fault.number) + 4 << 32
-        promises[token] = .gone("short", [1..<before.rawValue])
-        handle(place, .admin(token, .purge(topic: "short", before: before)))
+        promises[token] = .deleted("short", [1..<before.rawValue])
+        handle(machineIndex, .admin(token, .purge(topic: "short", before: before)))
     }
 }

@@ -29,10 +29,10 @@ extension World {
         if fault.kind == .wipe, !mayWipe(machine) { return }
         machine.isDamaged = true
         if random.chance(perMille: 700) {
-            endProcess(machine.place, fault) { $0.kill(machine.place) }
+            endProcess(machine.index, fault) { $0.kill(machine.index) }
         }
         let disk = machine.disk
-        guard let (path, offset) = damagedPlace(disk, &random), let file = disk.file(path) else {
+        guard let (path, offset) = damageTarget(disk, &random), let file = disk.file(path) else {
             return
         }
         if isOpenEnd(fault, machine, file, path, offset) { return }
@@ -53,7 +53,7 @@ extension World {
             let count = min(SimFile.sector, file.bytes.count - sector)
             file.corrupt(at: sector, [UInt8](repeating: 0, count: count))
         case .misdirected:
-            let from = random.place(file.bytes.count) / SimFile.sector * SimFile.sector
+            let from = random.index(below: file.bytes.count) / SimFile.sector * SimFile.sector
             file.corrupt(at: sector, file.read(at: from, count: SimFile.sector))
         case .lostEnd: file.loseEnd(from: offset)
         case .lostFile:
@@ -66,7 +66,8 @@ extension World {
             .remove,
             .cutAtInstall, .lostPromise, .lostTail, .lostFounder, .rotEverywhere, .rotAlone,
             .addNode,
-            .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .visit, .backup, .quota:
+            .removeNode, .replaceNode, .loseNode, .upgrade, .downgrade, .idleExpiry, .backup,
+            .quota:
             break
         }
     }
@@ -75,7 +76,7 @@ extension World {
     ///
     /// It often picks the last WAL write, where damage resembles a torn write. Elsewhere it prefers
     /// bytes that are not zero.
-    private func damagedPlace(
+    private func damageTarget(
         _ disk: SimDisk,
         _ random: inout RandomSource
     ) -> (path: String, offset: Int)? {
@@ -87,14 +88,14 @@ extension World {
         if kind == "wal/", random.chance(perMille: 500), let path = disk.newestWAL,
             let written = disk.file(path)?.lastWritten, !written.isEmpty
         {
-            return (path, written.lowerBound + random.place(written.count))
+            return (path, written.lowerBound + random.index(below: written.count))
         }
         let paths = disk.paths.filter { $0.contains(kind) }
         guard let path = random.pick(paths), let bytes = disk.file(path)?.bytes, !bytes.isEmpty
         else { return nil }
         var offset = 0
         for _ in 0..<8 {
-            offset = random.place(bytes.count)
+            offset = random.index(below: bytes.count)
             if bytes[offset] != 0 { break }
         }
         return (path, offset)

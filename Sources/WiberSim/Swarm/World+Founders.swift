@@ -19,7 +19,7 @@ extension World {
     }
 
     func wipe(_ machine: Machine) {
-        kill(machine.place)
+        kill(machine.index)
         machine.disk.wipe()
         machine.isWiped = true
     }
@@ -38,11 +38,11 @@ extension World {
         guard let late else {
             guard now < end else { return }
             return after(200_000) { world in
-                if !world.isQuiet { world.loseFounder(until: end) }
+                if !world.areFaultsOver { world.loseFounder(until: end) }
             }
         }
-        let others = machines.map(\.place).filter { $0 != late.place }
-        let pairs = others.flatMap { [($0, late.place), (late.place, $0)] }
+        let others = machines.map(\.index).filter { $0 != late.index }
+        let pairs = others.flatMap { [($0, late.index), (late.index, $0)] }
         for (from, to) in pairs { block(from: from, to: to) }
         after(random.draw(100_000_000...400_000_000)) { world in
             world.meet(late, until: world.now + 2_000_000_000)
@@ -56,7 +56,7 @@ extension World {
         func known(_ machine: Machine) -> LogIndex { machine.durable[.meta]?.through ?? .zero }
         let ahead = machines.filter { known($0) > known(late) }
         let behind = machines.filter { known($0) <= known(late) }
-        guard !isQuiet, now < end else { return }
+        guard !areFaultsOver, now < end else { return }
         guard let founder = random.pick(ahead.filter { mayDamage($0) && mayWipe($0) }) else {
             return after(20_000_000) { world in world.meet(late, until: end) }
         }
@@ -64,11 +64,11 @@ extension World {
         let together = behind + [founder]
         let others = ahead.filter { $0 !== founder }
         let pairs = others.flatMap { other in
-            together.flatMap { [(other.place, $0.place), ($0.place, other.place)] }
+            together.flatMap { [(other.index, $0.index), ($0.index, other.index)] }
         }
         for (from, to) in pairs { block(from: from, to: to) }
         for one in together where one !== late {
-            for (from, to) in [(one.place, late.place), (late.place, one.place)] {
+            for (from, to) in [(one.index, late.index), (late.index, one.index)] {
                 unblock(from: from, to: to)
                 after(2_500_000_000) { $0.block(from: from, to: to) }
             }
@@ -76,7 +76,7 @@ extension World {
         founder.isDamaged = true
         founder.damageCount += 1
         wipe(founder)
-        after(10_000_000) { world in world.start(founder.place) }
+        after(10_000_000) { world in world.start(founder.index) }
         after(2_500_000_000) { world in
             for (from, to) in pairs { world.unblock(from: from, to: to) }
         }

@@ -20,15 +20,15 @@ extension World {
         guard let end = ends.min() else { return }
         var left = Array(end.rawValue - min(end.rawValue, 12)..<end.rawValue + 1)
         left.shuffle(using: &random)
-        var places: [(machine: Machine, spots: [Spot])] = []
+        var victims: [(machine: Machine, locations: [EntryLocation])] = []
         for machine in replicas {
-            let found = left.firstIndex { !spots(id, LogIndex($0), machine).isEmpty }
+            let found = left.firstIndex { !locations(id, LogIndex($0), machine).isEmpty }
             guard let found else { return }
-            places.append((machine, spots(id, LogIndex(left.remove(at: found)), machine)))
+            victims.append((machine, locations(id, LogIndex(left.remove(at: found)), machine)))
         }
-        for (machine, spots) in places {
-            kill(machine.place)
-            flip(spots, machine, &random)
+        for (machine, locations) in victims {
+            kill(machine.index)
+            flip(locations, machine, &random)
         }
     }
 
@@ -37,10 +37,12 @@ extension World {
     /// The node then rejoins a cluster that has different entries at those indexes.
     func rotAlone(_ fault: Fault, _ random: inout RandomSource) {
         let topic = random.pick(["news", "ids", "same"]) ?? "news"
-        guard let place = leader(of: topic), let id = checker.id(named: topic),
-            mayDamage(machines[place]), machines.count > 1
+        guard let machineIndex = leader(of: topic), let id = checker.id(named: topic),
+            mayDamage(machines[machineIndex]), machines.count > 1
         else { return }
-        let links = machines.indices.filter { $0 != place }.flatMap { [($0, place), (place, $0)] }
+        let links = machines.indices.filter { $0 != machineIndex }.flatMap {
+            [($0, machineIndex), (machineIndex, $0)]
+        }
         for (from, to) in links { block(from: from, to: to) }
         after(fault.length + 1_500_000_000) { world in
             for (from, to) in links { world.unblock(from: from, to: to) }
@@ -48,53 +50,58 @@ extension World {
         let client = SimClient(name: "lone\(fault.number)", seed: random.next())
         client.isIdle = true
         clients.append(client)
-        client.connect(self, to: place)
+        client.connect(self, to: machineIndex)
         for step in 1...6 as ClosedRange<UInt64> {
             after(step * 40_000_000) { world in
-                guard !world.isQuiet, client.link != nil else { return }
+                guard !world.areFaultsOver, client.link != nil else { return }
                 client.publish(client.newPublish(topic, world), world)
             }
         }
         var details = random
         after(random.draw(280_000_000...350_000_000)) { world in
-            let machine = world.machines[place]
-            guard !world.isQuiet, let view = machine.core?.view(of: topic),
+            let machine = world.machines[machineIndex]
+            guard !world.areFaultsOver, let view = machine.core?.view(of: topic),
                 machine.damageCount == 0, world.mayDamage(machine)
             else { return }
             let last = min(view.last.index, machine.sealed[id]?.through ?? .zero)
             guard view.commit.next < last else { return }
             let hole = LogIndex(details.draw(view.commit.rawValue + 1...last.rawValue - 1))
-            let spots = world.spots(id, hole, machine)
-            guard !spots.isEmpty else { return }
-            world.kill(place)
-            world.flip(spots, machine, &details)
-            world.after(10_000_000) { world in world.start(place) }
+            let locations = world.locations(id, hole, machine)
+            guard !locations.isEmpty else { return }
+            world.kill(machineIndex)
+            world.flip(locations, machine, &details)
+            world.after(10_000_000) { world in world.start(machineIndex) }
         }
     }
 
     /// The location of one copy of an entry.
-    private struct Spot {
+    private struct EntryLocation {
         var path: String
         var range: Range<Int>
     }
 
     /// The locations of an entry in a machine's WAL.
-    private func spots(_ id: GroupID, _ index: LogIndex, _ machine: Machine) -> [Spot] {
+    private func locations(_ id: GroupID, _ index: LogIndex, _ machine: Machine) -> [EntryLocation]
+    {
         guard let chunk = machine.core?.chunk(id, at: index) else { return [] }
         return machine.disk.paths.filter { $0.hasPrefix("wal/") }.flatMap { path in
-            PatternSearch.places(of: chunk.bytes, in: machine.disk.file(path)?.bytes ?? []).map {
-                Spot(path: path, range: $0)
+            PatternSearch.ranges(of: chunk.bytes, in: machine.disk.file(path)?.bytes ?? []).map {
+                EntryLocation(path: path, range: $0)
             }
         }
     }
 
-    private func flip(_ spots: [Spot], _ machine: Machine, _ random: inout RandomSource) {
+    private func flip(
+        _ locations: [EntryLocation],
+        _ machine: Machine,
+        _ random: inout RandomSource
+    ) {
         machine.isDamaged = true
         machine.damageCount += 1
-        for spot in spots {
-            guard let file = machine.disk.file(spot.path) else { continue }
-            trace.record("damaged", node: machine.name, [("file", spot.path)], now)
-            let offset = spot.range.lowerBound + random.place(spot.range.count)
+        for location in locations {
+            guard let file = machine.disk.file(location.path) else { continue }
+            trace.record("damaged", node: machine.name, [("file", location.path)], now)
+            let offset = location.range.lowerBound + random.index(below: location.range.count)
             file.corrupt(at: offset, [file.bytes[offset] ^ 1 << UInt8(random.draw(0...7))])
         }
     }

@@ -17,19 +17,19 @@ extension World {
         if machine.isLeftBehind {
             machine.isLeftBehind = false
             machine.refusal = nil
-            return start(machine.place)
+            return start(machine.index)
         }
-        kill(machine.place)
+        kill(machine.index)
     }
 
     /// Schedules the upgrade of a node that has stopped because its release is too old, as an
     /// operator would.
     func upgradeLater(_ machine: Machine) {
         machine.isLeftBehind = true
-        let place = machine.place
+        let machineIndex = machine.index
         after(random.draw(500_000_000...5_000_000_000)) { world in
-            guard world.machines[place].isLeftBehind else { return }
-            world.changeRelease(world.machines[place], to: .testing)
+            guard world.machines[machineIndex].isLeftBehind else { return }
+            world.changeRelease(world.machines[machineIndex], to: .testing)
         }
     }
 

@@ -13,7 +13,7 @@ extension World {
     /// The machines that belong to the cluster, according to the newest meta log.
     var members: [Machine] {
         guard settings.spares > 0 else { return machines }
-        let there = machines.filter { !$0.isUnborn && !$0.isGone }
+        let there = machines.filter { !$0.isUnusedSpare && !$0.isGone }
         guard let core = newestCore else { return there.filter { $0.id != .zero } }
         return there.filter { core.hasNode($0.id) }
     }
@@ -47,8 +47,8 @@ extension World {
     ///
     /// An operator would have to update its configuration file.
     func isStranded(_ machine: Machine) -> Bool {
-        settings.spares > 0 && machine.place < settings.nodes && machine.core?.isFormed == false
-            && !members.contains { $0 !== machine && $0.place < settings.nodes }
+        settings.spares > 0 && machine.index < settings.nodes && machine.core?.isFormed == false
+            && !members.contains { $0 !== machine && $0.index < settings.nodes }
     }
 
     /// Whether enough nodes remain for three replicas of each topic.
@@ -76,36 +76,36 @@ extension World {
     /// Requests a membership change.
     ///
     /// A joining machine is started at about the same time.
-    func changeNodes(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func changeNodes(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let token = UInt64(fault.number) + 6 << 32
-        let others = members.filter { $0.place != place }
+        let others = members.filter { $0.index != machineIndex }
         guard let victim = random.pick(others) else { return }
         if fault.kind == .removeNode {
             // A topic with only two replicas cannot tolerate corruption of one.
             if settings.scenario == .turnover, members.count(where: isStaying) < 4 { return }
             promises[token] = .leaves(victim.id)
-            return handle(place, .admin(token, .removeNode(victim.name)))
+            return handle(machineIndex, .admin(token, .removeNode(victim.name)))
         }
         // A machine that has failed to join tries again before the next spare is used.
         guard let next = machines.first(where: { $0.id == .zero && !$0.isGone }) else { return }
         defer { next.isAnnounced = true }
         if fault.kind == .addNode {
-            let address = settings.address(next.place, next.name)
-            handle(place, .admin(token, .addNode(address)))
+            let address = settings.address(next.index, next.name)
+            handle(machineIndex, .admin(token, .addNode(address)))
             return startLater(next, &random)
         }
         if fault.kind == .loseNode {
             guard mayLose(victim) else { return }
             trace.record("lost", node: victim.name, [], now)
             victim.isGone = true
-            kill(victim.place)
+            kill(victim.index)
         }
         if !next.isAnnounced, random.chance(perMille: 500), !isNamed(victim.name, except: victim) {
             next.name = victim.name
         }
-        let address = settings.address(next.place, next.name)
+        let address = settings.address(next.index, next.name)
         promises[token] = .leaves(victim.id)
-        handle(place, .admin(token, .replaceNode(victim.name, by: address)))
+        handle(machineIndex, .admin(token, .replaceNode(victim.name, by: address)))
         startLater(next, &random)
     }
 
@@ -114,10 +114,10 @@ extension World {
     }
 
     private func startLater(_ machine: Machine, _ random: inout RandomSource) {
-        let place = machine.place
+        let machineIndex = machine.index
         after(random.draw(0...1_000_000_000)) { world in
-            world.machines[place].isUnborn = false
-            world.start(place)
+            world.machines[machineIndex].isUnusedSpare = false
+            world.start(machineIndex)
         }
     }
 

@@ -13,7 +13,7 @@ struct ClockPlan {
     /// Each machine's monotonic clock at true time zero, in nanoseconds.
     private var uptimes: [UInt64]
     /// The only machines whose clocks may step, or `nil` if all may.
-    private(set) var liars: [Int]?
+    private(set) var faultyClocks: [Int]?
 
     init(nodes: Int) {
         drifts = Array(repeating: 0, count: nodes)
@@ -26,9 +26,13 @@ struct ClockPlan {
     /// It has a margin, because a node with a slow clock also measures the drift's duration short.
     var driftMax: UInt64 { max(500, (drifts.map(\.magnitude).max() ?? 0) * 21 / 20) }
 
-    func clock(of place: Int) -> MachineClock {
-        guard place < drifts.count else { return MachineClock() }
-        return MachineClock(drift: drifts[place], offset: offsets[place], uptime: uptimes[place])
+    func clock(of machineIndex: Int) -> MachineClock {
+        guard machineIndex < drifts.count else { return MachineClock() }
+        return MachineClock(
+            drift: drifts[machineIndex],
+            offset: offsets[machineIndex],
+            uptime: uptimes[machineIndex]
+        )
     }
 
     /// Draws clocks of which any number may be wrong.
@@ -46,20 +50,23 @@ struct ClockPlan {
 
     /// Draws clocks of which a majority stays within its claimed error.
     mutating func drawMinorityWrong(_ random: inout RandomSource) {
-        let liars = Array(drifts.indices.shuffled(using: &random).prefix((drifts.count - 1) / 2))
-        for place in drifts.indices {
-            let isLiar = liars.contains(place)
-            drifts[place] = random.draw(within: isLiar ? 450 : 50)
-            offsets[place] = isLiar ? Self.lie(&random) : random.draw(within: 3_000_000)
-            uptimes[place] = random.draw(0...100 * Self.day)
+        let faultyClocks = Array(
+            drifts.indices.shuffled(using: &random).prefix((drifts.count - 1) / 2)
+        )
+        for machineIndex in drifts.indices {
+            let isFaulty = faultyClocks.contains(machineIndex)
+            drifts[machineIndex] = random.draw(within: isFaulty ? 450 : 50)
+            offsets[machineIndex] =
+                isFaulty ? Self.wrongOffset(&random) : random.draw(within: 3_000_000)
+            uptimes[machineIndex] = random.draw(0...100 * Self.day)
         }
-        self.liars = liars
+        self.faultyClocks = faultyClocks
     }
 
     /// Draws an offset for a faulty clock.
     ///
     /// The offset is sometimes zero.
-    static func lie(_ random: inout RandomSource) -> Int64 {
+    static func wrongOffset(_ random: inout RandomSource) -> Int64 {
         let sizes = [0, 0, 300_000_000, 3_000_000_000, 20_000_000_000, 60 * day, 365 * day]
         let size = Int64(random.pick(sizes) ?? 0)
         return random.chance(perMille: 500) ? size : -size
@@ -70,23 +77,23 @@ extension World {
     /// Steps a machine's system clock.
     ///
     /// If only some clocks may be wrong, it steps one of those instead.
-    func stepClock(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
-        if let liar = settings.clock.liars.flatMap({ random.pick($0) }) {
-            machines[liar].clock.step(to: ClockPlan.lie(&random), at: now)
-            if random.chance(perMille: 150) { restartAll(beginningWith: liar, fault) }
+    func stepClock(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
+        if let faulty = settings.clock.faultyClocks.flatMap({ random.pick($0) }) {
+            machines[faulty].clock.step(to: ClockPlan.wrongOffset(&random), at: now)
+            if random.chance(perMille: 150) { restartAll(beginningWith: faulty, fault) }
             return
         }
         let bound = random.pick([20_000_000, 2_000_000_000, 3_600_000_000_000] as [UInt64]) ?? 0
-        let offset = machines[place].clock.offset + random.draw(within: bound)
-        machines[place].clock.step(to: offset, at: now)
+        let offset = machines[machineIndex].clock.offset + random.draw(within: bound)
+        machines[machineIndex].clock.step(to: offset, at: now)
     }
 
     /// Restarts the cluster so that one node runs alone for a while, with only its own clock.
     private func restartAll(beginningWith first: Int, _ fault: Fault) {
-        for place in machines.indices {
+        for machineIndex in machines.indices {
             var outage = fault
-            outage.length = place == first ? 10_000_000 : 1_000_000_000 + fault.length / 2
-            endProcess(place, outage) { $0.kill(place) }
+            outage.length = machineIndex == first ? 10_000_000 : 1_000_000_000 + fault.length / 2
+            endProcess(machineIndex, outage) { $0.kill(machineIndex) }
         }
     }
 

@@ -17,10 +17,10 @@ extension RandomSource {
     }
 
     /// Returns a random index in `0..<count`, or 0 if `count` is 0.
-    package mutating func place(_ count: Int) -> Int { Int(next() % UInt64(max(1, count))) }
+    package mutating func index(below count: Int) -> Int { Int(next() % UInt64(max(1, count))) }
 
     /// Returns a random element, or `nil` if there is none.
     package mutating func pick<Element>(_ elements: [Element]) -> Element? {
-        elements.isEmpty ? nil : elements[place(elements.count)]
+        elements.isEmpty ? nil : elements[index(below: elements.count)]
     }
 }

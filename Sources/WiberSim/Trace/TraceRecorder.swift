@@ -26,8 +26,14 @@ package struct TraceRecorder {
     var isVerbose: Bool { sink != nil }
 
     /// Adds an event to the hash.
-    mutating func note(_ code: Code, _ place: Int, _ one: UInt64, _ two: UInt64, _ now: UInt64) {
-        mix(code.rawValue << 8 | UInt64(place))
+    mutating func note(
+        _ code: Code,
+        _ machineIndex: Int,
+        _ one: UInt64,
+        _ two: UInt64,
+        _ now: UInt64
+    ) {
+        mix(code.rawValue << 8 | UInt64(machineIndex))
         mix(one)
         mix(two)
         mix(now)

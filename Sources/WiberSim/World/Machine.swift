@@ -20,12 +20,12 @@ final class Machine {
         var applied = LogIndex.zero
     }
 
-    let place: Int
+    let index: Int
     var name: String
     /// The node ID, or zero if the machine has not joined.
     var id: NodeID
     /// Whether this is a spare machine that has not been started yet.
-    var isUnborn = false
+    var isUnusedSpare = false
     /// Whether an add or replace command has named this machine.
     var isAnnounced = false
     /// Whether the machine is permanently lost or has left the cluster.
@@ -45,7 +45,7 @@ final class Machine {
     /// The true time of the last bytes received from each other machine.
     var heard: [Int: UInt64] = [:]
     /// The true time since which the process has run without a pause.
-    var awakeSince: UInt64 = 0
+    var runningSince: UInt64 = 0
     /// Whether the power is off, so that dials time out instead of being refused.
     var isSilent = false
     /// Whether the process is paused.
@@ -121,12 +121,12 @@ final class Machine {
     var logJobEnded: UInt64 = 0
     private var nextConnection: UInt64 = 2
 
-    init(place: Int, seed: UInt64) {
-        self.place = place
-        name = "n\(place + 1)"
-        id = NodeID(UInt64(place + 1))
+    init(index: Int, seed: UInt64) {
+        self.index = index
+        name = "n\(index + 1)"
+        id = NodeID(UInt64(index + 1))
         disk = SimDisk(seed: seed)
-        bootID = UniqueID(high: 7, low: UInt64(place + 1))
+        bootID = UniqueID(high: 7, low: UInt64(index + 1))
     }
 
     var isUp: Bool { core != nil }
@@ -143,8 +143,8 @@ final class Machine {
     /// "Torn writes").
     ///
     /// Call it before the process stops.
-    func noteRest(_ now: UInt64) {
-        let since = max(logJobEnded, awakeSince)
+    func noteIdleLog(_ now: UInt64) {
+        let since = max(logJobEnded, runningSince)
         guard core != nil, !isPaused, logJob == nil, now - since > Self.sealedAfter else { return }
         sealed = durable
     }

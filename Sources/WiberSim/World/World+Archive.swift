@@ -55,19 +55,19 @@ extension World {
     /// Runs an archive job.
     ///
     /// The job completes even if the node crashes, but only the same process gets the result.
-    func runArchive(_ place: Int, _ token: UInt64, _ job: ArchiveJob) {
-        let machine = machines[place]
+    func runArchive(_ machineIndex: Int, _ token: UInt64, _ job: ArchiveJob) {
+        let machine = machines[machineIndex]
         let epoch = machine.epoch
         after(archiveRandom.draw(settings.archiveTime)) { world in
-            world.perform(job, place, token, epoch)
+            world.perform(job, machineIndex, token, epoch)
         }
     }
 
-    private func perform(_ job: ArchiveJob, _ place: Int, _ token: UInt64, _ epoch: Int) {
+    private func perform(_ job: ArchiveJob, _ machineIndex: Int, _ token: UInt64, _ epoch: Int) {
         guard archive.hungUntil <= now else {
-            return at(archive.hungUntil) { world in world.perform(job, place, token, epoch) }
+            return at(archive.hungUntil) { world in world.perform(job, machineIndex, token, epoch) }
         }
-        if !isQuiet, archiveRandom.chance(perMille: 30) {
+        if !areFaultsOver, archiveRandom.chance(perMille: 30) {
             let length = archiveRandom.draw(100_000_000...15_000_000_000)
             if archiveRandom.chance(perMille: 500) {
                 archive.hungUntil = now + length
@@ -75,16 +75,16 @@ extension World {
                 archive.failsUntil = now + length
             }
         }
-        archive.isFailing = archive.failsUntil > now && !isQuiet
+        archive.isFailing = archive.failsUntil > now && !areFaultsOver
         var result = Result { () throws(ArchiveError) in try job.run(on: archive) }
         // A write may succeed although its reply is lost.
-        if job.isWriting, !isQuiet, archiveRandom.chance(perMille: 50) {
+        if job.isWriting, !areFaultsOver, archiveRandom.chance(perMille: 50) {
             result = .failure(.failed(what: "answer", reason: "a simulated fault"))
         }
-        trace.note(.read, place, token, 2, now)
-        guard machines[place].epoch == epoch else { return }
-        onMachine(place, after: 10_000) { world, _ in
-            world.handle(place, .archiveCompleted(token: token, result))
+        trace.note(.read, machineIndex, token, 2, now)
+        guard machines[machineIndex].epoch == epoch else { return }
+        onMachine(machineIndex, after: 10_000) { world, _ in
+            world.handle(machineIndex, .archiveCompleted(token: token, result))
         }
     }
 }

@@ -6,13 +6,13 @@ import WiberTopic
 /// Starting, stopping, crashing and pausing processes.
 extension World {
     /// Starts a machine's process, unless it is running or must stay down.
-    func start(_ place: Int) {
-        let machine = machines[place]
+    func start(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
         guard machine.core == nil, machine.downFaults == 0, machine.refusal == nil,
-            !machine.isUnborn, !machine.isGone
+            !machine.isUnusedSpare, !machine.isGone
         else { return }
         machine.epoch += 1
-        machine.awakeSince = now
+        machine.runningSince = now
         machine.isSilent = false
         machine.hasLostFile = false
         let disk = machine.disk
@@ -39,44 +39,44 @@ extension World {
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
                 seed: random.next(),
-                time: time(place)
+                time: time(machineIndex)
             )
         } catch {
-            return refused(place, error)
+            return refused(machineIndex, error)
         }
         if let core = machine.core { checker.startedAtLevel(core, on: machine, self) }
-        follow(place)
-        trace.note(.start, place, UInt64(machine.epoch), 0, now)
+        attachReference(machineIndex)
+        trace.note(.start, machineIndex, UInt64(machine.epoch), 0, now)
         trace.record("started", node: machine.name, [], now)
-        resetLinks(of: place)
-        scheduleTurn(place)
+        resetLinks(of: machineIndex)
+        scheduleTurn(machineIndex)
     }
 
     /// Validates each Raft step of the process against figure 2 of the paper, if the seed enables
     /// that.
-    private func follow(_ place: Int) {
-        guard settings.isFollowed else { return }
-        references.started(place)
-        machines[place].core?.raftWatcher = { [unowned self] step in
-            let refusal = references.observe(place, step)
+    private func attachReference(_ machineIndex: Int) {
+        guard settings.usesReference else { return }
+        references.started(machineIndex)
+        machines[machineIndex].core?.raftWatcher = { [unowned self] step in
+            let refusal = references.observe(machineIndex, step)
             checker.require(
                 refusal == nil,
                 "figure 2",
-                "\(machines[place].name), group \(step.group): \(refusal?.description ?? "")"
+                "\(machines[machineIndex].name), group \(step.group): \(refusal?.description ?? "")"
             )
         }
     }
 
-    private func refused(_ place: Int, _ error: LogError) {
-        let machine = machines[place]
+    private func refused(_ machineIndex: Int, _ error: LogError) {
+        let machine = machines[machineIndex]
         var isTransient = machine.disk.unreadable != nil
         if case .disk = error { isTransient = true }
         if isTransient {  // The supervisor retries after a temporary disk error.
             machine.disk.processEnded()
-            return after(500_000_000) { world in world.start(place) }
+            return after(500_000_000) { world in world.start(machineIndex) }
         }
         machine.refusal = "\(error)"
-        resetLinks(of: place)
+        resetLinks(of: machineIndex)
         trace.record("refused to start", node: machine.name, [("why", "\(error)")], now)
         if case .level = error, machine.levels.max < checker.level {
             machine.disk.processEnded()
@@ -102,38 +102,38 @@ extension World {
     /// Kills a machine's process.
     ///
     /// Its writes stay in the page cache, and its connections are reset.
-    func kill(_ place: Int) {
-        let machine = machines[place]
+    func kill(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
         guard machine.core != nil else { return }
-        trace.note(.kill, place, 0, 0, now)
+        trace.note(.kill, machineIndex, 0, 0, now)
         trace.record("killed", node: machine.name, [], now)
-        machine.noteRest(now)
+        machine.noteIdleLog(now)
         interruptJobs(machine)
         machine.processEnded()
         machine.disk.processEnded()
-        resetLinks(of: place)
-        restartLater(place)
+        resetLinks(of: machineIndex)
+        restartLater(machineIndex)
     }
 
     /// Cuts a machine's power.
     ///
     /// Unsynced writes may be lost, and its connections go silent.
-    func cutPower(_ place: Int) {
-        let machine = machines[place]
-        trace.note(.powerCut, place, 0, 0, now)
+    func cutPower(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
+        trace.note(.powerCut, machineIndex, 0, 0, now)
         trace.record("power cut", node: machine.name, [], now)
-        machine.noteRest(now)
+        machine.noteIdleLog(now)
         interruptJobs(machine)
         machine.isSilent = machine.core != nil
         machine.processEnded()
         machine.disk.cutPower()
         machine.bootID = UniqueID(high: random.next(), low: 1)
-        restartLater(place)
+        restartLater(machineIndex)
     }
 
     /// Restarts the process after a delay, as a supervisor would.
-    private func restartLater(_ place: Int) {
-        after(random.draw(100_000_000...1_500_000_000)) { world in world.start(place) }
+    private func restartLater(_ machineIndex: Int) {
+        after(random.draw(100_000_000...1_500_000_000)) { world in world.start(machineIndex) }
     }
 
     /// Runs the disk jobs in progress up to a random point.
@@ -150,28 +150,28 @@ extension World {
         }
     }
 
-    func gaveUp(_ place: Int, _ reason: String) {
-        let machine = machines[place]
+    func gaveUp(_ machineIndex: Int, _ reason: String) {
+        let machine = machines[machineIndex]
         trace.record("gave up", node: machine.name, [("why", reason)], now)
         let isOtherStore = reason.contains("registered with a different data directory")
         if machine.id == .zero, isOtherStore {
-            return kill(place)  // It contacted nodes that have not learned of its addition yet.
+            return kill(machineIndex)  // It contacted nodes that have not learned of its addition yet.
         }
         if settings.spares > 0, !isBound(machine), isOtherStore {
             machine.isGone = true  // Another machine joined under this name first.
-            return kill(place)
+            return kill(machineIndex)
         }
         if hasLeft(machine), reason.contains("was removed") || isOtherStore {
             machine.isGone = true
-            return kill(place)
+            return kill(machineIndex)
         }
         // A single node hit a temporary read error, and the supervisor restarts it.
-        if reason.contains(SimDisk.fault) { return kill(place) }
+        if reason.contains(SimDisk.fault) { return kill(machineIndex) }
         machine.refusal = reason
         interruptJobs(machine)
         machine.processEnded()
         machine.disk.processEnded()
-        resetLinks(of: place)
+        resetLinks(of: machineIndex)
         if checker.isLeftBehind(machine, reason) { return upgradeLater(machine) }
         checker.require(
             machine.isDamaged,
@@ -180,31 +180,31 @@ extension World {
         )
     }
 
-    func stopped(_ place: Int) {
-        trace.record("stopped", node: machines[place].name, [], now)
-        machines[place].processEnded()
-        machines[place].disk.processEnded()
-        resetLinks(of: place)
-        restartLater(place)
+    func stopped(_ machineIndex: Int) {
+        trace.record("stopped", node: machines[machineIndex].name, [], now)
+        machines[machineIndex].processEnded()
+        machines[machineIndex].disk.processEnded()
+        resetLinks(of: machineIndex)
+        restartLater(machineIndex)
     }
 
-    func pause(_ place: Int) {
-        guard machines[place].core != nil, !machines[place].isPaused else { return }
-        machines[place].isPaused = true
-        machines[place].pausedAt = now
-        trace.record("paused", node: machines[place].name, [], now)
+    func pause(_ machineIndex: Int) {
+        guard machines[machineIndex].core != nil, !machines[machineIndex].isPaused else { return }
+        machines[machineIndex].isPaused = true
+        machines[machineIndex].pausedAt = now
+        trace.record("paused", node: machines[machineIndex].name, [], now)
     }
 
-    func resume(_ place: Int) {
-        let machine = machines[place]
+    func resume(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
         guard machine.isPaused else { return }
         machine.isPaused = false
-        ledger.longestPause = max(ledger.longestPause, now - machine.pausedAt)
-        machine.awakeSince = now
+        history.longestPause = max(history.longestPause, now - machine.pausedAt)
+        machine.runningSince = now
         trace.record("resumed", node: machine.name, [], now)
         let waiting = machine.waiting
         machine.waiting = []
-        for action in waiting { whenAwake(place, action) }
+        for action in waiting { whenResumed(machineIndex, action) }
     }
 
     /// A cheap digest for deduplication by content, which is good enough for the simulator's

@@ -6,28 +6,30 @@ import WiberNode
 ///
 /// A turn is one iteration of the event loop.
 extension World {
-    func time(_ place: Int) -> ShardTime { machines[place].clock.time(at: now) }
+    func time(_ machineIndex: Int) -> ShardTime { machines[machineIndex].clock.time(at: now) }
 
-    func handle(_ place: Int, _ event: ShardEvent) {
-        machines[place].core?.handle(event, at: time(place))
-        scheduleTurn(place)
+    func handle(_ machineIndex: Int, _ event: ShardEvent) {
+        machines[machineIndex].core?.handle(event, at: time(machineIndex))
+        scheduleTurn(machineIndex)
     }
 
-    func receive(_ place: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
-        let time = time(place)
-        bytes.withUnsafeBytes { machines[place].core?.receive(connection, $0, at: time) }
-        if machines[place].core?.awaitsTurn == true { scheduleTurn(place) }
+    func receive(_ machineIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
+        let time = time(machineIndex)
+        bytes.withUnsafeBytes { machines[machineIndex].core?.receive(connection, $0, at: time) }
+        if machines[machineIndex].core?.awaitsTurn == true { scheduleTurn(machineIndex) }
     }
 
-    func scheduleTurn(_ place: Int) {
-        let machine = machines[place]
+    func scheduleTurn(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
         guard machine.core != nil, !machine.isTurnScheduled else { return }
         machine.isTurnScheduled = true
-        onMachine(place, after: random.draw(1_000...20_000)) { world, _ in world.endTurn(place) }
+        onMachine(machineIndex, after: random.draw(1_000...20_000)) { world, _ in
+            world.endTurn(machineIndex)
+        }
     }
 
-    private func endTurn(_ place: Int) {
-        let machine = machines[place]
+    private func endTurn(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
         machine.isTurnScheduled = false
         statistics.turns += 1
         var effects = usedEffects
@@ -36,151 +38,155 @@ extension World {
             effects.removeAll(keepingCapacity: true)
             usedEffects = effects
         }
-        machine.core?.endTurn(at: time(place), effects: &effects)
-        checker.look(at: place, self)  // Check first, because a crash may skip some effects.
-        guide?.turnEnded(place, effects)
+        machine.core?.endTurn(at: time(machineIndex), effects: &effects)
+        checker.inspect(at: machineIndex, self)  // Check first, because a crash may skip some effects.
+        guide?.turnEnded(machineIndex, effects)
         for effect in effects {
             guard machine.core != nil else { return }
             if let left = machine.effectsUntilCrash {
-                guard left > 0 else { return kill(place) }
+                guard left > 0 else { return kill(machineIndex) }
                 machine.effectsUntilCrash = left - 1
             }
-            perform(effect, place)
+            perform(effect, machineIndex)
         }
-        armTimer(place)
+        armTimer(machineIndex)
     }
 
-    private func armTimer(_ place: Int) {
-        let machine = machines[place]
+    private func armTimer(_ machineIndex: Int) {
+        let machine = machines[machineIndex]
         guard let deadline = machine.core?.nextDeadline else { return }
         let due = max(machine.clock.trueTime(of: deadline, now: now), now + 1_000)
         guard due < machine.timer || machine.timer <= now else { return }
         machine.timer = due
         machine.timerEpoch += 1
         let timer = machine.timerEpoch
-        onMachine(place, after: due - now) { world, machine in
+        onMachine(machineIndex, after: due - now) { world, machine in
             guard machine.timerEpoch == timer else { return }
             machine.timer = .max
-            world.handle(place, .tick)
+            world.handle(machineIndex, .tick)
         }
     }
 
-    private func perform(_ effect: ShardEffect, _ place: Int) {
+    private func perform(_ effect: ShardEffect, _ machineIndex: Int) {
         switch effect {
         case .write(let connection, let bytes):
-            trace.note(.write, place, connection.rawValue, UInt64(bytes.count), now)
+            trace.note(.write, machineIndex, connection.rawValue, UInt64(bytes.count), now)
             trace.note(bytes)
-            write(place, connection, bytes)
+            write(machineIndex, connection, bytes)
         case .writeShared(let connection, let payload):
-            trace.note(.write, place, connection.rawValue, UInt64(payload.bytes.count), now)
+            trace.note(.write, machineIndex, connection.rawValue, UInt64(payload.bytes.count), now)
             trace.note(payload.bytes)
-            write(place, connection, payload.bytes)
+            write(machineIndex, connection, payload.bytes)
         case .close(let connection, let reason):
-            trace.note(.close, place, connection.rawValue, 0, now)
+            trace.note(.close, machineIndex, connection.rawValue, 0, now)
             trace.note(reason)
-            close(place, connection)
+            close(machineIndex, connection)
         case .abort: break  // The simulated host has no backlog to discard.
         case .dial(let connection, _, let port):
-            trace.note(.dial, place, connection.rawValue, UInt64(port), now)
-            dial(place, connection, port)
+            trace.note(.dial, machineIndex, connection.rawValue, UInt64(port), now)
+            dial(machineIndex, connection, port)
         case .setReading(let connection, let isReading):
-            trace.note(.reading, place, connection.rawValue, isReading ? 1 : 0, now)
+            trace.note(.reading, machineIndex, connection.rawValue, isReading ? 1 : 0, now)
         case .adminDone(let token, let outcome):
-            trace.note(.admin, place, token, 0, now)
+            trace.note(.admin, machineIndex, token, 0, now)
             trace.note(outcome)
             if outcome == .done, let promise = promises[token] { checker.told(promise, self) }
-            questions.removeValue(forKey: token)?(self, outcome)
+            pendingRequests.removeValue(forKey: token)?(self, outcome)
         case .stopListening: break  // No simulated fault asks for lame duck mode.
         case .runLog(let job):
-            machines[place].logJob = job
-            trace.note(.log, place, job.number, UInt64(job.byteCount), now)
-            run(job, place)
+            machines[machineIndex].logJob = job
+            trace.note(.log, machineIndex, job.number, UInt64(job.byteCount), now)
+            run(job, machineIndex)
         case .runFlush(let job):
-            trace.note(.flush, place, job.number, UInt64(job.byteCount), now)
-            run(job, place)
-        case .runMark(let job): run(job, place)
+            trace.note(.flush, machineIndex, job.number, UInt64(job.byteCount), now)
+            run(job, machineIndex)
+        case .runMark(let job): run(job, machineIndex)
         case .runRead(let token, let plan):
-            trace.note(.read, place, token, 0, now)
-            onMachine(place, after: diskTime(place)) { world, machine in
+            trace.note(.read, machineIndex, token, 0, now)
+            onMachine(machineIndex, after: diskTime(machineIndex)) { world, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                world.handle(place, .readCompleted(token: token, result))
+                world.handle(machineIndex, .readCompleted(token: token, result))
             }
         case .runRecovery(let token, let plan):
-            trace.note(.read, place, token, 1, now)
-            onMachine(place, after: diskTime(place)) { world, machine in
+            trace.note(.read, machineIndex, token, 1, now)
+            onMachine(machineIndex, after: diskTime(machineIndex)) { world, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                world.handle(place, .recoveryCompleted(token: token, result))
+                world.handle(machineIndex, .recoveryCompleted(token: token, result))
             }
-        case .runArchive(let token, let job): runArchive(place, token, job)
-        case .trace(let event): record(event, place)
-        case .fatal(let reason): gaveUp(place, reason)
-        case .stopped: stopped(place)
+        case .runArchive(let token, let job): runArchive(machineIndex, token, job)
+        case .trace(let event): record(event, machineIndex)
+        case .fatal(let reason): gaveUp(machineIndex, reason)
+        case .stopped: stopped(machineIndex)
         }
     }
 
-    private func record(_ event: TraceEvent, _ place: Int) {
-        trace.note(.event, place, UInt64(event.metadata.count), 0, now)
+    private func record(_ event: TraceEvent, _ machineIndex: Int) {
+        trace.note(.event, machineIndex, UInt64(event.metadata.count), 0, now)
         trace.note(event)
         guard trace.isVerbose else { return }
-        trace.record(event, node: machines[place].name, time(place).wall)
+        trace.record(event, node: machines[machineIndex].name, time(machineIndex).wall)
     }
 
     // MARK: Disk
 
-    private func diskTime(_ place: Int) -> UInt64 {
-        random.draw(settings.disk.job) * machines[place].diskSlowness
+    private func diskTime(_ machineIndex: Int) -> UInt64 {
+        random.draw(settings.disk.job) * machines[machineIndex].diskSlowness
     }
 
-    private func run(_ job: LogJob, _ place: Int) {
-        onMachine(place, after: diskTime(place)) { world, machine in
+    private func run(_ job: LogJob, _ machineIndex: Int) {
+        onMachine(machineIndex, after: diskTime(machineIndex)) { world, machine in
             guard !machine.isDiskHung else {
-                return machine.hungJobs.append { $0.run(job, place) }
+                return machine.hungJobs.append { $0.run(job, machineIndex) }
             }
             do throws(DiskError) {
                 try job.run(on: machine.disk)
             } catch {
-                return world.failed(place, error, .log) { world, _ in world.run(job, place) }
+                return world.failed(machineIndex, error, .log) { world, _ in
+                    world.run(job, machineIndex)
+                }
             }
             machine.logJob = nil
             machine.logJobEnded = world.now
             let installs = machine.installs
             world.checker.completed(job, on: machine)
             if machine.installs > installs { world.cutPowerAfterInstall(machine) }
-            world.handle(place, .logCompleted(job))
+            world.handle(machineIndex, .logCompleted(job))
         }
     }
 
-    private func run(_ job: FlushJob, _ place: Int) {
-        machines[place].flushJob = job
-        onMachine(place, after: diskTime(place)) { world, machine in
+    private func run(_ job: FlushJob, _ machineIndex: Int) {
+        machines[machineIndex].flushJob = job
+        onMachine(machineIndex, after: diskTime(machineIndex)) { world, machine in
             guard !machine.isDiskHung else {
-                return machine.hungJobs.append { $0.run(job, place) }
+                return machine.hungJobs.append { $0.run(job, machineIndex) }
             }
             do throws(DiskError) {
                 try job.run(on: machine.disk)
             } catch {
-                return world.failed(place, error, .flush) { world, machine in
-                    if let again = machine.core?.renew(job) { world.run(again, place) }
+                return world.failed(machineIndex, error, .flush) { world, machine in
+                    if let again = machine.core?.renew(job) { world.run(again, machineIndex) }
                 }
             }
             machine.flushJob = nil
-            world.handle(place, .flushCompleted(job))
+            world.handle(machineIndex, .flushCompleted(job))
         }
     }
 
-    private func run(_ job: MarkJob, _ place: Int) {
-        onMachine(place, after: diskTime(place)) { world, machine in
+    private func run(_ job: MarkJob, _ machineIndex: Int) {
+        onMachine(machineIndex, after: diskTime(machineIndex)) { world, machine in
             guard !machine.isDiskHung else {
-                return machine.hungJobs.append { $0.run(job, place) }
+                return machine.hungJobs.append { $0.run(job, machineIndex) }
             }
             do throws(DiskError) {
                 try job.run(on: machine.disk)
             } catch {
-                return world.failed(place, error, .log) { world, _ in world.run(job, place) }
+                return world.failed(machineIndex, error, .log) { world, _ in
+                    world.run(job, machineIndex)
+                }
             }
-            world.handle(place, .markCompleted)
+            world.handle(machineIndex, .markCompleted)
         }
     }
 
@@ -188,20 +194,20 @@ extension World {
     ///
     /// The job is retried if the disk is full. Any other error terminates the process.
     private func failed(
-        _ place: Int,
+        _ machineIndex: Int,
         _ error: DiskError,
         _ job: DiskJob,
         _ again: @escaping (World, Machine) -> Void
     ) {
         guard error.isNoSpace else {
-            guard error.reason == SimDisk.fault || machines[place].isDamaged else {
-                return gaveUp(place, "\(error)")
+            guard error.reason == SimDisk.fault || machines[machineIndex].isDamaged else {
+                return gaveUp(machineIndex, "\(error)")
             }
             statistics.diskDeaths += 1
-            machines[place].disk.die()
-            return kill(place)
+            machines[machineIndex].disk.die()
+            return kill(machineIndex)
         }
-        handle(place, .diskFull(job, path: error.path))
-        onMachine(place, after: 500_000_000, again)
+        handle(machineIndex, .diskFull(job, path: error.path))
+        onMachine(machineIndex, after: 500_000_000, again)
     }
 }

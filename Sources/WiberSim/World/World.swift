@@ -25,42 +25,42 @@ package final class World {
     let archive = SimArchive()
     /// A separate random source, so that archiving does not change the other random choices.
     var archiveRandom: RandomSource
-    let ledger: Ledger
+    let history: ClientHistory
     var trace: TraceRecorder
     var statistics = Statistics()
     /// Whether the fault phase is over.
     ///
     /// Faults that are still scheduled then have no effect.
-    var isQuiet = false
+    var areFaultsOver = false
     /// The highest sequence before which a purge of the topic `short` was requested.
     var purged = Sequence(1)
     /// The fact that must be committed when each admin command succeeds, by token.
     var promises: [UInt64: CommandPromise] = [:]
     /// The callbacks of pending admin requests, by token.
-    var questions: [UInt64: (World, AdminOutcome) -> Void] = [:]
-    var questionCount: UInt64 = 0
+    var pendingRequests: [UInt64: (World, AdminOutcome) -> Void] = [:]
+    var requestCount: UInt64 = 0
     /// The number of restores in progress.
-    var restoresUnderWay = 0
+    var restoresInProgress = 0
     /// An empty buffer that each turn reuses for its effects.
     var usedEffects: [ShardEffect] = []
     /// Watches the run for an interactive guide, and never changes it.
     weak var guide: GuideRun?
-    private var agenda = Agenda<Action>()
+    private var eventQueue = EventQueue<Action>()
 
     init(_ settings: Settings, trace: TraceRecorder = TraceRecorder()) {
-        ledger = Ledger(shortWindow: settings.shortWindow)
-        if let floor = settings.keysFloor { ledger.raiseFloor("keys", to: floor) }
+        history = ClientHistory(shortWindow: settings.shortWindow)
+        if let hold = settings.keysHold { history.raiseHold("keys", to: hold) }
         self.settings = settings
         self.trace = trace
         archiveRandom = RandomSource(seed: settings.seed &* 31 &+ 5)
         random = RandomSource(seed: settings.seed &* 0x9e37_79b9 &+ 17)
         let count = settings.nodes + settings.spares
         blocks = Array(repeating: 0, count: count * count)
-        for place in 0..<count {
-            let machine = Machine(place: place, seed: random.next())
-            machine.clock = settings.clock.clock(of: place)
-            if place >= settings.nodes {
-                machine.isUnborn = true
+        for machineIndex in 0..<count {
+            let machine = Machine(index: machineIndex, seed: random.next())
+            machine.clock = settings.clock.clock(of: machineIndex)
+            if machineIndex >= settings.nodes {
+                machine.isUnusedSpare = true
                 machine.id = .zero
             }
             machines.append(machine)
@@ -70,26 +70,30 @@ package final class World {
 
     // MARK: Time
 
-    func at(_ time: UInt64, _ action: @escaping Action) { agenda.add(action, at: max(time, now)) }
+    func at(_ time: UInt64, _ action: @escaping Action) {
+        eventQueue.add(action, at: max(time, now))
+    }
 
-    func after(_ span: UInt64, _ action: @escaping Action) { agenda.add(action, at: now &+ span) }
+    func after(_ span: UInt64, _ action: @escaping Action) {
+        eventQueue.add(action, at: now &+ span)
+    }
 
     /// Runs until `end`, or until a check fails.
     func run(until end: UInt64) {
-        while checker.violation == nil, let next = agenda.nextTime, next <= end { runNext() }
+        while checker.violation == nil, let next = eventQueue.nextTime, next <= end { runNext() }
         now = max(now, end)
     }
 
     /// Runs until `condition` holds, and returns whether it did within `span` nanoseconds.
     func run(within span: UInt64, until condition: () -> Bool) -> Bool {
         let end = now + span
-        var nextLook = now
+        var nextCheck = now
         while checker.violation == nil {
-            if now >= nextLook {
+            if now >= nextCheck {
                 if condition() { return true }
-                nextLook = now + 10_000_000
+                nextCheck = now + 10_000_000
             }
-            guard let next = agenda.nextTime, next <= end else {
+            guard let next = eventQueue.nextTime, next <= end else {
                 now = end
                 return condition()
             }
@@ -102,7 +106,7 @@ package final class World {
     ///
     /// Returns `false` if there is none.
     func step(until end: UInt64) -> Bool {
-        guard let next = agenda.nextTime, next <= end else {
+        guard let next = eventQueue.nextTime, next <= end else {
             now = max(now, end)
             return false
         }
@@ -111,7 +115,7 @@ package final class World {
     }
 
     private func runNext() {
-        guard let (time, action) = agenda.popFirst() else { return }
+        guard let (time, action) = eventQueue.popFirst() else { return }
         now = max(now, time)
         statistics.events += 1
         action(self)
@@ -123,19 +127,19 @@ package final class World {
     ///
     /// It is deferred during a pause, and dropped if the process stops.
     func onMachine(
-        _ place: Int,
+        _ machineIndex: Int,
         after span: UInt64,
         _ action: @escaping (World, Machine) -> Void
     ) {
-        let epoch = machines[place].epoch
+        let epoch = machines[machineIndex].epoch
         after(span) { world in
-            let machine = world.machines[place]
+            let machine = world.machines[machineIndex]
             guard machine.epoch == epoch else { return }
             guard machine.isPaused else {
                 return machine.core == nil ? () : action(world, machine)
             }
             machine.waiting.append { world in
-                let machine = world.machines[place]
+                let machine = world.machines[machineIndex]
                 guard machine.epoch == epoch, machine.core != nil else { return }
                 action(world, machine)
             }
@@ -143,9 +147,9 @@ package final class World {
     }
 
     /// Runs an action now, or when the machine's pause ends.
-    func whenAwake(_ place: Int, _ action: @escaping Action) {
-        if machines[place].isPaused {
-            machines[place].waiting.append(action)
+    func whenResumed(_ machineIndex: Int, _ action: @escaping Action) {
+        if machines[machineIndex].isPaused {
+            machines[machineIndex].waiting.append(action)
         } else {
             action(self)
         }
@@ -154,17 +158,17 @@ package final class World {
     /// The members that are able to run.
     ///
     /// Machines that refuse to start, or are stranded, are left out.
-    var sound: [Machine] { members.filter { $0.refusal == nil && !isStranded($0) } }
+    var healthyMachines: [Machine] { members.filter { $0.refusal == nil && !isStranded($0) } }
 
     /// The index of the machine that leads a topic in the newest term, if any.
     func leader(of topic: String) -> Int? {
-        var best: (place: Int, term: Term)?
+        var best: (index: Int, term: Term)?
         for machine in machines {
             guard let view = machine.core?.view(of: topic), view.role == .leader,
                 view.term > best?.term ?? .zero
             else { continue }
-            best = (machine.place, view.term)
+            best = (machine.index, view.term)
         }
-        return best?.place
+        return best?.index
     }
 }

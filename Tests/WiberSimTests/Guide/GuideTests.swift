@@ -33,16 +33,16 @@ struct GuideTests {
         .eventTime: [.began, .held, .released, .held, .released, .late, .released],
     ]
 
-    @Test(arguments: Guide.allCases, [GuideStory.defaultSeed, 2, 3, 4])
+    @Test(arguments: Guide.allCases, [GuideScript.defaultSeed, 2, 3, 4])
     func `a story reaches every caption`(guide: Guide, seed: UInt64) throws {
-        let events = try GuideStory.tell(guide, seed: seed).timeline.events
+        let events = try GuideScript.tell(guide, seed: seed).timeline.events
         let found = events.filter { $0.caption != nil }.map(\.kind.rawValue)
         // Events on different nodes may come in either order.
         #expect(found.sorted() == Self.captions[guide]?.map(\.rawValue).sorted())
     }
 
     @Test func `a story is the same in every run`() throws {
-        #expect(try GuideStory.json(of: .storage) == GuideStory.json(of: .storage))
+        #expect(try GuideScript.json(of: .storage) == GuideScript.json(of: .storage))
     }
 
     @Test func `every kind of event has one rule`() {
@@ -50,14 +50,14 @@ struct GuideTests {
     }
 
     @Test func `all logs are identical at the end of the story about failures`() throws {
-        let run = try GuideStory.tell(.failures, seed: GuideStory.defaultSeed)
+        let run = try GuideScript.tell(.failures, seed: GuideScript.defaultSeed)
         for node in run.nodes {
             #expect(node.log.flatMap(\.messages).map(\.label) == ["A", "B", "C", "D"])
         }
     }
 
     @Test func `timestamps and Lamport values rise although the leader's clock jumps`() throws {
-        let run = try GuideStory.tell(.clocks, seed: GuideStory.defaultSeed)
+        let run = try GuideScript.tell(.clocks, seed: GuideScript.defaultSeed)
         let messages = run.nodes[try #require(run.leader)].log.flatMap(\.messages)
         #expect(messages.map(\.label) == ["A", "B", "C"])
         for (earlier, later) in zip(messages, messages.dropFirst()) {
@@ -66,12 +66,12 @@ struct GuideTests {
     }
 
     @Test func `a longer window restores more of the order`() throws {
-        let events = try GuideStory.tell(.eventTime, seed: GuideStory.defaultSeed).timeline.events
+        let events = try GuideScript.tell(.eventTime, seed: GuideScript.defaultSeed).timeline.events
         func labels(_ kind: GuideEvent.Kind, window: UInt64) -> String {
             events.filter { $0.kind == kind && $0.window == window }.flatMap(\.labels).joined()
         }
         #expect(labels(.late, window: 1) == "BDF")
-        #expect(labels(.late, window: GuideSubscriber.storyWindow) == "D")
+        #expect(labels(.late, window: GuideSubscriber.scriptWindow) == "D")
         #expect(labels(.released, window: 1_000) == "ABCDEFG")
     }
 

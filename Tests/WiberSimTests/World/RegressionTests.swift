@@ -10,7 +10,7 @@ struct RegressionTests {
         let seed: UInt64
         var scenario = Scenario.swarm
         let name: String
-        var testDescription: String { "\(scenario) \(seed): \(name)" }
+        var testDescription: String { "\(scenario.rawValue) \(seed): \(name)" }
     }
 
     static let all = [
@@ -19,8 +19,16 @@ struct RegressionTests {
             scenario: .nodes,
             name: "an undiagnosed violation in an earlier version"
         ),
-        Regression(seed: 500_014_299, scenario: .moves, name: "a second undiagnosed violation in an earlier version"),
-        Regression(seed: 600_100_084, scenario: .nodes, name: "a third undiagnosed violation in an earlier version"),
+        Regression(
+            seed: 500_014_299,
+            scenario: .moves,
+            name: "a second undiagnosed violation in an earlier version"
+        ),
+        Regression(
+            seed: 600_100_084,
+            scenario: .nodes,
+            name: "a third undiagnosed violation in an earlier version"
+        ),
         Regression(
             seed: 35,
             scenario: .removals,
@@ -325,7 +333,7 @@ struct RegressionTests {
         ),
         Regression(
             seed: 700_827_057,
-            scenario: .visits,
+            scenario: .idleExpiry,
             name: "a forward clock jump deleted a recently used topic as idle"
         ),
         Regression(
@@ -379,14 +387,29 @@ struct RegressionTests {
             seed: 719_010_888,
             name: "the checker expected a long-silent leader to stay"
         ),
-        Regression(seed: 719_013_917, name: "the checker expected a leader to stay before its peer links were open"),
-        Regression(seed: 719_056_485, name: "the checker expected a leader to stay although a voter was cut off"),
-        Regression(seed: 719_039_038, name: "a leader with a slow write transferred its leadership after healing"),
+        Regression(
+            seed: 719_013_917,
+            name: "the checker expected a leader to stay before its peer links were open"
+        ),
+        Regression(
+            seed: 719_056_485,
+            name: "the checker expected a leader to stay although a voter was cut off"
+        ),
+        Regression(
+            seed: 719_039_038,
+            name: "a leader with a slow write transferred its leadership after healing"
+        ),
         Regression(seed: 719_064_962, name: "a slow write outlasted the probes of a quorum"),
         Regression(seed: 719_074_211, name: "a slow write began just before the faults ended"),
         Regression(seed: 719_064_371, name: "a full disk left no block for the seal"),
-        Regression(seed: 719_088_225, name: "bit rot in the last block of a full log was treated as a torn write"),
-        Regression(seed: 723_035_480, name: "a deposed leader found nothing to purge, and confirmed the purge"),
+        Regression(
+            seed: 719_088_225,
+            name: "bit rot in the last block of a full log was treated as a torn write"
+        ),
+        Regression(
+            seed: 723_035_480,
+            name: "a deposed leader found nothing to purge, and confirmed the purge"
+        ),
         Regression(
             seed: 775,
             scenario: .absences,

@@ -18,7 +18,7 @@ struct CausalityChecker {
 
     /// The highest clocks of the messages that a machine's process has seen.
     func past(of machine: Machine) -> LogicalTime {
-        seen[machine.place].flatMap { $0.epoch == machine.epoch ? $0.stamp : nil } ?? .zero
+        seen[machine.index].flatMap { $0.epoch == machine.epoch ? $0.stamp : nil } ?? .zero
     }
 
     mutating func applied(_ chunk: Chunk, on machine: Machine) {
@@ -62,6 +62,6 @@ struct CausalityChecker {
         // A node that does not know cluster time yet cannot tell which values are plausible.
         let hlc = machine.core?.isClockConfirmed == true ? stamp.hlc : .zero
         past.merge(LogicalTime(hlc: hlc, lamport: stamp.lamport))
-        seen[machine.place] = (machine.epoch, past)
+        seen[machine.index] = (machine.epoch, past)
     }
 }

@@ -47,7 +47,7 @@ struct EventTimeModel {
     private mutating func judge(_ row: Row) -> Bool {
         if let last = accepted.last(where: \.waited), row.timestamp >= last.timestamp + Self.second
         {
-            for place in accepted.indices { accepted[place].isFlushed = true }
+            for position in accepted.indices { accepted[position].isFlushed = true }
         }
         guard let time = row.eventTime else { return false }
         let marks = accepted.map {

@@ -32,7 +32,7 @@ extension World {
             }
         }
         checker.require(
-            run(within: Simulation.patience) { waiting().isEmpty },
+            run(within: Simulation.recoveryTimeout) { waiting().isEmpty },
             OrderedSubscription.check,
             "the topic is quiet, but these clients still wait for a message: \(waiting())"
         )

@@ -1,5 +1,5 @@
 /// A leader on the minority side of a partition, and a node that was down.
-extension GuideStory {
+extension GuideScript {
     func tellFailures() throws(GuideError) {
         let (began, old, _) = try opening()
         say(
@@ -12,8 +12,8 @@ extension GuideStory {
         )
         try store("A")
         // Neighbors in the ring make the two sides easy to see.
-        let minority = [old, (old + 1) % run.places.count]
-        let majority = run.places.filter { !minority.contains($0) }
+        let minority = [old, (old + 1) % run.nodeIndexes.count]
+        let majority = run.nodeIndexes.filter { !minority.contains($0) }
         let cut = try cause(.cut) { run.cut(minority, from: majority) }
         say(
             at: cut,
@@ -80,7 +80,7 @@ extension GuideStory {
             """
         )
         try wait(for: .learned, on: minority[1], of: "B", after: healed)
-        let sleeper = majority.first { $0 != won.place } ?? 0
+        let sleeper = majority.first { $0 != won.nodeIndex } ?? 0
         try cause(.crashed) { run.stop([sleeper], cuttingPower: false) }
         try store("C")
         let missed = try store("D")

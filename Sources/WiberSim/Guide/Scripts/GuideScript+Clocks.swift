@@ -1,5 +1,5 @@
 /// Cluster time, Lamport and hybrid clocks, and a leader whose clock jumps.
-extension GuideStory {
+extension GuideScript {
     func tellClocks() throws(GuideError) {
         let (began, leader, _) = try opening()
         say(

@@ -6,26 +6,26 @@ import WiberNode
 extension World {
     /// Creates a topic with an idle timeout, and publishes to it a few times at intervals near that
     /// timeout.
-    func visit(_ fault: Fault, _ place: Int, _ random: inout RandomSource) {
+    func useIdleTopic(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let idle = random.draw(500_000_000...2_000_000_000)
         let replicas = random.chance(perMille: 500) ? 1 : min(3, machines.count)
         var topic = TopicConfiguration(name: "visited-\(fault.number)", replicas: replicas)
         topic.deleteAfterIdle = idle
-        handle(place, .admin(UInt64(fault.number) + 6 << 32, .createTopic(topic)))
-        let visitor = SimClient(name: "v\(fault.number)", seed: random.next())
-        visitor.isIdle = true
-        clients.append(visitor)
+        handle(machineIndex, .admin(UInt64(fault.number) + 6 << 32, .createTopic(topic)))
+        let client = SimClient(name: "v\(fault.number)", seed: random.next())
+        client.isIdle = true
+        clients.append(client)
         var time: UInt64 = 0
         for _ in 0..<random.draw(1...4) {
             time += random.draw(idle / 2...idle * 2)
-            let node = random.place(machines.count)
+            let node = random.index(below: machines.count)
             after(time) { world in
-                guard !world.isQuiet else { return }
-                if visitor.link == nil { visitor.connect(world, to: node) }
-                guard visitor.link != nil else { return }
-                let publish = visitor.newPublish(topic.name, world)
+                guard !world.areFaultsOver else { return }
+                if client.link == nil { client.connect(world, to: node) }
+                guard client.link != nil else { return }
+                let publish = client.newPublish(topic.name, world)
                 publish.sentAt = world.now
-                visitor.publish(publish, world)
+                client.publish(publish, world)
             }
         }
     }
@@ -38,7 +38,7 @@ extension SafetyChecker {
         // Leave a margin of 10 %, because clocks run up to 2 % fast.
         let idle = (record.configuration.deleteAfterIdle ?? 0) / 10 * 9
         let use = world.now - min(world.now, idle)
-        let problem = world.ledger.ended(record.configuration.name, unusedSince: use)
+        let problem = world.history.ended(record.configuration.name, unusedSince: use)
         require(problem == nil, "use", problem ?? "")
     }
 }

@@ -3,7 +3,7 @@ import WiberWire
 /// Runs a guide's script, which causes faults, waits for events and attaches captions to them.
 ///
 /// A script never names a node or a time. It takes both from events, so it works with any seed.
-package struct GuideStory {
+package struct GuideScript {
     /// The seed of the stories that readers see.
     package static let defaultSeed: UInt64 = 1
 
@@ -26,24 +26,24 @@ package struct GuideStory {
     }
 
     static func tell(_ guide: Guide, seed: UInt64) throws(GuideError) -> GuideRun {
-        let story = GuideStory(run: try GuideRun(guide, seed: seed))
+        let script = GuideScript(run: try GuideRun(guide, seed: seed))
         switch guide {
-        case .election: try story.tellElection()
-        case .replication: try story.tellReplication()
-        case .storage: try story.tellStorage()
-        case .topics: try story.tellTopics()
-        case .failures: try story.tellFailures()
-        case .clocks: try story.tellClocks()
-        case .eventTime: try story.tellEventTime()
+        case .election: try script.tellElection()
+        case .replication: try script.tellReplication()
+        case .storage: try script.tellStorage()
+        case .topics: try script.tellTopics()
+        case .failures: try script.tellFailures()
+        case .clocks: try script.tellClocks()
+        case .eventTime: try script.tellEventTime()
         }
-        return story.run
+        return script.run
     }
 
     /// Finds the first matching event after `earlier`, and runs the cluster until there is one.
     @discardableResult
     func wait(
         for kind: GuideEvent.Kind,
-        on place: Int? = nil,
+        on nodeIndex: Int? = nil,
         of label: String? = nil,
         after earlier: GuideEvent?,
         where condition: (GuideEvent) -> Bool = { _ in true }
@@ -54,7 +54,7 @@ package struct GuideStory {
             let events = run.timeline.events
             found = events[searched...].first { event in
                 event.kind == kind && event.time > earlier?.time ?? -1
-                    && (place == nil || event.place == place)
+                    && (nodeIndex == nil || event.nodeIndex == nodeIndex)
                     && label.map(event.labels.contains) ?? true && condition(event)
             }
             searched = events.count
@@ -75,8 +75,8 @@ package struct GuideStory {
     /// The first event, with the leader and the followers at that time.
     func opening() throws(GuideError) -> (event: GuideEvent, leader: Int, followers: [Int]) {
         let event = try wait(for: .began, after: nil)
-        guard let leader = event.place else { throw GuideError("The story has no leader.") }
-        return (event, leader, run.places.filter { $0 != leader })
+        guard let leader = event.nodeIndex else { throw GuideError("The story has no leader.") }
+        return (event, leader, run.nodeIndexes.filter { $0 != leader })
     }
 
     /// Lets the messages in flight arrive, and then performs `action`.
@@ -99,12 +99,12 @@ package struct GuideStory {
         _ label: String,
         id: String? = nil,
         age: UInt64? = nil,
-        through place: Int?,
+        through nodeIndex: Int?,
         pause milliseconds: UInt64 = 120
     ) throws(GuideError) -> GuideEvent {
         try cause(.published, pause: milliseconds) {
             let request = GuideClient.Request(label: label, id: id, age: age)
-            run.publish(request, through: place ?? run.leader ?? 0)
+            run.publish(request, through: nodeIndex ?? run.leader ?? 0)
         }
     }
 
@@ -114,5 +114,5 @@ package struct GuideStory {
         try wait(for: .acknowledged, of: label, after: publish(label, id: id, through: nil))
     }
 
-    func name(_ place: Int) -> String { GuideNode.name(place) }
+    func name(_ nodeIndex: Int) -> String { GuideNode.name(nodeIndex) }
 }

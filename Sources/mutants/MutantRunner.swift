@@ -2,12 +2,12 @@ import Glibc
 import WiberBase
 
 /// Tests all mutants, with several child processes in parallel.
-struct Pack {
+struct MutantRunner {
     /// A child process that has not been started yet.
     private struct Task {
         /// `nil` for the control run, which has no mutant.
         var mutant: Mutant?
-        var place: Hunt.Place
+        var testbed: MutantRun.Testbed
         var seeds: UInt64
     }
 
@@ -17,14 +17,14 @@ struct Pack {
     /// The highest number of seeds that a mutant needed in each testbed.
     ///
     /// The control run must pass as many.
-    private var seedsNeeded: [Hunt.Place: UInt64] = [:]
+    private var seedsNeeded: [MutantRun.Testbed: UInt64] = [:]
     private(set) var hasFailed = false
 
     init(_ options: Options) {
         self.options = options
         waiting = options.mutants.reversed().map { mutant in
-            let seeds = options.seeds * mutant.place.seedFactor
-            return Task(mutant: mutant, place: mutant.place, seeds: seeds)
+            let seeds = options.seeds * mutant.testbed.seedFactor
+            return Task(mutant: mutant, testbed: mutant.testbed, seeds: seeds)
         }
     }
 
@@ -33,17 +33,17 @@ struct Pack {
         Mutants.say(
             "| mutant | breaks | where | caught by | seeds | seconds |\n|---|---|---|---|---|---|\n"
         )
-        hunt()
-        waiting = Hunt.Place.all.compactMap { place in
-            seedsNeeded[place].map { Task(mutant: nil, place: place, seeds: $0) }
+        runWaiting()
+        waiting = MutantRun.Testbed.all.compactMap { testbed in
+            seedsNeeded[testbed].map { Task(mutant: nil, testbed: testbed, seeds: $0) }
         }
-        hunt()
+        runWaiting()
     }
 
-    private mutating func hunt() {
+    private mutating func runWaiting() {
         while !waiting.isEmpty || !running.isEmpty {
             while running.count < options.jobs, let task = waiting.popLast() {
-                guard let child = Child(task.mutant, task.place, seeds: task.seeds) else {
+                guard let child = Child(task.mutant, task.testbed, seeds: task.seeds) else {
                     Mutants.say("Cannot start a child process.\n", to: 2)
                     exit(2)
                 }
@@ -58,25 +58,25 @@ struct Pack {
     private mutating func listen() {
         var polls = running.map { pollfd(fd: $0.descriptor, events: Int16(POLLIN), revents: 0) }
         guard poll(&polls, nfds_t(polls.count), 1_000) >= 0 || errno == EINTR else { exit(2) }
-        for place in running.indices.reversed() {
-            let isLate = running[place].seconds > Double(options.minutes * 60)
-            if isLate, running[place].mutant != nil { running[place].end() }
-            guard polls[place].revents != 0, !running[place].read() else { continue }
-            finished(running.remove(at: place))
+        for index in running.indices.reversed() {
+            let isLate = running[index].seconds > Double(options.minutes * 60)
+            if isLate, running[index].mutant != nil { running[index].end() }
+            guard polls[index].revents != 0, !running[index].read() else { continue }
+            finished(running.remove(at: index))
         }
     }
 
     private mutating func finished(_ child: Child) {
         let outcome = child.outcome()
-        let name = child.mutant?.rawValue ?? Hunt.control
+        let name = child.mutant?.rawValue ?? MutantRun.control
         let isCaught = outcome.caughtBy != nil
         if isCaught != (child.mutant != nil) { hasFailed = true }
         if isCaught {
-            seedsNeeded[child.place] = max(seedsNeeded[child.place] ?? 0, outcome.seeds)
+            seedsNeeded[child.testbed] = max(seedsNeeded[child.testbed] ?? 0, outcome.seeds)
         }
         let seconds = (child.seconds * 10).rounded() / 10
         Mutants.say(
-            "| `\(name)` | \(child.mutant?.breaks ?? "nothing") | \(child.place.name) |"
+            "| `\(name)` | \(child.mutant?.breaks ?? "nothing") | \(child.testbed.name) |"
                 + " \(outcome.caughtBy ?? "nothing") | \(outcome.seeds) | \(seconds) |\n"
         )
         if let text = outcome.text { Mutants.say("\(name): \(text)\n", to: 2) }

@@ -7,17 +7,17 @@ struct Dependent {
     /// The subject's earlier sequences, oldest first, without those that a rollup has replaced.
     let earlier: [UInt64]
 
-    init(_ publish: Publish, at sequence: UInt64, _ topic: Ledger.Topic, _ subject: String) {
+    init(_ publish: Publish, at sequence: UInt64, _ topic: ClientHistory.Topic, _ subject: String) {
         self.publish = publish
         self.sequence = sequence
         earlier = topic.bySubject[subject, default: []].filter {
-            topic.live[$0] != nil && !topic.takenAlong.contains($0)
+            topic.live[$0] != nil && !topic.replacedByRollup.contains($0)
         }
     }
 }
 
 /// Checks conditional publishes and rollups against the committed log, across leader changes.
-extension Ledger {
+extension ClientHistory {
     /// The sequence of the newest message of a subject, or 0 if there is none.
     func newest(of subject: String, in name: String) -> UInt64 {
         guard let topic = topics[name] else { return 0 }
@@ -29,10 +29,10 @@ extension Ledger {
         switch publish.conditions.rollup {
         case .subject:
             topic.rolledUp[subject] = sequence
-            topic.takenAlong.formUnion(topic.bySubject[subject] ?? [])
+            topic.replacedByRollup.formUnion(topic.bySubject[subject] ?? [])
         case .all:
             topic.rolledUpAll = sequence
-            topic.takenAlong.formUnion(topic.live.keys)
+            topic.replacedByRollup.formUnion(topic.live.keys)
         case nil: break
         }
     }

@@ -1,5 +1,5 @@
 /// How a message reaches a majority of the disks, and what happens if it cannot.
-extension GuideStory {
+extension GuideScript {
     func tellReplication() throws(GuideError) {
         let (began, leader, followers) = try opening()
         say(

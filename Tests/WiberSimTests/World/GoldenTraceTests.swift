@@ -7,23 +7,23 @@ import WiberSim
 /// The hashes change whenever the behaviour of the nodes or of the simulator changes.
 /// `WIBER_REWRITE=1` regenerates them.
 @Suite("Golden traces")
-struct StoryTests {
+struct GoldenTraceTests {
     /// An odd seed disables compression, whose output may differ between versions of zstd.
     private static let seed: UInt64 = 13
     private static let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .appendingPathComponent("stories.txt")
+        .appendingPathComponent("golden-traces.txt")
 
     @Test func `a seed has the same trace hash on every machine`() throws {
-        let told = Scenario.allCases.map { scenario in
+        let actual = Scenario.allCases.map { scenario in
             let report = Simulation.run(seed: Self.seed, SimulationOptions(scenario))
-            return "\(scenario) \(Self.seed) \(String(report.traceHash, radix: 16))\n"
+            return "\(scenario.rawValue) \(Self.seed) \(String(report.traceHash, radix: 16))\n"
         }.joined()
         if ProcessInfo.processInfo.environment["WIBER_REWRITE"] != nil {
-            try told.write(to: Self.file, atomically: true, encoding: .utf8)
+            try actual.write(to: Self.file, atomically: true, encoding: .utf8)
         }
-        let kept = try String(contentsOf: Self.file, encoding: .utf8)
+        let expected = try String(contentsOf: Self.file, encoding: .utf8)
         #expect(
-            told == kept,
+            actual == expected,
             "After an intended change, run: WIBER_REWRITE=1 ./dev check --filter GoldenTraceTests"
         )
     }

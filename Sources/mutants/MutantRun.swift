@@ -3,34 +3,34 @@ import WiberModelCheck
 import WiberSim
 
 /// The work of a child process, which enables one mutant and runs seeds until a check fails.
-enum Hunt {
+enum MutantRun {
     /// The kind of simulation that a mutant is tested in.
-    enum Place: Hashable {
+    enum Testbed: Hashable {
         /// A simulated cluster of complete nodes, with the faults of a scenario.
         case nodes(Scenario)
         /// Only the Raft state machines, in the Raft harness.
-        case cores
+        case raft
 
-        static let all = Scenario.allCases.map(Place.nodes) + [.cores]
+        static let all = Scenario.allCases.map(Testbed.nodes) + [.raft]
 
         /// The name in the child's arguments and in the report.
         var name: String {
             switch self {
             case .nodes(let scenario): scenario.rawValue
-            case .cores: "Raft cores only"
+            case .raft: "Raft cores only"
             }
         }
 
         init?(_ name: String) {
-            guard let place = Place.all.first(where: { $0.name == name }) else { return nil }
-            self = place
+            guard let testbed = Testbed.all.first(where: { $0.name == name }) else { return nil }
+            self = testbed
         }
 
         /// Multiplies the number of seeds, because a run of the Raft harness is much cheaper.
         var seedFactor: UInt64 {
             switch self {
             case .nodes: 1
-            case .cores: 20
+            case .raft: 20
             }
         }
 
@@ -42,7 +42,7 @@ enum Hunt {
             case .nodes(let scenario):
                 let report = Simulation.run(seed: seed, SimulationOptions(scenario))
                 return report.violation.map { "\($0.check): \($0.text)" }
-            case .cores:
+            case .raft:
                 // Use three to six nodes. Every second seed also changes the membership.
                 let count = 3 + Int(seed / 2 % 4)
                 let run = RandomRun(count: count, changesMembers: seed % 2 == 0, seed: seed)
@@ -64,7 +64,7 @@ enum Hunt {
     ///
     /// `arguments` are the mutant's name, the testbed's name and the number of seeds.
     static func run(_ arguments: [String]) {
-        guard arguments.count == 3, let place = Place(arguments[1]),
+        guard arguments.count == 3, let testbed = Testbed(arguments[1]),
             let seeds = UInt64(arguments[2])
         else { return }
         #if Mutants
@@ -72,7 +72,7 @@ enum Hunt {
         #endif
         for seed in 0..<seeds {
             Mutants.say("\(seedPrefix)\(seed + 1)\n")
-            guard let problem = place.run(seed + 1) else { continue }
+            guard let problem = testbed.run(seed + 1) else { continue }
             return Mutants.say("\(caughtPrefix)\(problem)\n")
         }
     }
@@ -83,10 +83,10 @@ extension Mutant {
     ///
     /// The Raft harness produces many membership changes and rare message orders. A scenario
     /// produces many faults of the kind that the mutant needs.
-    var place: Hunt.Place {
+    var testbed: MutantRun.Testbed {
         switch self {
         case .oldTermCommitted, .staleCompletionTrusted, .appendTruncates, .changesOverlap:
-            .cores
+            .raft
         case .hardStateOnce, .hardStateSyncedOnce, .cacheTrusted, .failedSyncRetried,
             .diskErrorIgnored, .tailCopiedInPart, .segmentsNotSynced, .nameNotSynced,
             .renameNotSynced, .segmentsNotCut:
@@ -114,7 +114,7 @@ extension Mutant {
         case .delayAssumedSymmetric, .expiryByWallClock, .hlcNotMerged, .lamportNotMerged,
             .lateNotFlagged, .windowIgnored:
             .nodes(.clocks)
-        case .claimIgnored: .nodes(.visits)
+        case .claimIgnored: .nodes(.idleExpiry)
         case .nodeNumberReused, .nodeNumberListed, .nodeForgottenEarly, .doneInTransfer:
             .nodes(.nodes)
         case .levelRaisedEarly: .nodes(.upgrades)

@@ -4,7 +4,7 @@
 ///
 /// The actions are stored in a slab, so that the heap moves only small trivial values. A run adds
 /// millions of them.
-struct Agenda<Action> {
+struct EventQueue<Action> {
     private struct Item {
         let at: UInt64
         let order: UInt64
@@ -45,28 +45,28 @@ struct Agenda<Action> {
 
     private mutating func siftUp() {
         heap.withUnsafeMutableBufferPointer { heap in
-            var place = heap.count - 1
-            let item = heap[place]
-            while place > 0, item.isBefore(heap[(place - 1) / 2]) {
-                heap[place] = heap[(place - 1) / 2]
-                place = (place - 1) / 2
+            var position = heap.count - 1
+            let item = heap[position]
+            while position > 0, item.isBefore(heap[(position - 1) / 2]) {
+                heap[position] = heap[(position - 1) / 2]
+                position = (position - 1) / 2
             }
-            heap[place] = item
+            heap[position] = item
         }
     }
 
     private mutating func siftDown() {
         heap.withUnsafeMutableBufferPointer { heap in
-            var place = 0
-            let item = heap[place]
-            while 2 * place + 1 < heap.count {
-                var least = 2 * place + 1
+            var position = 0
+            let item = heap[position]
+            while 2 * position + 1 < heap.count {
+                var least = 2 * position + 1
                 if least + 1 < heap.count, heap[least + 1].isBefore(heap[least]) { least += 1 }
                 guard heap[least].isBefore(item) else { break }
-                heap[place] = heap[least]
-                place = least
+                heap[position] = heap[least]
+                position = least
             }
-            heap[place] = item
+            heap[position] = item
         }
     }
 }

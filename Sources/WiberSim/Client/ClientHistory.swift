@@ -1,6 +1,6 @@
 /// Records the publishes, the replies to clients and the committed messages, and checks that they
 /// agree.
-final class Ledger {
+final class ClientHistory {
     /// The committed messages of a topic, by sequence.
     final class Topic {
         var texts: [UInt64: [UInt8]] = [:]
@@ -20,16 +20,16 @@ final class Ledger {
         /// The highest retention hold requested so far.
         ///
         /// Messages from this sequence on must not be deleted.
-        var floor: UInt64?
+        var hold: UInt64?
         var liveBytes: UInt64 = 0
         /// The sequences of each subject, oldest first.
         ///
         /// May include messages that were deleted from the head.
         var bySubject: [String: [UInt64]] = [:]
         /// The messages deleted from the middle, each with the value of `applied` at its deletion.
-        var gone: [UInt64: Int] = [:]
+        var deleted: [UInt64: Int] = [:]
         /// The messages whose deletion was requested.
-        var asked: Set<UInt64> = []
+        var deletionRequests: Set<UInt64> = []
         /// The messages whose erasure is committed.
         ///
         /// `bodies` has the body of every message that can be erased.
@@ -41,7 +41,7 @@ final class Ledger {
         var rolledUp: [String: UInt64] = [:]
         var rolledUpAll: UInt64 = 0
         /// The messages that any rollup has replaced.
-        var takenAlong: Set<UInt64> = []
+        var replacedByRollup: Set<UInt64> = []
         /// The messages that the current chunk deletes by request or by TTL, independently of any
         /// publish.
         var leaving: Set<UInt64> = []

@@ -1,5 +1,5 @@
 /// Sequences, a retry that is stored only once, and a retention limit.
-extension GuideStory {
+extension GuideScript {
     func tellTopics() throws(GuideError) {
         let (began, leader, followers) = try opening()
         say(

@@ -1,5 +1,5 @@
 /// The storage story: a power cut, then the repair of a corrupt entry.
-extension GuideStory {
+extension GuideScript {
     func tellStorage() throws(GuideError) {
         let (began, leader, _) = try opening()
         say(
@@ -52,7 +52,9 @@ extension GuideStory {
             client is still waiting.
             """
         )
-        let cut = try cause(.powerCut, pause: 3) { run.stop(Array(run.places), cuttingPower: true) }
+        let cut = try cause(.powerCut, pause: 3) {
+            run.stop(Array(run.nodeIndexes), cuttingPower: true)
+        }
         say(
             at: cut,
             "The whole data center loses power",
@@ -61,7 +63,7 @@ extension GuideStory {
             got OK for B, and knows that it must retry.
             """
         )
-        let back = try cause(.restarted) { run.places.forEach(run.restart) }
+        let back = try cause(.restarted) { run.nodeIndexes.forEach(run.restart) }
         let recovered = try wait(for: .committed, of: "A", after: back)
         say(
             at: recovered,
@@ -76,7 +78,7 @@ extension GuideStory {
 
     private func tellCorruption() throws(GuideError) {
         try store("B")
-        let victim = run.places.first { $0 != run.leader } ?? 0
+        let victim = run.nodeIndexes.first { $0 != run.leader } ?? 0
         let flipped = try cause(.corrupted, pause: 200) { try run.corrupt(victim) }
         say(
             at: flipped,

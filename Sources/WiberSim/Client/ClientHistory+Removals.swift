@@ -1,20 +1,20 @@
 import WiberBase
 
 /// Tracks a topic's contents message by message, and compares them with the chunk headers.
-extension Ledger {
+extension ClientHistory {
     /// Whether all messages in `first..<end` have been deleted, from the head or from the middle.
-    func areGone(_ topic: String, _ first: UInt64, before end: UInt64) -> Bool {
+    func areDeleted(_ topic: String, _ first: UInt64, before end: UInt64) -> Bool {
         guard let topic = topics[topic] else { return first >= end }
         var sequence = max(first, topic.first)
         while sequence < end {
-            guard topic.gone[sequence] != nil else { return false }
+            guard topic.deleted[sequence] != nil else { return false }
             sequence += 1
         }
         return true
     }
 
     /// The value of ``applied`` when the message was deleted from the middle, or `nil`.
-    func removal(of sequence: UInt64, _ topic: String) -> Int? { topics[topic]?.gone[sequence] }
+    func removal(of sequence: UInt64, _ topic: String) -> Int? { topics[topic]?.deleted[sequence] }
 
     /// Records a committed chunk, and returns a violation in its statistics or deletions, or `nil`.
     ///
@@ -49,7 +49,7 @@ extension Ledger {
         for removal in chunk.removals {
             for sequence in removal.first.rawValue..<removal.end.rawValue {
                 if removal.isErasing {
-                    guard topic.asked.contains(sequence) else {
+                    guard topic.deletionRequests.contains(sequence) else {
                         return "message \(sequence) of \(name) was erased without a request"
                     }
                     topic.erased.insert(sequence)
@@ -60,7 +60,7 @@ extension Ledger {
                 }
             }
         }
-        let left = passFront(topic, chunk)
+        let left = advanceHead(topic, chunk)
         if let last = left.last, name != "short", last >= topic.rolledUpAll {
             return "message \(last) of \(name) should have been removed"
         }
@@ -71,7 +71,7 @@ extension Ledger {
     }
 
     /// Deletes the messages before the chunk's first sequence, and returns their sequences.
-    func passFront(_ topic: Topic, _ chunk: Chunk) -> [UInt64] {
+    func advanceHead(_ topic: Topic, _ chunk: Chunk) -> [UInt64] {
         let first = chunk.header.firstSequence.rawValue
         guard topic.first < first else { return [] }
         return (topic.first..<first).filter { sequence in
@@ -116,15 +116,15 @@ extension Ledger {
         topic.liveBytes -= message.length
         let newer = topic.bySubject[message.subject, default: []].filter { $0 > sequence }
         topic.bySubject[message.subject]?.removeAll { $0 == sequence }
-        topic.gone[sequence] = applied
+        topic.deleted[sequence] = applied
         let isTooMuch = limit.map { UInt64(newer.count) >= $0 } ?? false
-        if let floor = topic.floor, sequence >= floor {
-            return "removal of message \(sequence) despite the retention hold at \(floor)"
+        if let hold = topic.hold, sequence >= hold {
+            return "removal of message \(sequence) despite the retention hold at \(hold)"
         }
         let isOver = message.end.map { $0 < time + timeSlack } ?? false
-        let isAsked = topic.asked.contains(sequence)
+        let isAsked = topic.deletionRequests.contains(sequence)
         if isOver || isAsked { topic.leaving.insert(sequence) }
-        if isTooMuch || isAsked || topic.takenAlong.contains(sequence) { return nil }
+        if isTooMuch || isAsked || topic.replacedByRollup.contains(sequence) { return nil }
         guard message.end != nil else { return "unrequested removal of message \(sequence)" }
         // An entry's own time lags after a restart, so `ExpiryChecker` uses the majority's time
         // instead.
@@ -133,18 +133,18 @@ extension Ledger {
         return nil
     }
 
-    /// Whether every subject is within `limit`, except for messages that the retention hold `floor`
+    /// Whether every subject is within `limit`, except for messages that the retention hold `hold`
     /// keeps.
-    func isWithin(_ limit: UInt64?, _ name: String, floor: UInt64?) -> Bool {
+    func isWithin(_ limit: UInt64?, _ name: String, hold: UInt64?) -> Bool {
         guard let limit, let topic = topics[name] else { return true }
         return topic.bySubject.values.allSatisfy { sequences in
             let live = sequences.filter { $0 >= topic.first }
-            return UInt64(live.count) <= limit || live.allSatisfy { $0 >= floor ?? .max }
+            return UInt64(live.count) <= limit || live.allSatisfy { $0 >= hold ?? .max }
         }
     }
 
     /// Records a request for a retention hold.
-    func raiseFloor(_ name: String, to floor: UInt64) {
-        topic(name).floor = max(topic(name).floor ?? 0, floor)
+    func raiseHold(_ name: String, to hold: UInt64) {
+        topic(name).hold = max(topic(name).hold ?? 0, hold)
     }
 }

@@ -1,5 +1,5 @@
 /// How five nodes replace a leader, and why three of them must agree.
-extension GuideStory {
+extension GuideScript {
     func tellElection() throws(GuideError) {
         let (began, old, _) = try opening()
         say(
@@ -23,7 +23,7 @@ extension GuideStory {
             """
         )
         let won = try wait(for: .elected, after: failure)
-        let asked = try wait(for: .preVote, on: won.place, after: failure)
+        let asked = try wait(for: .preVote, on: won.nodeIndex, after: failure)
         say(
             at: asked,
             "A timeout runs out",
@@ -32,7 +32,9 @@ extension GuideStory {
             goes first. It asks the others: "Would you vote for me?"
             """
         )
-        let stood = try wait(for: .candidate, on: won.place, after: asked) { $0.term == won.term }
+        let stood = try wait(for: .candidate, on: won.nodeIndex, after: asked) {
+            $0.term == won.term
+        }
         say(
             at: stood,
             "A new term begins",
@@ -41,7 +43,7 @@ extension GuideStory {
             \(stood.term). Terms number the elections, so every node can tell old news from new.
             """
         )
-        let vote = try wait(for: .voteGranted, after: stood) { $0.peer == won.place }
+        let vote = try wait(for: .voteGranted, after: stood) { $0.peer == won.nodeIndex }
         say(
             at: vote,
             "Each node has one vote",
@@ -72,8 +74,8 @@ extension GuideStory {
             does not get its old job back.
             """
         )
-        let loner = run.places.first { $0 != old && $0 != won.place } ?? old
-        let others = run.places.filter { $0 != loner }
+        let loner = run.nodeIndexes.first { $0 != old && $0 != won.nodeIndex } ?? old
+        let others = run.nodeIndexes.filter { $0 != loner }
         let cut = try cause(.cut, pause: 200) { run.cut([loner], from: others) }
         let alone = try wait(for: .preVote, on: loner, after: cut)
         say(

@@ -14,7 +14,7 @@ struct BackedUp: Equatable {
 }
 
 /// Checks that a restored topic contains exactly the messages of its backup.
-extension Ledger {
+extension ClientHistory {
     /// Records a committed chunk of a restored topic, and returns a violation or `nil`.
     func restored(_ name: String, _ chunk: Chunk) -> String? {
         applied += 1
@@ -36,13 +36,13 @@ extension Ledger {
         var left: [UInt64] = []
         for removal in chunk.removals {
             for sequence in removal.first.rawValue..<removal.end.rawValue {
-                topic.gone[sequence] = applied
+                topic.deleted[sequence] = applied
                 guard let message = topic.live.removeValue(forKey: sequence) else { continue }
                 topic.liveBytes -= message.length
                 left.append(sequence)
             }
         }
-        left += passFront(topic, chunk)
+        left += advanceHead(topic, chunk)
         // Retention limits apply only after the restore has finished.
         if let lost = left.first, unfinishedRestores.contains(name) {
             problem = "message \(lost) is removed from \(name) before its restore has finished"

@@ -1,8 +1,8 @@
 /// Delayed sensor readings, and the window that puts them back in order.
-extension GuideStory {
+extension GuideScript {
     func tellEventTime() throws(GuideError) {
         let (began, leader, _) = try opening()
-        let window = GuideSubscriber.storyWindow
+        let window = GuideSubscriber.scriptWindow
         func reader(_ kind: GuideEvent.Kind, _ label: String) throws(GuideError) -> GuideEvent {
             try wait(for: kind, of: label, after: began) { $0.window == window }
         }

@@ -4,8 +4,9 @@ package enum Exploration {
     ///
     /// The same bounds always give the same report.
     ///
-    /// - Parameter bounds: The limits of the search.
-    /// - Parameter misbehaviour: A driver bug to inject, which the search is expected to find.
+    /// - Parameters:
+    ///   - bounds: The limits of the search.
+    ///   - misbehaviour: A driver bug to inject, which the search is expected to find.
     /// - Returns: The size of the search, and the first violation if there is one.
     package static func run(
         _ bounds: ExplorationBounds,

@@ -10,8 +10,9 @@ package enum StorageModel {
     ///
     /// The same bounds always give the same report.
     ///
-    /// - Parameter bounds: The limits of the search.
-    /// - Parameter rule: A rule to break, to show which violation it prevents.
+    /// - Parameters:
+    ///   - bounds: The limits of the search.
+    ///   - rule: A rule to break, to show which violation it prevents.
     /// - Returns: The size of the search, and the first violation if there is one.
     package static func run(
         _ bounds: StorageBounds,

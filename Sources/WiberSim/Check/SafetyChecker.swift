@@ -22,8 +22,9 @@ final class SafetyChecker {
         var name: String
         /// The voters of the newest committed configuration.
         var replicas: [NodeID]
-        /// The committed log, from index 1. `committedIn` is the term of the first node that
-        /// reported the entry as committed.
+        /// The committed log, from index 1.
+        ///
+        /// `committedIn` is the term of the first node that reported the entry as committed.
         var entries: [(term: Term, checksum: UInt32, committedIn: Term)] = []
         var leaders: [Term: Int] = [:]
         /// The clock reading of each term's leader at its election.

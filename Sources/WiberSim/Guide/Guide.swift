@@ -1,7 +1,7 @@
 import WiberBase
 import WiberWire
 
-/// An interactive guide: a scripted story and a sandbox, both run by the simulator (docs/guides.md).
+/// An interactive guide: a scripted story and a sandbox, run by the simulator (docs/guides.md).
 package enum Guide: String, CaseIterable, Sendable {
     case election, replication, storage, topics, failures, clocks
     case eventTime = "event-time"

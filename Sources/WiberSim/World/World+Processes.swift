@@ -155,7 +155,8 @@ extension World {
         trace.record("gave up", node: machine.name, [("why", reason)], now)
         let isOtherStore = reason.contains("registered with a different data directory")
         if machine.id == .zero, isOtherStore {
-            return kill(machineIndex)  // It contacted nodes that have not learned of its addition yet.
+            // It contacted nodes that have not learned of its addition yet.
+            return kill(machineIndex)
         }
         if settings.spares > 0, !isBound(machine), isOtherStore {
             machine.isGone = true  // Another machine joined under this name first.

@@ -39,7 +39,8 @@ extension World {
             usedEffects = effects
         }
         machine.core?.endTurn(at: time(machineIndex), effects: &effects)
-        checker.inspect(at: machineIndex, self)  // Check first, because a crash may skip some effects.
+        // Check first, because a crash may skip some effects.
+        checker.inspect(at: machineIndex, self)
         guide?.turnEnded(machineIndex, effects)
         for effect in effects {
             guard machine.core != nil else { return }

@@ -1,7 +1,8 @@
 import WiberBase
 
-/// A piece of a compressed segment file: a header, and behind it what the file would have there if it
-/// were plain, compressed if that makes it shorter.
+/// A block of a compressed segment file, which holds one range of the uncompressed file.
+///
+/// The range is stored as it is if compression gains too little.
 ///
 ///     byte  size  field
 ///     0     4     magic         "WZB1"
@@ -17,18 +18,18 @@ struct Block: Equatable, Sendable {
     static let headerLength = 32
     static let lengthMax = 1 << 20
 
-    /// What it has, in the plain file.
+    /// The block's range in the uncompressed file.
     var start: Int
     var length: Int
-    /// Where it is in its own file, header included.
+    /// The offset of the block's header in the compressed file.
     var offset: Int
     var storedLength: Int
 
     var end: Int { start + length }
-    /// Where the next one is.
+    /// The offset of the next block.
     var next: Int { offset + Self.headerLength + storedLength }
 
-    /// Header and bytes; compressed if an eighth is gained and `mayCompress` is set.
+    /// Encodes a block, compressed if `mayCompress` is set and that saves at least an eighth.
     static func encode(
         _ bytes: UnsafeRawBufferPointer,
         start: Int,
@@ -51,7 +52,7 @@ struct Block: Equatable, Sendable {
         return block
     }
 
-    /// Reads a header, and what the bytes behind it must be.
+    /// Decodes a header, and returns it with the expected checksum of the stored bytes.
     static func decode(
         _ bytes: UnsafeRawBufferPointer,
         at offset: Int
@@ -80,7 +81,7 @@ struct Block: Equatable, Sendable {
         return (block, storedChecksum)
     }
 
-    /// Verifies the block with its header, and appends what it has.
+    /// Verifies the encoded block and appends its uncompressed contents to `plain`.
     func append(_ bytes: UnsafeRawBufferPointer, to plain: inout [UInt8]) throws(CodecError) {
         let (found, checksum) = try Self.decode(bytes, at: offset)
         guard found == self else { throw .invalid(field: "block", value: UInt64(found.start)) }

@@ -1,20 +1,20 @@
 import WiberBase
 
-/// Reads a compressed segment file as if it were plain, through a window.
+/// Reads the uncompressed contents of a compressed segment file through a sliding window.
 struct BlockFile {
-    /// How much is expanded ahead, about, in bytes.
+    /// The approximate read-ahead, in uncompressed bytes.
     static let window = 256 << 10
 
     let disk: any Disk
     let path: String
-    /// The size of the file itself.
+    /// The size of the compressed file.
     let fileSize: Int
     private(set) var table = BlockTable()
-    /// What is wrong with the table; then ``table`` has the blocks that could be found without it.
+    /// A description of the table's damage, in which case ``table`` comes from the block headers.
     private(set) var damage: String?
-    /// Why the table could not be read, which says nothing of what is there.
+    /// The I/O error that prevented reading the table, which does not imply corruption.
     private(set) var failure: DiskError?
-    /// What the window holds.
+    /// The contents of the window.
     private(set) var buffer: [UInt8] = []
     private var start = 0
 
@@ -40,9 +40,9 @@ struct BlockFile {
         }
     }
 
-    /// Brings `count` bytes of the plain file at `offset` into ``buffer`` and says where they are in it.
+    /// Loads `count` uncompressed bytes at `offset`, and returns their range in ``buffer``.
     ///
-    /// - Returns: A range that is shorter than `count` where the file ends first.
+    /// The range is shorter than `count` if the file ends first.
     mutating func load(at offset: Int, count: Int) throws(LogError) -> Range<Int> {
         if let failure { throw .disk(failure) }
         let end = min(offset + count, table.length)
@@ -52,9 +52,9 @@ struct BlockFile {
         return offset - start..<max(offset - start, loaded - start)
     }
 
-    /// The bytes of the file itself that put bytes right which are a block of their own.
+    /// The write to the compressed file that replaces `bytes` at an uncompressed `offset`.
     ///
-    /// - Returns: `nil` if there is no such block.
+    /// - Returns: `nil` unless the bytes are exactly one block that is stored uncompressed.
     func patch(at offset: Int, _ bytes: [UInt8]) -> (offset: Int, bytes: [UInt8])? {
         guard offset >= 0, offset < table.length else { return nil }
         let block = table.blocks[table.place(of: offset)]
@@ -68,9 +68,9 @@ struct BlockFile {
 
     // MARK: Blocks
 
-    /// Expands the blocks that hold a range, and a few more.
+    /// Decompresses the blocks that hold a range, and reads ahead.
     ///
-    /// The window holds whole blocks only, also after an error.
+    /// The window holds only complete blocks, even after an error.
     private mutating func fill(from offset: Int, to end: Int) throws(LogError) {
         var next = table.place(of: offset)
         let base = table.blocks[next].start
@@ -91,7 +91,7 @@ struct BlockFile {
         let first = table.blocks[next].offset
         var bytes = try? disk.read(path, at: first, count: table.blocks[last].next - first)
         if bytes == nil {
-            // A sector ahead that cannot be read is no failure of what was asked for.
+            // An unreadable sector in the read-ahead must not fail the requested read.
             last = max(next, needed)
             bytes = try read(at: first, count: table.blocks[last].next - first)
         }
@@ -169,7 +169,7 @@ struct BlockFile {
         }
     }
 
-    /// The table as the blocks' headers give it, up to the first one that is damaged.
+    /// Rebuilds the table from the block headers, up to the first damaged one.
     private func foundTable() throws(LogError) -> BlockTable {
         var found = BlockTable()
         while found.blocks.count < BlockTable.countMax, let block = try header(at: found.blocksEnd),

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Where the blocks of a compressed segment file are; stands behind them, at the end of the file.
+/// The list of blocks at the end of a compressed segment file.
 ///
 ///     byte  size  field
 ///     0     8·n   rows: length u32, storedLength u32, see ``Block``
@@ -12,23 +12,23 @@ import WiberBase
 ///     24    4     count          of the rows
 ///     28    4     rowsChecksum   CRC-32C of the rows
 ///
-/// All of it follows from the blocks' headers: if it is damaged, it is made from them.
+/// A damaged table can be rebuilt from the block headers.
 struct BlockTable: Equatable, Sendable {
     static let magic: UInt32 = 0x3154_5A57
     static let trailerLength = 32
     static let rowLength = 8
-    /// The most blocks of a file.
+    /// The maximum number of blocks in a file.
     static let countMax = 1 << 16
-    /// How much of a file's end is read at once, in bytes: a table of ordinary length.
+    /// The size of the first read at the end of a file, which covers a typical table.
     static let readAhead = 8 << 10
 
     private(set) var blocks: [Block] = []
 
-    /// The size of the plain file.
+    /// The size of the uncompressed file.
     var length: Int { blocks.last?.end ?? 0 }
-    /// Where the blocks end.
+    /// The offset at which the blocks end and the table starts.
     var blocksEnd: Int { blocks.last?.next ?? 0 }
-    /// The size of the whole file.
+    /// The size of the compressed file, including the table.
     var fileSize: Int { blocksEnd + blocks.count * Self.rowLength + Self.trailerLength }
 
     mutating func append(length: Int, storedLength: Int) {
@@ -42,7 +42,7 @@ struct BlockTable: Equatable, Sendable {
         )
     }
 
-    /// The place of the block that has a byte of the plain file.
+    /// The index of the block that contains an offset of the uncompressed file.
     ///
     /// - Precondition: `offset` is less than ``length``.
     func place(of offset: Int) -> Int {
@@ -74,7 +74,7 @@ struct BlockTable: Equatable, Sendable {
         return bytes
     }
 
-    /// How many bytes the table takes at the end of a file, as its trailer says.
+    /// The table's length in bytes according to its trailer, checked against the file size.
     static func claimedLength(
         _ trailer: UnsafeRawBufferPointer,
         fileSize: Int
@@ -99,7 +99,7 @@ struct BlockTable: Equatable, Sendable {
         return length
     }
 
-    /// Reads all of the table.
+    /// Decodes the rows and the trailer.
     static func decode(
         _ bytes: UnsafeRawBufferPointer,
         fileSize: Int

@@ -1,24 +1,24 @@
 import WiberBase
 
-/// Makes the bytes of a compressed segment file, from its start to its end.
+/// Encodes a compressed segment file incrementally.
 ///
-/// The segment's header and its footer are blocks of their own and not compressed: they are as long as
-/// they were if they have to be made again in their place.
+/// The segment's header and footer are separate, uncompressed blocks. A repair can therefore
+/// rewrite them in place with the same length.
 struct BlockWriter: Sendable {
     private let blockLength: Int
     private var pending: [UInt8] = []
     private var table = BlockTable()
-    /// Where the next bytes go.
+    /// The file offset of the next output.
     var end: Int { table.blocksEnd }
 
     init(blockLength: Int) {
         self.blockLength = min(max(1, blockLength), Block.lengthMax)
     }
 
-    /// What a segment's header becomes.
+    /// Encodes the segment's header.
     mutating func begin(_ header: [UInt8]) -> [UInt8] { encode(header[...], mayCompress: false) }
 
-    /// Takes a chunk, and gives back what is to be written of it and of those before.
+    /// Buffers a chunk, and returns the blocks that are now complete.
     mutating func add(_ bytes: [UInt8]) -> [UInt8] {
         pending += bytes
         var blocks: [UInt8] = []
@@ -31,7 +31,7 @@ struct BlockWriter: Sendable {
         return blocks
     }
 
-    /// Takes the segment's footer; what is to be written ends the file.
+    /// Returns the rest of the file: the last block, the segment's footer and the block table.
     mutating func finish(_ footer: [UInt8]) -> [UInt8] {
         var blocks = pending.isEmpty ? [] : encode(pending[...], mayCompress: true)
         pending = []

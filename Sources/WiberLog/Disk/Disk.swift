@@ -1,43 +1,44 @@
-/// The files of one data directory, as the log needs them; every call blocks.
+/// Blocking access to the files of one data directory.
 ///
-/// Paths are relative to the data directory, with `/` between their parts. What a `write` leaves
-/// is durable after the `sync` of its file has returned, and a new or renamed file only after the
-/// `syncDirectory` of its directory has, too. After an error of a write or a sync nothing is known
-/// of what the disk holds: the process has to end (docs/invariants.md, "Write errors").
+/// Paths are relative to the data directory and use `/` as the separator. A `write` is durable once
+/// `sync` of its file has returned. A new or renamed file also needs `syncDirectory` of its
+/// directory. After a failed write or sync the disk's contents are unknown, and the process must
+/// exit (docs/invariants.md, "Write errors").
 public protocol Disk: AnyObject, Sendable {
-    /// The names in a directory, in no order; none if it does not exist.
+    /// The names in a directory in any order, or none if the directory does not exist.
     func list(_ directory: String) throws(DiskError) -> [String]
-    /// A file's size in bytes; `nil` if it does not exist.
+    /// A file's size in bytes, or `nil` if the file does not exist.
     func size(_ path: String) throws(DiskError) -> Int?
     /// Reads `count` bytes, fewer only if the file ends first.
     func read(_ path: String, at offset: Int, count: Int) throws(DiskError) -> [UInt8]
-    /// Makes an empty file unless it is there.
+    /// Creates an empty file unless the file exists.
     func create(_ path: String) throws(DiskError)
-    /// Writes all of `bytes`; makes the file longer if it is short. One that is missing is an error:
-    /// it must not come back as an empty one, without the promises that were in it.
+    /// Writes all of `bytes`, and extends the file if necessary.
+    ///
+    /// A missing file is an error. Recreating it would hide the loss of its contents.
     func write(_ path: String, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError)
-    /// Makes a file of `size` zero bytes that are written, not only reserved; replaces another.
+    /// Creates or replaces a file with `size` zero bytes, which are written and not only reserved.
     func createZeroed(_ path: String, size: Int) throws(DiskError)
-    /// Makes a file end at `size`.
+    /// Sets a file's size, in bytes.
     func truncate(_ path: String, to size: Int) throws(DiskError)
     /// Makes a file's bytes and its size durable.
     func sync(_ path: String) throws(DiskError)
-    /// Makes the names in a directory durable; `""` is the data directory.
+    /// Makes the entries of a directory durable, where `""` is the data directory.
     func syncDirectory(_ path: String) throws(DiskError)
-    /// Gives a file another name and replaces what had it.
+    /// Renames a file, and replaces any file at the destination.
     func rename(_ path: String, to other: String) throws(DiskError)
-    /// Removes a file.
+    /// Deletes a file, and throws if it does not exist.
     func remove(_ path: String) throws(DiskError)
-    /// Makes a directory unless it is there; its parent exists.
+    /// Creates a directory in an existing parent, unless the directory exists.
     func makeDirectory(_ path: String) throws(DiskError)
-    /// Removes a directory if it is there and empty.
+    /// Deletes a directory if it exists and is empty.
     func removeDirectory(_ path: String) throws(DiskError)
-    /// Makes everything durable that any file of this directory holds.
+    /// Makes all files in the data directory durable.
     func syncAll() throws(DiskError)
 }
 
 extension Disk {
-    /// Removes a file unless it is gone: another thread may have been first.
+    /// Deletes a file, unless another thread has already deleted it.
     func removeIfThere(_ path: String) throws(DiskError) {
         do throws(DiskError) {
             try remove(path)
@@ -46,7 +47,7 @@ extension Disk {
         }
     }
 
-    /// Writes an array.
+    /// Writes all of an array, and throws if the file does not exist.
     public func write(_ path: String, at offset: Int, _ bytes: [UInt8]) throws(DiskError) {
         let failure = bytes.withUnsafeBytes { buffer -> DiskError? in
             do throws(DiskError) {

@@ -1,15 +1,15 @@
 /// A system call that failed.
 public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// What was tried.
+    /// The failed operation as a verb, such as `sync`.
     public var operation: String
     /// The file or directory, relative to the data directory.
     public var path: String
-    /// The system's error number.
+    /// The value of `errno`.
     public var code: Int32
-    /// The system's words for it.
+    /// The system's description of ``code``.
     public var reason: String
 
-    /// A failed call.
+    /// Creates an error from a failed call and its `errno`.
     public init(operation: String, path: String, code: Int32, reason: String) {
         self.operation = operation
         self.path = path
@@ -17,17 +17,16 @@ public struct DiskError: Error, Hashable, Sendable, CustomStringConvertible {
         self.reason = reason
     }
 
-    /// What failed, where, and why.
+    /// A message with the operation, the path and the reason.
     public var description: String { "Cannot \(operation) \(path): \(reason)" }
 
     /// Whether the file does not exist (ENOENT).
     var isMissing: Bool { code == 2 }
 
-    /// Whether a file could not be made or grow because the disk is full (ENOSPC).
+    /// Whether a file could not be created or extended because the disk is full (ENOSPC).
     ///
-    /// The one error that need not end the process (docs/invariants.md, "Write errors"): entries go
-    /// to files whose blocks are there already, so only a new file or a segment meets it. The job
-    /// that failed can be run again, all of it, once there is room. A sync that fails is never of
-    /// this kind.
+    /// This is the only error that the process survives (docs/invariants.md, "Write errors"). The
+    /// write-ahead log is preallocated, so only new files and segments are affected. The whole job
+    /// can be retried once there is space. A failed sync never counts as this error.
     public var isNoSpace: Bool { code == 28 && operation != "sync" }
 }

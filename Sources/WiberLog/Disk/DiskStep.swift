@@ -1,6 +1,6 @@
 import WiberBase
 
-/// One call on a disk, as data: what jobs are made of.
+/// One disk operation of a job, as data.
 enum DiskStep: Sendable {
     case write(path: String, offset: Int, bytes: [UInt8])
     case batch(path: String, offset: Int, Batch)
@@ -8,13 +8,13 @@ enum DiskStep: Sendable {
     case create(path: String)
     case createZeroed(path: String, size: Int)
     case sync(path: String)
-    /// The same, unless the file is gone.
+    /// Syncs a file if it exists.
     case syncIfThere(path: String)
     case syncDirectory(path: String)
     case makeDirectory(path: String)
     case remove(path: String)
     case rename(path: String, to: String)
-    /// Gives a damaged file another name, unless it is gone.
+    /// Renames a damaged file, if it exists, so that it is no longer part of the log.
     case setAside(path: String)
     /// Removes the segment files in a directory, durably.
     case clear(path: String)
@@ -23,16 +23,16 @@ enum DiskStep: Sendable {
     case syncAll
     case quarantine(path: String, offset: Int, count: Int)
     case quarantineBytes(path: String, offset: Int, [UInt8])
-    /// Writes zeros over a part of a file, as far as it is there.
+    /// Writes zeros over a range, without extending the file.
     case overwrite(path: String, range: Range<Int>)
     case truncate(path: String, size: Int)
 
-    /// The directory that a file or directory is in; `""` is the data directory.
+    /// The parent directory of `path`, where `""` is the data directory.
     static func directory(of path: String) -> String {
         path.lastIndex(of: "/").map { String(path[..<$0]) } ?? ""
     }
 
-    /// How many bytes one `write` call gets at most, about.
+    /// The approximate limit on the bytes in one `write` call.
     static let pieceTarget = 4 << 20
 
     func run(on disk: any Disk) throws(DiskError) {
@@ -54,7 +54,7 @@ enum DiskStep: Sendable {
         case .remove(let path): try disk.removeIfThere(path)
         case .truncate(let path, let size): try disk.truncate(path, to: size)
         case .rename(let path, let other):
-            // A job that met a full disk is run again from its start.
+            // After a full disk the whole job runs again, so the rename may already be done.
             if try disk.size(path) == nil, try disk.size(other) != nil { return }
             try disk.rename(path, to: other)
         case .setAside(let path):
@@ -73,7 +73,7 @@ enum DiskStep: Sendable {
         }
     }
 
-    /// One write for a batch of ordinary size; pieces for a large one, so that memory stays small.
+    /// Writes a batch with one call, or in pieces if it is large, to bound memory use.
     private static func write(
         _ batch: Batch,
         to path: String,

@@ -1,19 +1,19 @@
 import WiberBase
 
-/// Reads a file through a window, so that a scan of any length uses little memory.
+/// Reads a file through a sliding window, so that a scan of any length uses little memory.
 struct FileReader {
-    /// How much is read ahead at most, in bytes.
+    /// The maximum read-ahead, in bytes.
     static let window = 1 << 20
-    /// How much is read at first: a header alone needs no more.
+    /// The initial read-ahead, which is enough for a header.
     static let firstWindow = 4 << 10
-    /// So much is worth a read of its own: what was read ahead of it would mostly be read twice.
+    /// Reads of this size get no read-ahead, because most of it would be read twice.
     static let large = 64 << 10
 
     let disk: any Disk
     let path: String
-    /// The file's size when the reader was made.
+    /// The file's size when the reader was created.
     let size: Int
-    /// What the window holds.
+    /// The contents of the window.
     private(set) var buffer: [UInt8] = []
     private var start = 0
     private var ahead = Self.firstWindow
@@ -24,9 +24,9 @@ struct FileReader {
         self.size = size
     }
 
-    /// Brings `count` bytes at `offset` into ``buffer`` and says where they are in it.
+    /// Loads `count` bytes at `offset`, and returns their range in ``buffer``.
     ///
-    /// - Returns: A range that is shorter than `count` where the file ends first.
+    /// The range is shorter than `count` if the file ends first.
     mutating func load(at offset: Int, count: Int) throws(DiskError) -> Range<Int> {
         let end = min(offset + count, size)
         guard offset < end else { return 0..<0 }
@@ -40,7 +40,7 @@ struct FileReader {
         return offset - start..<max(offset - start, loaded - start)
     }
 
-    /// Who reads on in small steps reads more and more at once; who jumps begins anew.
+    /// The read-ahead grows during small sequential reads, and a seek resets it.
     private func readAhead(at offset: Int, count: Int) -> Int {
         guard count < Self.large else { return 0 }
         guard !buffer.isEmpty, offset >= start, offset <= start + buffer.count else {
@@ -49,7 +49,7 @@ struct FileReader {
         return offset == start ? ahead : min(max(Self.firstWindow, ahead * 16), Self.window)
     }
 
-    /// Reads ahead; a sector ahead that cannot be read is no failure of what was asked for.
+    /// Reads ahead, but falls back to the requested range if a sector beyond it is unreadable.
     private func read(at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         let ahead = min(size - offset, ahead)
         guard ahead > count else { return try disk.read(path, at: offset, count: count) }

@@ -1,16 +1,19 @@
 public import WiberBase
 
-/// Bodies that are to be gone from the disk soon (docs/decisions/0015).
+/// Erases message bodies from the disk (decision 15).
 ///
-/// 1. An entry that asks for it begins a segment, so that the one before it can be written anew.
-/// 2. Segments say up to which entry they are without what was to be erased: a start believes a file
-///    only then.
-/// 3. The files that are left over, and all of the write-ahead log that is there now, are overwritten with
-///    zeros before they go or are used again.
+/// An entry that requests an erasure starts a new segment, so that the previous one can be
+/// compacted.
+///
+/// Each segment records the last entry whose erasures it reflects. After a restart, only this
+/// record proves an erasure.
+///
+/// Replaced segments and all current WAL files are overwritten with zeros before they are deleted
+/// or reused.
 extension LogStore {
-    /// Moves a group's entries to durable segments up to one that wants something erased.
+    /// Flushes and syncs a group's entries through one that requests an erasure.
     ///
-    /// - Returns: whether they are there, or the group has no log here any more.
+    /// - Returns: `true` once they are in synced segments, or if the replica was removed.
     public mutating func flushForErasure(_ group: GroupID, through entry: LogIndex) -> Bool {
         guard let slot = slots[group], groups[slot].removal == nil else { return true }
         guard !groups[slot].isImpaired else { return false }
@@ -21,12 +24,12 @@ extension LogStore {
         return false
     }
 
-    /// Whether the segment with entries from an index on is without what an entry wants erased.
+    /// Whether a segment is free of the bodies that the entries through `entry` erase.
     public func isErased(_ segment: SegmentSummary, through entry: LogIndex) -> Bool {
         segment.erasedThrough >= entry || segment.indices.lowerBound >= entry
     }
 
-    /// The closed segments that have sequences of a range.
+    /// The closed segments that contain sequences in `start..<end`.
     public func closedSegments(
         _ group: GroupID,
         from start: Sequence,
@@ -45,15 +48,15 @@ extension LogStore {
 
     // MARK: The write-ahead log
 
-    /// Begins to overwrite all that the write-ahead log's files hold now, as soon as it is not needed.
+    /// Schedules all current write-ahead log files to be zeroed once they are no longer needed.
     public mutating func overwriteLog() { wal.markStale() }
 
-    /// Whether some of what the write-ahead log held then is still there.
+    /// Whether any file that ``overwriteLog()`` scheduled has not been zeroed yet.
     public var isOverwritingLog: Bool { !wal.stale.isEmpty }
 
     // MARK: Overwriting
 
-    /// Whether a file of a group waits to be overwritten.
+    /// Whether a segment file of the group waits to be zeroed.
     public func isOverwriting(_ group: GroupID) -> Bool {
         guard let slot = slots[group] else { return false }
         let directory = groups[slot].slot.directory(0) + "/"
@@ -61,13 +64,13 @@ extension LogStore {
             || overwriting.contains { $0.hasPrefix(directory) }
     }
 
-    /// Whether a file waits to be overwritten.
+    /// Whether any file waits to be zeroed.
     public var hasOverwrites: Bool { !overwrites.isEmpty || !wal.stale.isEmpty }
 
-    /// Says how many bytes may be overwritten until this is called again.
+    /// Sets the number of bytes that may be zeroed until the next call.
     public mutating func allowOverwriting(_ bytes: Int) { overwriteAllowance = bytes }
 
-    /// Files that go, but for messages that are to be erased and may be in them.
+    /// The paths of those `segments` that may still contain erased messages.
     func unerased(_ segments: some Swift.Sequence<ClosedSegment>, of slot: Int) -> [String] {
         let through = groups[slot].eraseThrough
         return segments.filter { segment in
@@ -75,9 +78,9 @@ extension LogStore {
         }.map(\.path)
     }
 
-    /// Removes segment files, with zeros in them first where that is asked for.
+    /// Deletes segment files, and first zeroes those that require it.
     ///
-    /// Only files whose names never come again: what is overwritten later must not be another one.
+    /// The paths must never be reused, or the delayed overwrite could destroy a new file.
     mutating func remove(_ paths: [String]) {
         for path in paths {
             if overwriting.remove(path) != nil {
@@ -88,7 +91,7 @@ extension LogStore {
         }
     }
 
-    /// Lets a group's files go as they are: another log is about to have their names, or none.
+    /// Deletes a group's files without zeroing them, because a new log may reuse their names.
     mutating func forgetOverwrites(_ slot: Int) {
         let directory = groups[slot].slot.directory(0) + "/"
         removals += overwrites.map(\.path).filter { $0.hasPrefix(directory) }
@@ -96,7 +99,7 @@ extension LogStore {
         overwriting = overwriting.filter { !$0.hasPrefix(directory) }
     }
 
-    /// What the flush thread overwrites next.
+    /// Takes the next range for the flush thread to zero.
     mutating func takeOverwrite() -> OverwriteStep? {
         if overwrites.allSatisfy({ $0.file == nil }), let file = wal.takeStale() {
             overwrites.append(Overwrite(file))

@@ -1,24 +1,24 @@
 import WiberBase
 
-/// A file whose bytes are being overwritten with zeros, piece by piece.
+/// A file that is being overwritten with zeros, over several flushes.
 struct Overwrite: Equatable, Sendable {
-    /// The most that one flush overwrites, in bytes.
+    /// The most bytes that one flush overwrites.
     static let pieceMax = 4 << 20
 
     let path: String
-    /// What is left of it.
+    /// The bytes that remain to be overwritten.
     var range: Range<Int>
-    /// The write-ahead log file that can be used again afterwards; `nil`: the file goes.
+    /// The WAL file to reuse afterwards, or `nil` if the file is then deleted.
     let file: WALFile?
 
-    /// A file that goes.
+    /// Overwrites a segment file that is then deleted.
     init(path: String, size: Int) {
         self.path = path
         range = 0..<max(0, size)
         file = nil
     }
 
-    /// A file that is used again: its header stays.
+    /// Overwrites a WAL file for reuse, except for its header.
     init(_ file: WALFile) {
         path = file.path
         range = WALFile.firstOffset..<max(WALFile.firstOffset, file.size)
@@ -26,17 +26,17 @@ struct Overwrite: Equatable, Sendable {
     }
 }
 
-/// What a flush overwrites.
+/// The part of a file that one flush overwrites.
 struct OverwriteStep: Sendable {
     let steps: [DiskStep]
     let path: String
     let byteCount: Int
-    /// Whether nothing is left of it.
+    /// Whether this step finishes the file.
     let isLast: Bool
 }
 
 extension Disk {
-    /// Writes zeros over a part of a file, as far as the file reaches; nothing if there is none.
+    /// Writes zeros over a range without extending the file, and ignores a missing file.
     func overwrite(_ path: String, _ range: Range<Int>) throws(DiskError) {
         guard let size = try size(path) else { return }
         let end = min(size, range.upperBound)

@@ -1,29 +1,29 @@
 import WiberBase
 
-/// A log that is about to begin where another replica's does.
+/// A snapshot installation in progress, which makes a log start where another replica's does.
 ///
-/// The new segment is written into a directory of its own and made durable. Then one write of the
-/// group's hard slot says all at once that the log is there, where it begins, and up to which batch
-/// the write-ahead log's words about the group are void; before it, and if power is cut, the old log
-/// is as it was.
+/// The new segment is written and synced in a directory of its own. One write of the group's hard
+/// slot then switches to it atomically. That write records the directory, the log's start, and the
+/// batch through which the group's WAL records are void. A power cut before it leaves the old log
+/// unchanged.
 struct Install: Sendable {
-    /// What becomes of the old log.
+    /// The effect on the old log.
     enum Kind {
-        /// All of it goes: it ends before the new one begins, or is not the group's.
+        /// The entire log is discarded, because it ends before the snapshot or conflicts with it.
         case whole
-        /// Its segments go; the group stays suspect, as the write-ahead log has it.
+        /// The segments are discarded, and the group stays suspect as the WAL records.
         case suspect
-        /// Its segments are damaged and go; what the write-ahead log holds stays.
+        /// The damaged segments are discarded, and the entries in the WAL are kept.
         case segments
-        /// Its segments are damaged, and stay from the new first one on: no file is written.
+        /// The damaged segments are kept from the new first entry on, and no segment is written.
         case front
     }
 
     let snapshot: LogSnapshot
     let kind: Kind
-    /// The number of the directory with the segments, in turn 1 or 2; 0 is the group's first.
+    /// The number of the segment directory, which starts at 0 and then alternates between 1 and 2.
     let epoch: UInt16
-    /// The files that the old log leaves behind.
+    /// The old log's files, to delete after the switch.
     var removals: [String] = []
 
     init(_ snapshot: LogSnapshot, _ kind: Kind, after epoch: UInt16) {
@@ -32,7 +32,7 @@ struct Install: Sendable {
         self.epoch = kind == .front ? epoch : epoch == 1 ? 2 : 1
     }
 
-    /// What makes the new segment durable.
+    /// The steps that write and sync the new segment.
     func steps(_ slot: GroupSlot) -> [DiskStep] {
         let directory = slot.directory(epoch)
         let segment = snapshot.segment(in: directory)
@@ -53,10 +53,10 @@ struct Install: Sendable {
 }
 
 extension GroupLog {
-    /// The log as it is once the group's hard slot says so.
+    /// The log after the switch to the snapshot.
     ///
-    /// What was in memory of the old one is gone, but for what is behind the new first entry and
-    /// belongs there; `batch` is the last one of the write-ahead log that can speak of the old one.
+    /// Entries in memory are dropped, unless only the segments are replaced and the entries follow
+    /// the snapshot. `batch` is the last WAL batch that can contain records of the old log.
     func replaced(
         by install: Install,
         voidedThrough batch: UInt64,
@@ -67,7 +67,7 @@ extension GroupLog {
         hard.logStart = snapshot.entry.index
         guard install.kind != .front else { return withStart(hard, install) }
         if snapshot.entry.term > hard.term {
-            // A log never has a term above its hard state.
+            // No entry may have a higher term than the hard state.
             hard.term = snapshot.entry.term
             hard.votedFor = .zero
         }
@@ -87,7 +87,7 @@ extension GroupLog {
         return log
     }
 
-    /// The same log, whose damaged segments are read again from the new start on.
+    /// The same log, with the recovery of its damaged segments restarted at the new first entry.
     private func withStart(_ hard: HardSlot, _ install: Install) -> GroupLog {
         var log = self
         log.hard = hard
@@ -103,7 +103,7 @@ extension GroupLog {
         return log
     }
 
-    /// What is in memory behind an entry; `nil` if it is not what followed that one.
+    /// The entries in memory after `first`, or `nil` if they do not continue it.
     private func tail(behind first: Chunk) -> [Entry]? {
         let index = first.header.index
         if let own = entry(at: index), own.chunk.header.checksum != first.header.checksum {
@@ -117,12 +117,12 @@ extension GroupLog {
 }
 
 extension LogSnapshot {
-    /// The segment that it is, by itself and empty.
+    /// The snapshot's segment, before its entry is added.
     func segment(in directory: String) -> ActiveSegment {
         ActiveSegment(header, directory: directory)
     }
 
-    /// What a recovery finds where only this is.
+    /// The result that recovery would give for a directory with only this snapshot.
     func segments(in directory: String, _ options: LogOptions) -> RecoveredSegments {
         var segment = segment(in: directory)
         segment.add(first.header, sparseInterval: options.sparseInterval)

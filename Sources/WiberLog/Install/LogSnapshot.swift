@@ -1,28 +1,30 @@
 public import WiberBase
 
-/// Where another replica's log begins, its first entry included: a snapshot, since all that is
-/// before it has left the topic, and a chunk's header says what the topic's state is.
+/// The first retained entry of another replica's log, which serves as a Raft snapshot.
+///
+/// All earlier messages have left the topic, and the chunk's header carries the topic's state
+/// (decision 8).
 public struct LogSnapshot: Sendable {
-    /// No log and no topic gets so far; what follows can be counted on.
+    /// No real index or sequence reaches this limit, which keeps later arithmetic from overflowing.
     private static let most: UInt64 = 1 << 62
 
     let header: SegmentHeader
-    /// The first entry.
+    /// The first entry of the new log.
     public let first: Chunk
 
-    /// The first entry.
+    /// The index and term of the first entry.
     public var entry: EntryID { first.id }
-    /// The entry before the first.
+    /// The index and term of the entry before the first.
     public var previous: EntryID { header.previous }
-    /// The group's last configuration chunk before the first entry; empty if there was none.
+    /// The group's last configuration chunk before the first entry, or empty if there was none.
     public var configuration: [UInt8] { header.configuration }
 
-    /// The start of a log; `nil` if the parts are not of one.
+    /// Creates a snapshot, or returns `nil` if the parts are inconsistent.
     ///
     /// - Parameters:
-    ///   - first: the first entry.
-    ///   - previousTerm: the term of the entry before it.
-    ///   - configuration: the group's last configuration chunk before it; `nil` if there was none.
+    ///   - first: The first entry, whose index must be above 1.
+    ///   - previousTerm: The term of the entry before it.
+    ///   - configuration: The group's last configuration chunk before it, if any.
     public init?(first: Chunk, previousTerm: Term, configuration: Chunk?) {
         let entry = first.header
         guard entry.index > LogIndex(1), previousTerm > .zero, previousTerm <= entry.term,
@@ -52,9 +54,9 @@ public struct LogSnapshot: Sendable {
 }
 
 extension LogStore {
-    /// How to read the first entry of a group's log, or of the part of it that begins with an entry.
+    /// Plans the read of a snapshot's entry, which is the log's first unless `index` is given.
     ///
-    /// - Returns: `nil` if nothing was ever trimmed, or the entry is in no segment.
+    /// - Returns: `nil` if the entry is not in a segment, or if the default is an untrimmed start.
     public func snapshotPlan(_ group: GroupID, from index: LogIndex? = nil) -> ReadPlan? {
         guard let slot = slots[group], !groups[slot].isImpaired,
             groups[slot].base.index > .zero
@@ -63,10 +65,10 @@ extension LogStore {
         return plan(group, from: index ?? groups[slot].firstIndex, byteBudget: 1)
     }
 
-    /// The log from an entry of it on, for another replica.
+    /// A snapshot for another replica that starts at the entry `first`.
     ///
-    /// - Returns: `nil` if the entry is not in a segment, or it is not known which configuration was the
-    ///   last before it.
+    /// - Returns: `nil` if the entry is not in a segment, or the configuration before it is
+    ///   unknown.
     public func snapshot(_ group: GroupID, from first: Chunk) -> LogSnapshot? {
         guard let slot = slots[group], !groups[slot].isImpaired else { return nil }
         let index = first.header.index
@@ -83,10 +85,10 @@ extension LogStore {
         return LogSnapshot(first: first, header)
     }
 
-    /// Puts the header of a group's first segment in its place, in the file that is damaged or in a new
-    /// one, with the next flush.
+    /// Restores the header of a group's first segment with the next flush, in a new file if needed.
     ///
-    /// - Returns: `false` if the log of the group does not lack it, or does not begin there.
+    /// - Returns: `false` if the group is not in recovery, or its log does not start at the
+    ///   snapshot.
     public mutating func repairStart(
         _ snapshot: LogSnapshot,
         _ damage: Damage,
@@ -113,8 +115,9 @@ extension LogStore {
 }
 
 extension GroupLog {
-    /// The header of the segment that has an entry; `nil` if none has, or a configuration that stands in it
-    /// may be before that entry.
+    /// The header of the segment that contains `index`, if there is one.
+    ///
+    /// The result is `nil` if a configuration chunk within that segment may precede the entry.
     fileprivate func header(holding index: LogIndex) -> SegmentHeader? {
         if let active, index >= active.header.baseIndex {
             let isFirst = index == active.header.baseIndex

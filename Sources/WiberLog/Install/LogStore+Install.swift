@@ -1,21 +1,21 @@
 public import WiberBase
 
-/// Another replica's log takes the place of one that cannot go on.
+/// Replaces a log that cannot continue with a snapshot from another replica.
 extension LogStore {
-    /// Whether a group's log is being replaced: it is not in use until
+    /// Whether a snapshot keeps the group out of service until
     /// ``LogCompletion/installed(_:through:)``.
     public func isInstalling(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].install != nil } ?? false
     }
 
-    /// Begins to replace a group's log; nothing of it may be used any more.
+    /// Starts to replace a group's log, which the caller must stop using.
     ///
-    /// All that a sound group had appended is void: the caller knows that the log ends before the
-    /// snapshot, or that its entries are not those before the snapshot; in both cases the snapshot
-    /// has, or follows, all of it that is or can be committed. A suspect group stays suspect. A group
-    /// with damaged segments keeps what is not damaged and not before the snapshot.
+    /// An intact group loses all its entries. The caller must know that the log ends before the
+    /// snapshot or conflicts with it, so that the snapshot covers every entry that can be
+    /// committed. A suspect group stays suspect. A group with damaged segments keeps its intact
+    /// entries from the snapshot on.
     ///
-    /// - Returns: `false` if the group's log has what the snapshot has, or is being replaced.
+    /// - Returns: `false` if the log already covers the snapshot, or is being replaced.
     public mutating func install(_ snapshot: LogSnapshot) -> Bool {
         guard snapshot.header.group != .meta, let slot = slots[snapshot.header.group],
             let kind = installKind(snapshot, groups[slot])
@@ -42,16 +42,16 @@ extension LogStore {
         return first > log.commit || Mutant.snapshotTakenAnyway.isOn ? .whole : nil
     }
 
-    /// What the flush thread writes for logs that are being replaced.
+    /// Takes the writes of pending snapshots for the flush thread.
     mutating func takeInstalls() -> (steps: [DiskStep], slots: [Int]) {
         let slots = installs
         installs = []
         return (slots.flatMap { groups[$0].install?.steps(groups[$0].slot) ?? [] }, slots)
     }
 
-    /// Puts new logs in the place of the old ones, in memory and with the next hard slots.
+    /// Switches to the durable snapshots in memory, and schedules their hard slots.
     ///
-    /// What the queue still has of an old one is left out, as what was truncated is.
+    /// Queued entries of an old log are skipped later, like truncated ones.
     mutating func takeWritten() -> [Int] {
         let switched = written
         written = []
@@ -72,7 +72,6 @@ extension LogStore {
         return switched
     }
 
-    /// What a job that replaces logs makes durable.
     func completions(ofInstalls slots: [Int]) -> [LogCompletion] {
         slots.map { slot in
             let isWhole = groups[slot].install?.kind == .whole
@@ -80,7 +79,7 @@ extension LogStore {
         }
     }
 
-    /// New logs are in force; the files of the old ones go.
+    /// Finishes the installations whose hard slots are durable, and deletes the old files.
     mutating func installed(_ slots: [Int]) {
         for slot in slots {
             removals += groups[slot].install?.removals ?? []

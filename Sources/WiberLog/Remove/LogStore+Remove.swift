@@ -1,25 +1,25 @@
 public import WiberBase
 
-/// Replicas that leave this node: because their topic is deleted, or held elsewhere.
+/// Removes replicas whose topic was deleted or moved to other nodes.
 ///
-/// One write of the group's hard slot says that there is no log; before it all is as it was, after
-/// it a start finds nothing to miss. Files go later, when the caller says so.
+/// One write of the group's hard slot removes the log atomically. After that write, startup no
+/// longer expects the group's files. They are deleted later, when the caller discards them.
 extension LogStore {
-    /// Begins to remove a replica; nothing of it may be used any more.
+    /// Starts to remove a replica, which the caller must stop using.
     ///
     /// ``LogCompletion/removed(_:)`` follows.
     ///
     /// - Parameters:
-    ///   - group: Not meta.
-    ///   - since: The meta entry that takes the group away; an older one than the last that was
-    ///     carried out changes nothing.
-    /// - Returns: `false` if that cannot begin now, because the group's log is being replaced.
+    ///   - group: Any group but the meta group.
+    ///   - since: The index of the meta entry that removes the replica. The call has no effect if a
+    ///     later entry has been applied (docs/invariants.md, "Explicit deletion").
+    /// - Returns: `false` if the caller must retry, because a snapshot is being installed.
     public mutating func remove(_ group: GroupID, since: LogIndex) -> Bool {
         guard group != .meta, let slot = slots[group], groups[slot].removal == nil,
             groups[slot].slot.since <= since || Mutant.oldDecisionCarriedOut.isOn
         else { return true }
         if installs.contains(slot) {
-            installs.removeAll { $0 == slot }  // Nothing of it is written yet.
+            installs.removeAll { $0 == slot }  // The snapshot is not written yet.
             groups[slot].install = nil
         }
         guard groups[slot].install == nil else { return false }
@@ -31,31 +31,31 @@ extension LogStore {
         return true
     }
 
-    /// Groups that have no log here any more, and whose files may still be there.
+    /// The groups whose log was removed, and whose files may still exist.
     public var removedGroups: [GroupID] {
         groups.filter { $0.removal == .marked }.map(\.id).sorted()
     }
 
-    /// The last meta entry that brought a group here or took it away, and was carried out.
+    /// The index of the last applied meta entry that added or removed this replica.
     public func placement(of group: GroupID) -> LogIndex {
         slots[group].map { groups[$0].slot.since } ?? .zero
     }
 
-    /// Whether a replica is being removed, or was.
+    /// Whether the removal of a replica has started or finished.
     public func isRemoved(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].removal != nil } ?? false
     }
 
-    /// Removes the files of a group that has no log any more, with the next flush.
+    /// Deletes the files of a removed replica with the next flush.
     public mutating func discard(_ group: GroupID) {
         guard let slot = slots[group], groups[slot].removal == .marked else { return }
         groups[slot].removal = .discarding
         discarded.append(slot)
     }
 
-    /// Begins a group anew that was here before, with the term and vote of that time.
+    /// Restarts a removed group with an empty log and its earlier term and vote.
     ///
-    /// - Returns: `false` while files of that time are there.
+    /// - Returns: `false` if its old files still exist, or it was removed after `since`.
     mutating func revive(_ slot: Int, _ since: LogIndex) -> Bool {
         guard let removal = groups[slot].removal else { return true }
         guard removal == .gone, groups[slot].slot.since <= since else { return false }
@@ -67,7 +67,7 @@ extension LogStore {
         return true
     }
 
-    /// Writes a group's record again, around its hard slot.
+    /// Schedules a group's record, whose two copies are written before and after its hard slot.
     private mutating func rewrite(_ slot: Int) {
         groups[slot].slot.generation += 1
         if !registrations.contains(slot) { registrations.append(slot) }
@@ -75,13 +75,13 @@ extension LogStore {
 
     // MARK: Jobs
 
-    /// Groups that no flush writes to from the next one on.
+    /// Takes the slots for which the next flush is the last.
     mutating func takeEnding() -> [Int] {
         defer { ending = [] }
         return ending
     }
 
-    /// Puts nothing in the place of logs that end, in memory and with the next hard slots.
+    /// Drops the logs whose last flush is done, and schedules their hard slots.
     mutating func takeEnded() -> [LogCompletion] {
         defer { ended = [] }
         for slot in ended {
@@ -100,7 +100,7 @@ extension LogStore {
         return ended.map { .removed(groups[$0].id) }
     }
 
-    /// A job is done that says of a group that there is no log.
+    /// Records the removals that a job has made durable.
     mutating func noteRemoved(_ completions: [LogCompletion]) {
         for case .removed(let group) in completions {
             guard let slot = slots[group] else { continue }
@@ -109,7 +109,7 @@ extension LogStore {
         }
     }
 
-    /// What removes files, a few groups' at a time.
+    /// Takes the steps that delete the files of up to 16 removed replicas.
     mutating func takeDiscarded() -> (steps: [DiskStep], slots: [Int]) {
         let slots = Array(discarded.prefix(16))
         discarded.removeFirst(slots.count)

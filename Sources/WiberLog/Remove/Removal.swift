@@ -1,22 +1,23 @@
 import WiberBase
 
-/// How far the removal of a replica is; each step is durable before the next one begins.
+/// The stages of a replica's removal, each of which is durable before the next one begins.
 enum Removal: Sendable {
-    /// What the flush thread has begun for the group comes to its end.
+    /// The flush thread finishes its work for the group.
     case ending
-    /// The group's hard slot says, with the next job, that there is no log.
+    /// The next log job records the removal in the group's hard slot.
     case marking
-    /// It says so; the files are still there.
+    /// The removal is durable, but the files still exist.
     case marked
     /// The files are being removed.
     case discarding
-    /// Nothing is left but the hard slot, which keeps term and vote.
+    /// Only the hard slot is left, which keeps the term and vote.
     case gone
 }
 
 extension GroupSlot {
-    /// What removes all of a group's segments, and its directories unless something else is there;
-    /// durable once `topics` is.
+    /// The steps that delete a group's segments and then its empty directories.
+    ///
+    /// They are durable once the directory `topics` is synced.
     var discardSteps: [DiskStep] {
         let directories = [directory(1), directory(2), directory(0)]
         return directories.flatMap { path in
@@ -26,9 +27,9 @@ extension GroupSlot {
 }
 
 extension GroupLog {
-    /// What is left of a group: nothing, but that it was there, and how it voted.
+    /// An empty log that keeps only the group's identity, term and vote.
     ///
-    /// The vote must outlive the log: the group may come back to this node in the same term.
+    /// The vote must outlive the log, because the group may return to this node in the same term.
     func removed(voidedThrough batch: UInt64) -> GroupLog {
         var log = GroupLog(
             number: number,
@@ -42,7 +43,7 @@ extension GroupLog {
         return log
     }
 
-    /// A group that was removed in an earlier run, perhaps with its files.
+    /// A group that an earlier process removed, and whose files exist unless `isGone` is set.
     static func removed(
         _ number: Int,
         _ slot: GroupSlot,

@@ -1,14 +1,14 @@
 public import WiberBase
 
-/// Where a chunk stands in a segment file, and what names it.
+/// The position and expected identity of a chunk in a segment file.
 public struct ChunkPlace: Hashable, Sendable {
-    /// In the file, in bytes.
+    /// The offset in the file, in bytes.
     public var offset: Int
-    /// The entry.
+    /// The index of the entry that belongs at this offset.
     public var index: LogIndex
-    /// The checksum of the chunk before; `nil` if that one was not read.
+    /// The checksum of the preceding chunk, or `nil` if that chunk was not read.
     public var previousChecksum: UInt32?
-    /// The last entry that may stand in this file; `nil` where memory knows where its chunks end.
+    /// The last entry that the file may contain, or `nil` if the store knows where its chunks end.
     public var through: LogIndex?
     let spacing: ChunkSpacing
 
@@ -26,7 +26,7 @@ public struct ChunkPlace: Hashable, Sendable {
         self.spacing = spacing
     }
 
-    /// The first place of a segment.
+    /// The position of a segment's first chunk.
     init(_ header: SegmentHeader, through: LogIndex? = nil) {
         self.init(
             offset: header.length,
@@ -41,7 +41,7 @@ public struct ChunkPlace: Hashable, Sendable {
         self.init(offset: Int(row.offset), index: row.index, spacing: spacing)
     }
 
-    /// The place after a chunk that stands here.
+    /// The position that follows the chunk at this one.
     func after(_ header: ChunkHeader) -> ChunkPlace {
         ChunkPlace(
             offset: offset + spacing.length(header),
@@ -53,22 +53,26 @@ public struct ChunkPlace: Hashable, Sendable {
     }
 }
 
-/// How something damaged in a segment can be put right.
+/// The action that repairs a damaged part of a segment
+/// (docs/invariants.md, "Repair from replicas").
 ///
-/// Segments have the same bytes on every replica: what a peer has of an entry fits in its place.
+/// Uncompacted segments are identical on all replicas, so a peer's copy of an entry fits at the
+/// same offset.
 public enum Cure: Hashable, Sendable {
-    /// By the entry that should stand there, from another replica.
+    /// Fetch the entry at this position from another replica.
     case entry(GroupID, ChunkPlace)
-    /// By bytes at an offset, which follow from what is intact.
+    /// Write these bytes, which were derived from the intact data, at the offset.
     case bytes(GroupID, offset: Int, [UInt8])
-    /// By another file that begins with these bytes and gets its entries from other replicas; the
-    /// damaged one was written anew once, so that what they have does not fit in its place.
+    /// Start a new file with these bytes, and fetch its entries from other replicas.
+    ///
+    /// The damaged file was compacted, so their copies do not fit its offsets.
     case file(GroupID, path: String, [UInt8])
-    /// By the start of the log, which another replica has: nothing here says what was before the first
-    /// entry.
+    /// Fetch the start of the log from another replica.
+    ///
+    /// No local data identifies the entry that precedes the first one.
     case start(GroupID, LogIndex)
 
-    /// Whose segment it is.
+    /// The group that owns the segment.
     public var group: GroupID {
         switch self {
         case .entry(let group, _), .bytes(let group, _, _), .file(let group, _, _),
@@ -79,7 +83,7 @@ public enum Cure: Hashable, Sendable {
 }
 
 extension LogError {
-    /// The same as damage that has a cure: a sector that cannot be read is damaged, too.
+    /// Attaches a repair action to this error, and treats an unreadable sector as damage.
     func cured(by cure: Cure, path: String, offset: Int) -> LogError {
         switch self {
         case .disk(let error):

@@ -39,9 +39,9 @@ public struct Divergence: Equatable, Sendable, CustomStringConvertible {
         self.term = term
     }
 
-    /// A copy of the entries that are in memory.
+    /// Copies the contradicted entries that are in memory to quarantine.
     ///
-    /// The others are in segments, which are never cut.
+    /// The others are in segments, which are never truncated.
     func copy(from log: GroupLog) -> PendingRepair {
         let first = max(entries.lowerBound, log.firstInMemory)
         var index = first

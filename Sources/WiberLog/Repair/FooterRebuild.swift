@@ -1,12 +1,11 @@
 import WiberBase
 
-/// Makes a closed segment's tables and trailer again from its chunks.
+/// Rebuilds a closed segment's tables and trailer from its chunks.
 ///
-/// Both follow from the chunks alone, and the trailer that memory knows says whether they are
-/// right.
+/// The result is verified against the trailer in memory.
 struct FooterRebuild {
     private let trailer: SegmentTrailer
-    /// What the header must be; `nil` if memory does not know.
+    /// The expected header, or `nil` if the store does not know it.
     private let header: SegmentHeader?
     private let sparseInterval: Int
 
@@ -16,13 +15,14 @@ struct FooterRebuild {
         self.sparseInterval = sparseInterval
     }
 
-    /// - Returns: The damage with the bytes that cure it, if all chunks are intact.
-    /// - Throws: ``LogError/damaged(_:)``: a chunk or the header is damaged, which comes first.
+    /// Verifies all chunks, and returns the footer's damage with the bytes that repair it.
+    ///
+    /// - Throws: ``LogError/damaged(_:)`` if a chunk or the header must be repaired first.
     func run(_ reader: inout SegmentReader) throws(LogError) -> LogError {
         let header = try intactHeader(&reader)
         let end = Int(trailer.chunksEnd)
         var segment = ActiveSegment(header, directory: "")
-        segment.erasedThrough = trailer.erasedThrough  // No chunk says it.
+        segment.erasedThrough = trailer.erasedThrough  // The chunks do not record this.
         var place = ChunkPlace(header)
         while place.offset < end {
             let chunk = try reader.verify(place, of: trailer.group, isWhole: true)
@@ -34,12 +34,12 @@ struct FooterRebuild {
             damage.cure = reader.cure(of: trailer.group, at: end, with: bytes)
         }
         if damage.cure == nil, reader.isCompressed {
-            damage.cure = .entry(trailer.group, ChunkPlace(header))  // All of it is written anew.
+            damage.cure = .entry(trailer.group, ChunkPlace(header))  // Rewrite the whole file.
         }
         return .damaged([damage])
     }
 
-    /// The file's own header, which a file that was lost has not.
+    /// Reads the file's header, or throws with a repair action if the expected header is known.
     private func intactHeader(_ reader: inout SegmentReader) throws(LogError) -> SegmentHeader {
         do throws(LogError) {
             return try reader.header()
@@ -54,7 +54,7 @@ struct FooterRebuild {
 }
 
 extension SegmentReader {
-    /// Opens a file; one that is missing has no bytes.
+    /// Opens a file, and treats a missing one as empty.
     static func open(_ path: String, on disk: any Disk) throws(LogError) -> SegmentReader {
         do throws(DiskError) {
             return SegmentReader(disk, path, size: try disk.size(path) ?? 0)

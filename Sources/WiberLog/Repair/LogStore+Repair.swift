@@ -1,13 +1,13 @@
 public import WiberBase
 
-/// Bytes that are about to be put back in their place.
+/// Repaired bytes that wait to be written to a segment file.
 struct PendingRepair: Sendable {
     var token: UInt64
     var slot: Int
     var path: String
     var offset: Int
     var bytes: [UInt8]
-    /// The file that goes aside first.
+    /// The damaged file to set aside first.
     var replacing: String?
     /// Whether the bytes are entries to keep in quarantine.
     ///
@@ -21,7 +21,8 @@ struct PendingRepair: Sendable {
         return [.setAside(path: replacing)] + steps
     }
 
-    /// What was there is kept first; the new bytes are durable at the end, in a new file, too.
+    /// Quarantines the old bytes, then writes and syncs the new ones, and creates the file if
+    /// needed.
     static func steps(path: String, offset: Int, bytes: [UInt8]) -> [DiskStep] {
         var steps: [DiskStep] = [.quarantine(path: path, offset: offset, count: bytes.count)]
         steps += offset == 0 ? creation(of: path) : [.create(path: path)]
@@ -33,10 +34,10 @@ struct PendingRepair: Sendable {
         return steps + [.sync(path: path)]
     }
 
-    /// Makes a file that may be gone, perhaps with its directory.
+    /// Creates a file that may be missing, together with its directories.
     ///
-    /// Its name is durable before it has a header: the next process would go on behind a header that it
-    /// finds, and never know that the name is in the page cache only
+    /// The name must be durable before the header is written. A restarted process appends after any
+    /// header that it finds, even if the name is only in the page cache
     /// (docs/invariants.md, "Page cache").
     private static func creation(of path: String) -> [DiskStep] {
         var directories: [String] = []
@@ -51,29 +52,28 @@ struct PendingRepair: Sendable {
 }
 
 extension LogStore {
-    /// The most repairs that wait for the flush thread.
+    /// The maximum number of repairs that can wait for the flush thread.
     public static let repairsMax = 64
 
-    /// Repairs that wait for the flush thread.
+    /// The number of repairs that wait for the flush thread.
     public var repairCount: Int { repairs.count }
 
-    /// Entries up to here are committed, as far as this log was told.
+    /// The highest commit index that the store has been given for a group.
     public func commitIndex(_ group: GroupID) -> LogIndex {
         slots[group].map { groups[$0].commit } ?? .zero
     }
 
-    /// Whether the damaged place is still part of the group's log, and not trimmed away.
+    /// Whether the damaged file is still part of its group's log.
     public func holds(_ damage: Damage) -> Bool {
         damage.cure.map { end(of: damage.path, $0.group) != nil } ?? false
     }
 
-    /// Puts entries that another replica has back in their place, with the next flush.
+    /// Writes entries from another replica over the damaged ones with the next flush.
     ///
-    /// Each must be the entry that this log has at its index, by term and by the checksum of the
-    /// one before; they follow one another from the damaged place on. More than the damaged one
-    /// may come: the others are the same bytes again.
+    /// The entries must be consecutive from `position` on. Each must match this log by its term and
+    /// by the checksum of its predecessor. Extra entries overwrite intact ones with the same bytes.
     ///
-    /// - Returns: `false` if they do not fit there: they are not what was written.
+    /// - Returns: `false` if no entry matches, the file is compacted, or too many repairs wait.
     public mutating func repair(
         _ group: GroupID,
         _ path: String,
@@ -93,7 +93,7 @@ extension LogStore {
                 next.previousChecksum == nil || next.previousChecksum == header.previousChecksum
             else { break }
             bytes += chunk.bytes
-            // In the room of erased bodies there is nothing.
+            // Erased bodies keep their space, filled with zeros.
             bytes += repeatElement(0, count: Int(header.length - header.storedLength))
             next = next.after(header)
         }
@@ -104,7 +104,9 @@ extension LogStore {
         return true
     }
 
-    /// Whether the log knows this entry: an impaired one knows how far it was committed.
+    /// Whether the entry belongs in the log.
+    ///
+    /// A group in recovery knows only its committed range.
     private func isKnown(_ header: ChunkHeader, _ slot: Int, _ place: ChunkPlace) -> Bool {
         guard groups[slot].recovery != nil else {
             return groups[slot].term(at: header.index) == header.term
@@ -113,7 +115,7 @@ extension LogStore {
         return header.index <= min(through, groups[slot].base.index)
     }
 
-    /// Puts bytes in their place that follow from what is intact, with the next flush.
+    /// Writes bytes that were derived from intact data with the next flush, if the queue has space.
     public mutating func repair(
         _ group: GroupID,
         _ path: String,
@@ -130,9 +132,9 @@ extension LogStore {
         return true
     }
 
-    /// Puts a file aside that is damaged, and begins another one in its place, with the next flush.
+    /// Sets a damaged file aside and starts its replacement with the next flush.
     ///
-    /// Only of an impaired group: it reads its files again afterwards.
+    /// - Returns: `false` unless the group is in recovery, and so reads its files again afterwards.
     public mutating func replace(
         _ group: GroupID,
         _ path: String,
@@ -156,12 +158,14 @@ extension LogStore {
         return true
     }
 
-    /// Whether a file was written anew: what other replicas have does not fit in its places.
+    /// Whether a file was compacted, so that the entries of other replicas do not fit its offsets.
     public static func isRewritten(_ path: String) -> Bool {
         SegmentName(path: path).map { $0.rewrite > 0 } ?? false
     }
 
-    /// Takes what fits into one flush; what a trim has removed meanwhile counts as done.
+    /// Takes the repairs for one flush.
+    ///
+    /// Repairs of files that were trimmed count as done.
     mutating func takeRepairs() -> (steps: [DiskStep], tokens: [UInt64]) {
         var steps: [DiskStep] = []
         var tokens: [UInt64] = []
@@ -176,7 +180,7 @@ extension LogStore {
         return (steps, tokens)
     }
 
-    /// Where the chunks of one of a group's segments end; `nil` if it has no such file.
+    /// The offset at which a segment's chunks end, or `nil` if the group has no such file.
     private func end(of path: String, _ group: GroupID) -> Int? {
         guard let slot = slots[group], groups[slot].removal == nil else { return nil }
         if groups[slot].recovery != nil {

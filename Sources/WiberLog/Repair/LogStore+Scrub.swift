@@ -1,11 +1,12 @@
 public import WiberBase
 
-/// What a scrub checks of a segment beside its chunks.
+/// The scrubber's check of a segment's header and footer.
 struct SegmentFrame: Sendable {
-    /// What the header must be.
+    /// The expected header.
     var header: SegmentHeader
 
-    /// - Throws: ``LogError/damaged(_:)`` with its cure, if header or footer are not as they were.
+    /// - Throws: ``LogError/damaged(_:)`` with a repair action, if the header or footer has
+    ///   changed.
     func check(
         _ reader: inout SegmentReader,
         of group: GroupID,
@@ -32,7 +33,7 @@ struct SegmentFrame: Sendable {
             do throws(LogError) {
                 _ = try reader.tables(trailer)
                 isIntact = true
-            } catch {}  // The rebuild says what is wrong.
+            } catch {}  // The rebuild reports the damage.
         }
         if !isIntact {
             throw try FooterRebuild(trailer, header, sparseInterval: sparseInterval).run(&reader)
@@ -41,8 +42,9 @@ struct SegmentFrame: Sendable {
 }
 
 extension LogStore {
-    /// How to verify entries from `index` on that are in a segment, and at a segment's first entry
-    /// its header and footer, too; `nil` if none is there.
+    /// Plans a scrub from `index` on, or returns `nil` if that entry is not in a segment.
+    ///
+    /// At a segment's first entry, the plan also verifies the header and the footer.
     public func scrubPlan(_ group: GroupID, from index: LogIndex, byteBudget: Int) -> ReadPlan? {
         guard let slot = slots[group], groups[slot].recovery == nil,
             var plan = plan(group, from: index, byteBudget: byteBudget)
@@ -58,7 +60,7 @@ extension LogStore {
         return plan
     }
 
-    /// Where the next segment begins after the one that has `index`; `nil` after the last.
+    /// The first index of the next segment after `index`, or `nil` if there is none.
     public func nextSegment(_ group: GroupID, after index: LogIndex) -> LogIndex? {
         guard let slot = slots[group] else { return nil }
         let bases = groups[slot].closed.map(\.trailer.baseIndex)

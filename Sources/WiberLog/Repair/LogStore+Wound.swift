@@ -1,18 +1,18 @@
 public import WiberBase
 
-/// Groups whose write-ahead log was damaged: how their logs become whole again.
+/// Repairs groups whose entries in the write-ahead log were damaged.
 extension LogStore {
-    /// Groups whose log has a damaged end, and whose segments are sound, in ascending order.
+    /// The groups with intact segments and damage in the write-ahead log, in ascending order.
     public var woundedGroups: [GroupID] {
         groups.filter { $0.wound != nil && $0.recovery == nil }.map(\.id).sorted()
     }
 
-    /// Whether nothing is known of what a group has lost.
+    /// Whether the group may have lost unknown entries (docs/invariants.md, "Suspect logs").
     public func isSuspect(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].wound?.isSuspect ?? false } ?? false
     }
 
-    /// The first entries that a group has lost and knows by name, up to a number.
+    /// The first `count` holes of a group, or none if the group is suspect.
     public func lostEntries(_ group: GroupID, max count: Int) -> [LostEntry] {
         guard let slot = slots[group], let wound = groups[slot].wound, !wound.isSuspect else {
             return []
@@ -20,12 +20,12 @@ extension LogStore {
         return wound.rows.lazy.compactMap(\.hole).prefix(count).map { LostEntry($0) }
     }
 
-    /// The last entry that is known to be committed although it may be lost here.
+    /// The last index known to be committed, which a damaged log must reach again.
     public func neededIndex(_ group: GroupID) -> LogIndex {
         slots[group].flatMap { groups[$0].wound?.needed } ?? .zero
     }
 
-    /// An entry that another node has lost, committed or not, if it is in memory here.
+    /// This node's copy of an entry that a peer has lost, committed or not, if it is in memory.
     public func entry(_ group: GroupID, _ lost: LostEntry) -> Chunk? {
         guard let slot = slots[group] else { return nil }
         let log = groups[slot]
@@ -36,9 +36,11 @@ extension LogStore {
         return chunk
     }
 
-    /// Puts an entry back that was lost; once all are back, the next job makes them durable.
+    /// Fills a hole.
     ///
-    /// - Returns: whether it was one of the lost ones.
+    /// Once all holes are filled, the next job makes the entries durable.
+    ///
+    /// - Returns: Whether the chunk matched a hole.
     public mutating func fill(_ group: GroupID, _ chunk: Chunk) -> Bool {
         guard let slot = slots[group], let wound = groups[slot].wound, !wound.isSuspect,
             chunk.header.group == group,
@@ -51,12 +53,12 @@ extension LogStore {
         return true
     }
 
-    /// A leader makes one entry of a term at an index: where bodies are erased, that names it.
+    /// Erasure changes the checksum, so an erased entry is identified by its index and term alone.
     private func isSame(_ chunk: Chunk, _ hole: RecordHeader) -> Bool {
         chunk.header.erasedCount > 0 || hole.checksum == CRC32C.checksum(chunk.bytes)
     }
 
-    /// A log that ends before something that was committed has lost more than it knows.
+    /// Marks a damaged log as suspect if it has a gap or ends before a committed entry.
     mutating func checkEnd(_ slot: Int) {
         guard let wound = groups[slot].wound, !wound.isSuspect else { return }
         let isContinued = wound.rows.first?.index == groups[slot].last.index.next
@@ -68,7 +70,7 @@ extension LogStore {
         }
     }
 
-    /// Has the whole end of the log written again, from the first entry that was lost on.
+    /// Schedules the tail to be written again from its first hole on, once all holes are filled.
     mutating func healIfWhole(_ slot: Int) {
         guard let wound = groups[slot].wound, !wound.isSuspect,
             wound.rows.allSatisfy({ $0.chunk != nil }), !healing.contains(slot)
@@ -76,9 +78,9 @@ extension LogStore {
         healing.append(slot)
     }
 
-    /// Gives up what the write-ahead log held of a group: its log begins anew after its segments.
+    /// Marks a damaged group as suspect, and discards its entries after the segments.
     ///
-    /// - Returns: `false` if nothing is lost any more, and a job makes the group whole.
+    /// - Returns: `false` if the group has no holes left, so that a job is about to repair it.
     public mutating func distrust(_ group: GroupID) -> Bool {
         guard let slot = slots[group], let wound = groups[slot].wound,
             groups[slot].recovery == nil,
@@ -90,9 +92,9 @@ extension LogStore {
         return true
     }
 
-    /// Adds committed entries, up to an index, to the log of a suspect group.
+    /// Appends committed entries through `end` to the log of a suspect group.
     ///
-    /// - Returns: how many followed the log's end.
+    /// - Returns: The number of entries that continued the log.
     public mutating func extend(
         _ group: GroupID,
         _ chunks: [Chunk],
@@ -122,9 +124,9 @@ extension LogStore {
         return following.count
     }
 
-    /// Takes a suspect group into use once all of its log is durable, with the next job.
+    /// Returns a suspect group to service with the next job.
     ///
-    /// - Returns: `false` if it is not durable yet.
+    /// - Returns: `false` if its log is not complete and durable yet.
     public mutating func trust(_ group: GroupID) -> Bool {
         guard let slot = slots[group], let wound = groups[slot].wound, wound.isSuspect,
             wound.rows.isEmpty, groups[slot].durable == groups[slot].last.index,
@@ -135,7 +137,7 @@ extension LogStore {
         return true
     }
 
-    /// What a start would say of a group that is whole again.
+    /// The state that startup would report for a repaired group, or `nil` if it is still damaged.
     public func describe(_ group: GroupID) -> Recovery.Group? {
         guard let slot = slots[group], groups[slot].wound == nil, groups[slot].recovery == nil
         else { return nil }
@@ -146,7 +148,7 @@ extension LogStore {
 
     // MARK: Jobs
 
-    /// The rows of a group that has no sound end, written again.
+    /// The rows that copy a damaged group's tail to a new WAL file.
     func woundRows(_ slot: Int) -> [BatchRow] {
         guard let wound = groups[slot].wound else { return [] }
         var rows = wound.marks(groups[slot].id)
@@ -158,7 +160,7 @@ extension LogStore {
         return rows
     }
 
-    /// A job is done that made groups whole.
+    /// Returns groups to service after the job that wrote their repaired tails.
     mutating func healed(_ slots: [Int], generation: UInt64) {
         for slot in slots {
             guard let wound = groups[slot].wound else { continue }

@@ -1,17 +1,16 @@
 import WiberBase
 
-/// Where damaged bytes go before they are overwritten, for people who want to know what happened.
+/// Keeps damaged bytes for inspection before a repair overwrites them.
 ///
-/// A file holds one line of text, `path offset count`, and then the bytes as they were. Nothing
-/// reads it, and nothing here is ever removed: when it is full, damaged bytes are not kept.
+/// Each file has one line of text, `path offset count`, followed by the original bytes. Wiber never
+/// reads or deletes these files. When the quarantine is full, damaged bytes are not kept.
 enum Quarantine {
     static let directory = "quarantine"
-    /// The most files.
     static let filesMax = 256
-    /// The most bytes of all files together.
+    /// The limit on the total size of the files, in bytes.
     static let bytesMax = 64 << 20
 
-    /// Keeps `count` bytes of a file, fewer if it is short; what cannot be read is not kept.
+    /// Keeps up to `count` bytes of a file, unless they are unreadable.
     static func keep(
         _ path: String,
         at offset: Int,
@@ -57,7 +56,7 @@ enum Quarantine {
         try disk.syncDirectory("")
     }
 
-    /// A sector that cannot be read any more has nothing to keep.
+    /// Reads the bytes, or returns `nil` if there are none or the sector is unreadable.
     private static func readable(
         _ path: String,
         at offset: Int,

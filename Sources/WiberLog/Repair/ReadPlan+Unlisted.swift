@@ -1,12 +1,13 @@
 import WiberBase
 
-/// Reads for other replicas from a group that is impaired: memory does not know its files, so
-/// their names say which one to read, from its first chunk on.
+/// Serves reads for other replicas from a group in recovery, whose files the store has not listed.
+///
+/// The file names determine which segment to read, starting at its first chunk.
 extension ReadPlan {
     /// Whether ``path`` is a directory.
     var isUnlisted: Bool { place == nil && trailer == nil }
 
-    /// The file in which the entry should be.
+    /// The file that should contain the first requested entry.
     func unlistedFile(on disk: any Disk) throws(LogError) -> String {
         var names: [String] = []
         do throws(DiskError) {

@@ -1,22 +1,24 @@
 public import WiberBase
 
-/// The end of a group's log after the write-ahead log was damaged
-/// (docs/invariants.md, "Torn writes", "Suspect logs").
+/// The tail of a group's log after damage to the write-ahead log
+/// (docs/invariants.md, "Torn writes").
 ///
-/// The group is not in use: it neither votes nor acknowledges. Either every lost entry has a name
-/// and is put back as it was, from whoever has it; or the group is suspect, and its log begins anew
-/// after its segments, with what is committed elsewhere, until it has everything that was
-/// committed when the process had started.
+/// The group is out of service, so it neither votes nor acknowledges. If every lost entry is a hole
+/// with a known index and term, the originals are fetched from any replica. Otherwise the group is
+/// suspect (docs/invariants.md, "Suspect logs"). Its log then restarts after its segments, and
+/// catches up on everything that was committed when the process started.
 struct Wound: Sendable {
-    /// What the write-ahead log held after the segments: entries, and the names of lost ones.
+    /// The entries and holes that the WAL had after the segments.
     var rows: [BatchRow]
-    /// Nothing says what is lost.
+    /// Whether unknown entries may be lost.
     var isSuspect: Bool
-    /// The first entry that was lost; what is before it is durable where it is.
+    /// The first lost entry.
+    ///
+    /// Earlier entries are already durable in their WAL file.
     let firstHole: LogIndex
-    /// Entries up to here were committed, as the segments say.
+    /// The last index that the segments prove to be committed.
     var needed: LogIndex
-    /// The newest write-ahead log file that has the rows, or says that the group is suspect.
+    /// The generation of the newest WAL file that has the rows or the suspect marker.
     var generation: UInt64
 
     init(_ tail: WALReplay.Tail, needed: LogIndex, generation: UInt64) {
@@ -27,7 +29,7 @@ struct Wound: Sendable {
         self.generation = generation
     }
 
-    /// Where the row of an entry is among ``rows``.
+    /// The position of an entry in ``rows``.
     func place(of index: LogIndex) -> Int? {
         var low = 0
         var high = rows.count
@@ -40,23 +42,23 @@ struct Wound: Sendable {
 
     func row(at index: LogIndex) -> BatchRow? { place(of: index).map { rows[$0] } }
 
-    /// What says all this in a batch.
+    /// The rows that record this state in a batch.
     func marks(_ group: GroupID) -> [BatchRow] {
         if Mutant.woundForgotten.isOn { return rows.filter { $0.chunk != nil } }
         return isSuspect ? [.mark(RecordHeader(.suspect, group))] + rows : rows
     }
 }
 
-/// The name of an entry that a log has lost.
+/// Identifies an entry that a log has lost, so that another replica can supply it.
 public struct LostEntry: Hashable, Sendable {
-    /// Where it was.
+    /// The entry's index in the Raft log.
     public var index: LogIndex
-    /// Its term.
+    /// The term in which the entry was created.
     public var term: Term
-    /// The CRC-32C of its bytes.
+    /// The CRC-32C of the whole encoded entry.
     public var checksum: UInt32
 
-    /// An entry's name.
+    /// Creates the identifier from the fields of a write-ahead log row.
     public init(index: LogIndex, term: Term, checksum: UInt32) {
         self.index = index
         self.term = term

@@ -1,14 +1,16 @@
 public import WiberBase
 
-/// Segments that are written anew: to give the room of erased bodies back, to compress them, or because
-/// one that was written anew before is damaged.
+/// Compacts segments to free the space of erased bodies, to compress them, or to repair a compacted
+/// segment.
 ///
-/// One at a time: the caller reads the entries, from the old file or from another replica, takes the
-/// bodies out and hands them in; the flush thread writes them piece by piece.
+/// One compaction runs at a time. The caller reads the entries from the old file or from another
+/// replica, strips the deleted bodies and passes the entries in. The flush thread writes them
+/// incrementally.
 extension LogStore {
-    /// The closed segment with the first entry after `index`; `nil` if there is none.
+    /// The first closed segment that starts after `index`.
     ///
-    /// Only durable ones, and none of a group that is not in use.
+    /// The result is `nil` if there is none, if it is not synced, or if the group is out of
+    /// service.
     public func closedSegment(_ group: GroupID, after index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group], !groups[slot].isImpaired else { return nil }
         let closed = groups[slot].closed
@@ -19,7 +21,7 @@ extension LogStore {
         return SegmentSummary(closed[place])
     }
 
-    /// The closed segment that has an entry; as above.
+    /// The closed segment that contains `index`, if it is synced and the group is in service.
     public func closedSegment(_ group: GroupID, holding index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group] else { return nil }
         let place = partition(groups[slot].closed) { $0.trailer.lastIndex < index }
@@ -27,17 +29,17 @@ extension LogStore {
         return closedSegment(group, after: groups[slot].closed[place].trailer.baseIndex.previous)
     }
 
-    /// Whether a segment is being written anew.
+    /// Whether a compaction is in progress.
     public var isRewriting: Bool { rewrite != nil }
 
-    /// Begins to write a closed segment anew, in the place of any other rewrite.
+    /// Starts to compact a closed segment, and cancels any other compaction.
     ///
     /// - Parameters:
-    ///   - group: Whose.
+    ///   - group: The group that owns the segment.
     ///   - path: The segment's file.
-    ///   - erasedThrough: The caller takes out all bodies that entries up to this one want erased.
+    ///   - erasedThrough: The last entry whose erasures the caller applies.
     ///   - isCompressed: Whether the new file is compressed.
-    /// - Returns: `false` if there is no such segment now.
+    /// - Returns: `false` if the group is not in service or has no such synced segment.
     public mutating func beginRewrite(
         _ group: GroupID,
         _ path: String,
@@ -54,7 +56,7 @@ extension LogStore {
         return true
     }
 
-    /// How to read the next entries of the segment; `nil` if none are needed now, or it is gone.
+    /// Plans the compaction's next read, or returns `nil` if it needs no entries now.
     public func rewritePlan(byteBudget: Int) -> ReadPlan? {
         guard let rewrite, rewrite.closed == nil, rewrite.steps.isEmpty, isCurrent(rewrite),
             var plan = plan(groups[rewrite.slot].id, from: rewrite.next, byteBudget: byteBudget)
@@ -63,16 +65,15 @@ extension LogStore {
         return plan
     }
 
-    /// The next entry that the rewrite needs; `nil` if there is none.
+    /// The index of the next entry that the compaction needs, if any.
     public var rewriteNext: LogIndex? {
         rewrite.flatMap { $0.closed == nil && isCurrent($0) ? $0.next : nil }
     }
 
-    /// Takes the next entries of the segment, as they shall be; other ones in front and behind are
-    /// passed over.
+    /// Adds the segment's next entries to the compaction, and skips entries outside its range.
     ///
-    /// - Parameter chunks: Verified ones.
-    /// - Returns: How many it took; none if they are not those of this log.
+    /// - Parameter chunks: Verified entries, in the form in which they will be written.
+    /// - Returns: The number of entries taken, or 0 if they do not belong to this log.
     public mutating func rewrite(_ chunks: [Chunk]) -> Int {
         guard var work = rewrite, work.closed == nil, isCurrent(work) else { return 0 }
         let log = groups[work.slot]
@@ -102,7 +103,7 @@ extension LogStore {
         return count
     }
 
-    /// Gives the rewrite up; what is written of it goes.
+    /// Cancels the compaction and deletes its unfinished file.
     public mutating func cancelRewrite() {
         guard let work = rewrite else { return }
         rewrite = nil
@@ -111,14 +112,14 @@ extension LogStore {
         leaving.add(path, work.byteCount)
     }
 
-    /// Whether a read was planned for a file that still counts.
+    /// Whether the file that a read was planned for is still part of the log.
     public func isCurrent(_ plan: ReadPlan) -> Bool {
         guard let slot = slots[plan.group], groups[slot].recovery == nil else { return true }
         return groups[slot].active?.path == plan.path
             || groups[slot].closed.contains { $0.path == plan.path }
     }
 
-    /// The same read from the file that took the place of the one it was planned for.
+    /// Plans the same read again, after compaction has replaced its file.
     public func renewed(_ plan: ReadPlan) -> ReadPlan? {
         guard let slot = slots[plan.group], !groups[slot].isImpaired else { return nil }
         let log = groups[slot]
@@ -149,7 +150,7 @@ extension LogStore {
 
     // MARK: Jobs
 
-    /// What the flush thread writes of the rewrite.
+    /// Takes the compaction's pending writes for the flush thread.
     mutating func takeRewrite() -> (steps: [DiskStep], step: RewriteStep?) {
         guard let work = rewrite, !work.steps.isEmpty, let path = work.unfinishedPath else {
             return ([], nil)
@@ -164,13 +165,12 @@ extension LogStore {
         return (work.steps, step)
     }
 
-    /// A flush is done that wrote a part of a segment, or the last of it: then that takes the place of
-    /// the old one.
+    /// Records a flush's part of a compaction, and swaps in the new segment after the last part.
     mutating func noteRewritten(_ step: RewriteStep?) {
         guard let step else { return }
         guard rewrite?.source.path == step.source.path else {
             if let closed = step.closed { leaving.add([closed]) }
-            return removals.append(step.path)  // It was given up meanwhile.
+            return removals.append(step.path)  // The compaction was cancelled meanwhile.
         }
         guard let closed = step.closed else { return }
         rewrite = nil
@@ -193,7 +193,7 @@ extension LogStore {
 }
 
 extension SegmentTrailer {
-    /// Whether a segment has the same entries as another one.
+    /// Whether this segment has the same entries as `old`.
     fileprivate func isRewritten(from old: SegmentTrailer) -> Bool {
         baseIndex == old.baseIndex && last == old.last && lastChecksum == old.lastChecksum
             && baseSequence == old.baseSequence && nextSequence == old.nextSequence

@@ -1,24 +1,24 @@
 public import WiberBase
 
-/// A closed segment that is being written anew, without the bodies of messages that are gone, plain or
-/// compressed.
+/// The compaction of a closed segment, which drops the bodies of deleted messages and may compress
+/// the rest.
 ///
-/// The new file has a name of its own and counts once it is durable under it; until then, and if power
-/// is cut, the old one is as it was. The old one goes afterwards.
+/// The new file has its own name, and takes effect once it is durable under that name. The old file
+/// stays unchanged until then, so a power cut loses nothing. It is deleted afterwards.
 struct Rewrite: Sendable {
     let slot: Int
     let source: ClosedSegment
-    /// What entries up to this one wanted erased will not be in it.
+    /// The last entry whose erasures the new file reflects.
     let erasedThrough: LogIndex
-    /// What makes blocks of it; `nil` if the new file is plain.
+    /// The compressor, or `nil` if the new file is uncompressed.
     var blocks: BlockWriter?
-    /// What is written; `nil` until the first chunk has come.
+    /// The new segment, or `nil` until the first chunk has arrived.
     var segment: ActiveSegment?
-    /// The next entry that is written.
+    /// The index of the next entry to write.
     var next: LogIndex
-    /// What waits for the flush thread.
+    /// The writes that wait for the flush thread.
     var steps: [DiskStep] = []
-    /// Set once all of it waits or is written.
+    /// Set once all of the new segment is written or queued.
     var closed: ClosedSegment?
 
     init(
@@ -34,13 +34,13 @@ struct Rewrite: Sendable {
         next = source.trailer.baseIndex
     }
 
-    /// Where it is written until it is whole.
+    /// The temporary path of the new file.
     var unfinishedPath: String? { segment.map { $0.path + SegmentName.unfinished } }
 
-    /// What the new file has, or is to have, in bytes.
+    /// The size of the new file, including queued writes.
     var byteCount: Int { closed?.size ?? blocks?.end ?? segment?.end ?? 0 }
 
-    /// - Returns: `false` if it was written anew as often as a name can say.
+    /// Queues the new file's header, or returns `false` if the compaction count would overflow.
     mutating func begin(directory: String) -> Bool {
         var header = source.header
         guard header.rewrite < .max else { return false }
@@ -67,7 +67,7 @@ struct Rewrite: Sendable {
         next = chunk.header.index.next
     }
 
-    /// Ends the file and gives it its name.
+    /// Queues the footer, and the rename to the final name.
     mutating func close(directory: String) {
         guard let segment, let path = unfinishedPath, let (footer, trailer) = segment.footer()
         else { return }
@@ -86,32 +86,33 @@ struct Rewrite: Sendable {
     }
 }
 
-/// What a flush has done of a rewrite.
+/// The part of a compaction that one flush performs.
 struct RewriteStep: Sendable {
     let slot: Int
     let source: ClosedSegment
-    /// The new segment, if it is durable afterwards.
+    /// The new segment, if this flush finishes it.
     let closed: ClosedSegment?
-    /// What it has written, whole or not.
+    /// The path of the new file after this flush, whether finished or not.
     let path: String
 }
 
-/// A closed segment, for whoever decides which ones are written anew.
+/// The facts about a closed segment that determine whether to compact it.
 public struct SegmentSummary: Sendable {
-    /// Its first and last entry.
+    /// The indexes of the first and the last entry.
     public let indices: ClosedRange<LogIndex>
     /// The first sequence.
     public let baseSequence: Sequence
     /// The sequence after the last.
     public let nextSequence: Sequence
-    /// How many messages the file has room for: those whose bodies are there, or all if it was never
-    /// written anew.
+    /// The number of message bodies that take up space in the file.
+    ///
+    /// It counts all messages if the segment was never compacted.
     public let roomCount: UInt64
-    /// What entries up to this one wanted erased is not in it.
+    /// The last entry whose erasures the file reflects.
     public let erasedThrough: LogIndex
-    /// The file.
+    /// The file's path, relative to the data directory.
     public let path: String
-    /// Whether it is compressed.
+    /// Whether the file is compressed.
     public let isCompressed: Bool
 
     init(_ segment: ClosedSegment) {

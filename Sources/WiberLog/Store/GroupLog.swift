@@ -1,58 +1,59 @@
 import WiberBase
 
-/// One group's log: what is in memory, and what its segments hold.
+/// One group's log: its entries in memory and the layout of its segments.
 struct GroupLog: Sendable {
-    /// An entry in memory.
     struct Entry: Sendable {
         var chunk: Chunk
-        /// Of the newest write-ahead log file that has it durably; 0: none yet.
+        /// The generation of the newest WAL file with a synced copy, or 0 if there is none yet.
         var generation: UInt64
     }
 
-    /// The group's place in `groups` and `hard`.
+    /// The index of the group's record in the files `groups` and `hard`.
     let number: Int
     var slot: GroupSlot
-    /// What shall be, or is, on disk.
+    /// The current hard slot, which may not be on disk yet.
     var hard: HardSlot
     /// Entries `firstInMemory ... last.index`.
     private(set) var entries = RingBuffer<Entry>()
     private(set) var firstInMemory = LogIndex(1)
-    /// The entry before the first of the log.
+    /// The entry that precedes the first one in the log.
     var base = EntryID.zero
     private(set) var last = EntryID.zero
-    /// Of the entry before ``firstInMemory``.
+    /// The header of the entry before ``firstInMemory``.
     private var headerBelow: ChunkHeader?
     private(set) var runs: [EntryID] = []
-    /// Entries up to here survive a crash, as they are now.
+    /// The last entry that is synced in its current version.
     private(set) var durable = LogIndex.zero
     private(set) var commit = LogIndex.zero
-    /// Entries up to here are in segment files, which may not be synced yet.
+    /// The last entry written to a segment file, which may not be synced yet.
     private(set) var flushed = LogIndex.zero
-    /// Entries up to here are in segment files durably.
+    /// The last entry synced in a segment file.
     var synced = LogIndex.zero
-    /// Entries up to here are committed and durable.
+    /// The last entry that is both committed and durable.
     private(set) var flushable = LogIndex.zero
     private(set) var flushableBytes = 0
-    /// Bytes of entries in memory that no segment has yet.
+    /// The size of the entries that are not in a segment yet.
     private(set) var unflushedBytes = 0
     var closed: [ClosedSegment] = []
     var active: ActiveSegment?
-    /// The last configuration chunk that is in a segment; empty before the first.
+    /// The last configuration chunk in a segment, or empty if there is none.
     var configuration: [UInt8] = []
-    /// The newest write-ahead log file that lists this group.
+    /// The generation of the newest WAL file that lists this group.
     var notedGeneration: UInt64 = 0
     var isDue = false
-    /// Set while segments are damaged: nothing may be added, committed or trimmed.
+    /// Set while segments are damaged.
+    ///
+    /// Appends, commits and trims are then forbidden.
     var recovery: GroupRecovery?
-    /// Set while the end of the log is damaged.
+    /// Set while the group's entries in the WAL are damaged.
     var wound: Wound?
-    /// Set while the log is being replaced as a whole.
+    /// Set while a snapshot replaces the log.
     var install: Install?
-    /// Set once the replica is to be removed, or was.
+    /// Set from the start of the replica's removal.
     var removal: Removal?
-    /// Entries up to here want something erased.
+    /// The last entry that requests an erasure.
     var eraseThrough = LogIndex.zero
-    /// Bytes of segments that are still there though it was removed.
+    /// The size of the segment files that a removed replica still has on disk.
     var leftBytes = 0
     /// The last committed entry that the write-ahead log recorded before this process started.
     var recordedCommit = EntryID.zero
@@ -67,11 +68,11 @@ struct GroupLog: Sendable {
     }
 
     var id: GroupID { slot.group }
-    /// Whether the group is not in use until it is repaired, or for good.
+    /// Whether the group is out of service because of a repair, a snapshot or its removal.
     var isImpaired: Bool { recovery != nil || wound != nil || install != nil || removal != nil }
-    /// Where its segments are.
+    /// The directory of the group's segments.
     var directory: String { slot.directory(hard.epoch) }
-    /// Bytes of entries in memory that a segment has, too.
+    /// The size of the entries that are cached in memory although a segment has them.
     var retainedBytes: Int {
         var bytes = 0
         var index = firstInMemory
@@ -97,7 +98,9 @@ struct GroupLog: Sendable {
         divergence?.term == hard.term && removal == nil ? divergence : nil
     }
 
-    /// Takes over what recovery found: segments first; each later entry is then appended.
+    /// Adopts the recovered segments.
+    ///
+    /// The caller then appends the entries from the WAL.
     mutating func restore(_ segments: RecoveredSegments) {
         base = segments.base
         last = segments.last
@@ -114,13 +117,12 @@ struct GroupLog: Sendable {
         firstInMemory = last.index.next
     }
 
-    /// The entry at `index`, if it is in memory.
     func entry(at index: LogIndex) -> Entry? {
         guard index >= firstInMemory, index <= last.index, !entries.isEmpty else { return nil }
         return entries[Int(index.rawValue - firstInMemory.rawValue)]
     }
 
-    /// The header of the entry at `index`, if it is in memory or the last one before it.
+    /// The header at `index`, if the entry is in memory or directly precedes those that are.
     func header(at index: LogIndex) -> ChunkHeader? {
         if index.next == firstInMemory || entries.isEmpty {
             return headerBelow?.index == index ? headerBelow : nil
@@ -128,7 +130,7 @@ struct GroupLog: Sendable {
         return entry(at: index)?.chunk.header
     }
 
-    /// Adds an entry that follows the last; with a generation, it is durable already.
+    /// Appends an entry, which is already durable if `generation` is not 0.
     mutating func append(_ chunk: Chunk, generation: UInt64 = 0) {
         let id = chunk.id
         invariant(id.index == last.index.next, "\(id) after \(last) in group \(self.id)")
@@ -140,7 +142,7 @@ struct GroupLog: Sendable {
         if generation > 0 { durable = id.index }
     }
 
-    /// Drops everything at `index` and above; returns the bytes that left memory.
+    /// Discards the entries from `index` on, and returns their size in bytes.
     mutating func truncate(from index: LogIndex) -> Int {
         invariant(index > commit && index > flushed, "truncation at \(index), commit \(commit)")
         var bytes = 0
@@ -155,14 +157,13 @@ struct GroupLog: Sendable {
         return bytes
     }
 
-    /// The entry at `index` and `term` is durable in the file of `generation`.
+    /// Records that an entry is synced in the WAL, unless it has been replaced since.
     mutating func noteDurable(_ id: EntryID, generation: UInt64) {
         guard let entry = entry(at: id.index), entry.chunk.header.term == id.term else { return }
         entries[Int(id.index.rawValue - firstInMemory.rawValue)].generation = generation
         durable = max(durable, id.index)
     }
 
-    /// Moves the commit index.
     mutating func advance(commit index: LogIndex) {
         commit = max(commit, min(index, last.index))
         updateFlushable()
@@ -176,14 +177,14 @@ struct GroupLog: Sendable {
         }
     }
 
-    /// Entries up to `index`, of `bytes`, are in segment files now.
+    /// Records that the entries through `index`, `bytes` in total, are in segment files.
     mutating func noteFlushed(through index: LogIndex, bytes: Int) {
         flushed = index
         flushableBytes -= bytes
         unflushedBytes -= bytes
     }
 
-    /// Drops the oldest entries from memory, up to `index`; returns their bytes.
+    /// Evicts flushed entries through `index` from memory, and returns their size in bytes.
     mutating func evict(through index: LogIndex) -> Int {
         var bytes = 0
         while firstInMemory <= min(index, flushed), let entry = entries.popFirst() {
@@ -194,14 +195,14 @@ struct GroupLog: Sendable {
         return bytes
     }
 
-    /// Whether something in the file of `generation` is not in a segment yet.
+    /// Whether the WAL file of `generation` has records of this group that no segment has.
     func isPinning(_ generation: UInt64, flushedThrough: LogIndex) -> Bool {
         if let wound, wound.generation <= generation { return true }
         guard let entry = entry(at: flushedThrough.next) else { return false }
         return entry.generation > 0 && entry.generation <= generation
     }
 
-    /// The term of the entry at `index`; `nil` outside of the log; the base's own at its index.
+    /// The term at `index`, or `nil` if the index is outside `base.index ... last.index`.
     func term(at index: LogIndex) -> Term? {
         if index == base.index { return base.term }
         guard index > base.index, index <= last.index else { return nil }
@@ -214,7 +215,7 @@ struct GroupLog: Sendable {
         return low == 0 ? nil : runs[low - 1].term
     }
 
-    /// Forgets the first segments, up to and including the one that ends at `entry`.
+    /// Forgets the first `count` segments, the last of which ends at `entry`.
     mutating func trim(through entry: EntryID, count: Int) {
         closed.removeFirst(count)
         base = entry

@@ -1,59 +1,63 @@
 public import WiberBase
 
-/// What a log job made durable, in the order in which it was asked for.
+/// A write that a log job has made durable.
+///
+/// Completions are reported in the order of their requests.
 public enum LogCompletion: Equatable, Sendable {
     /// The entries of a group up to `through`, as appended with `tag`.
     case log(GroupID, through: LogIndex, tag: Term)
-    /// A group's hard state.
+    /// A group's term and vote.
     case hardState(GroupID, term: Term, votedFor: NodeID)
     /// The superblock.
     case superblock
-    /// A group is whole again whose log was damaged: it can be taken into use.
+    /// The repair of a group's log, so that the group can return to service.
     case whole(GroupID)
-    /// A group's log begins where a snapshot does. If all of the old one is gone: it is durable up to
-    /// this entry; otherwise its end is as it was.
+    /// A snapshot that is now the start of a group's log.
+    ///
+    /// `through` is the last durable entry if the whole old log was discarded. It is `nil` if the
+    /// end of the log is unchanged.
     case installed(GroupID, through: EntryID?)
-    /// A group has no log here any more; its files are still there.
+    /// The removal of a group's log, whose files have not been deleted yet.
     case removed(GroupID)
 }
 
-/// Writes and flushes for the log thread, as data: everything that waited when it was made.
+/// The pending writes and syncs for the log thread, as data.
 ///
-/// In the steady state it is one write and one flush.
+/// In the steady state a job is one write and one sync of the write-ahead log.
 public struct LogJob: Sendable {
-    /// Counts the jobs, from 1.
+    /// The job's serial number, starting at 1.
     public let number: UInt64
-    /// How many entries it carries.
+    /// The number of entries that the job writes.
     public let entryCount: Int
-    /// How many bytes of entries it carries.
+    /// The size of those entries, in bytes.
     public let byteCount: Int
     let steps: [DiskStep]
     /// The entries of the batch, with the slots of their groups.
     let records: [(slot: Int, id: EntryID)]
     let generation: UInt64
     package let hasBatch: Bool
-    /// Groups without a sound end whose rows it writes again.
+    /// Slots of damaged logs whose rows the job writes again.
     let marked: [Int]
-    /// Groups that are whole afterwards.
+    /// Slots whose logs are intact after the job.
     let healed: [Int]
-    /// Groups whose log is another one afterwards.
+    /// Slots whose logs the job replaces with a snapshot.
     let installed: [Int]
-    /// What is durable once it has run.
+    /// The writes that are durable after the job.
     package let completions: [LogCompletion]
-    /// The files that nothing needs once this is durable.
+    /// The generations of the WAL files that can be reused after the job.
     let released: [UInt64]
-    /// The segment files that nothing needs once this is durable.
+    /// The segment files that can be deleted after the job.
     let removals: [String]
 
-    /// Whether it writes the term and vote of any group.
+    /// Whether the job writes the term and vote of any group.
     package var hasHardState: Bool {
         completions.contains { if case .hardState = $0 { true } else { false } }
     }
 
-    /// Does all of it.
+    /// Performs the job's writes and syncs, and blocks until they are done.
     ///
-    /// - Throws: ``DiskError``. If ``DiskError/isNoSpace`` is set, the same job can be run again;
-    ///   otherwise the process has to end, because nothing is known of what the disk holds
+    /// - Throws: ``DiskError``. If ``DiskError/isNoSpace`` is set, the same job can run again.
+    ///   After any other error the disk's contents are unknown, and the process must exit
     ///   (docs/invariants.md, "Write errors").
     public func run(on disk: any Disk) throws(DiskError) {
         for step in steps {
@@ -66,9 +70,9 @@ public struct LogJob: Sendable {
     }
 }
 
-/// Writes to segment files, and what else the log needs in the background.
+/// Background work for the flush thread: segment writes, repairs and file maintenance.
 public struct FlushJob: Sendable {
-    /// One group's part.
+    /// The entries of one group that the job writes to segments.
     struct Part: Sendable {
         var slot: Int
         var through: LogIndex
@@ -78,40 +82,43 @@ public struct FlushJob: Sendable {
         var configuration: [UInt8]
     }
 
-    /// Counts the jobs, from 1.
+    /// The job's serial number, starting at 1.
     public let number: UInt64
     var steps: [DiskStep]
     var parts: [Part]
-    /// Whether all segment files are durable afterwards.
+    /// Whether the job syncs all modified segment files.
     let isSync: Bool
-    /// How many of the oldest full write-ahead log files nothing needs afterwards.
+    /// The number of full WAL files, oldest first, that are no longer needed after the job.
     let released: Int
-    /// A write-ahead log file that it makes.
+    /// The WAL file that the job creates.
     var prepared: WALFile?
-    /// The one that it was to make, and has no room for.
+    /// The WAL file whose creation was abandoned because the disk is full.
     var unmade: WALFile?
-    /// Files that it overwrites and removes because there is no room.
+    /// Files that the job zeroes and deletes early because the disk is full.
     var overwritten: Set<String> = []
-    /// The repairs that are durable afterwards, by their tokens.
+    /// The tokens of the repairs that are durable after the job.
     public let repaired: [UInt64]
-    /// Groups whose new log it writes.
+    /// Slots whose snapshot the job writes.
     let installs: [Int]
-    /// Groups whose logs are not written to any more afterwards, and those whose files are gone.
+    /// Slots of removed replicas for which this is the last flush, and those whose files it
+    /// deletes.
     var removals: (ending: [Int], gone: [Int])
-    /// The files that it removes.
+    /// The files that the job deletes.
     var removed: [String]
-    /// What it writes of a segment that is written anew.
+    /// The job's part of a segment compaction.
     var rewrite: RewriteStep?
-    /// What it overwrites with zeros.
+    /// The range that the job overwrites with zeros.
     var overwrite: OverwriteStep?
 
-    /// How many bytes of entries it writes.
+    /// The size of the entries that the job writes to segments, in bytes.
     public var byteCount: Int { parts.reduce(0) { $0 + $1.bytes } }
 
-    /// Does all of it; runs beside a ``LogJob``, not beside another one of its kind.
+    /// Performs the job's writes and syncs, and blocks until they are done.
     ///
-    /// - Throws: ``DiskError``; as ``LogJob/run(on:)`` does, but ``LogStore/renew(_:)`` comes before it is
-    ///   run again.
+    /// It may run concurrently with a ``LogJob``, but not with another flush job.
+    ///
+    /// - Throws: ``DiskError``, as ``LogJob/run(on:)`` does. Call ``LogStore/renew(_:)`` before a
+    ///   retry.
     public func run(on disk: any Disk) throws(DiskError) {
         for step in steps { try step.run(on: disk) }
     }

@@ -1,35 +1,37 @@
 /// The sizes and limits of a log, all in bytes.
 public struct LogOptions: Sendable {
-    /// A write-ahead log file.
+    /// The size of a write-ahead log file.
     public var walFileSize = 16 << 20
-    /// The first write-ahead log file of an empty directory.
+    /// The size of the first write-ahead log file in a new directory.
     public var firstWALFileSize = 4 << 20
-    /// About how much one batch holds; one chunk, or one group's tail, may exceed it.
+    /// The target size of a batch, which one chunk or one group's tail may exceed.
     public var batchTarget = 4 << 20
-    /// The chunks of a segment.
+    /// The total size of the chunks at which a segment is closed.
     public var segmentSize = 64 << 20
-    /// A group with this much that is committed and not in its segment yet is flushed.
+    /// The size of a group's committed, unflushed entries that triggers a flush.
     public var flushThreshold = 1 << 20
-    /// About how much one flush writes.
+    /// The approximate size of the entries that one flush writes.
     public var flushTarget = 8 << 20
-    /// A segment's sparse index has a row for every so many bytes.
+    /// The distance between the rows of a segment's sparse index.
     public var sparseInterval = 64 << 10
-    /// What a compressed segment expands at once; at most 1 MiB.
+    /// The uncompressed size of a block in a compressed segment, at most 1 MiB.
     public var blockLength = 128 << 10
-    /// Chunks that stay in memory although their segment has them, in all groups together.
+    /// The size of the cache of flushed chunks, for all groups together.
     public var retainedBytes = 4 << 20
-    /// Chunks in memory that no segment has yet: above it groups with more than their share have to
-    /// wait, see ``LogStore/mustWait(_:)``.
+    /// The limit on unflushed chunks in memory, for all groups together.
+    ///
+    /// Above it, groups that exceed their share must wait. See ``LogStore/mustWait(_:)``.
     public var memoryBudget = 32 << 20
 
-    /// Whether other replicas can be asked for what the write-ahead log has lost; otherwise a
-    /// directory with damage there is refused.
+    /// Whether other replicas can supply entries that the write-ahead log has lost.
+    ///
+    /// If not, the store refuses to open a directory with a damaged write-ahead log.
     public var hasReplicas = false
 
     /// The end of each write-ahead log file that is kept for entries without messages, so that a
     /// node with a full disk can still hold elections, purge and delete.
     var walHeadroom: Int { walFileSize / 16 / WALFile.blockSize * WALFile.blockSize }
 
-    /// The defaults.
+    /// Creates the default options.
     public init() {}
 }

@@ -1,28 +1,28 @@
-/// What the log has done and what waits in it, for `/metrics`.
+/// Counters and gauges of the log, for `/metrics`.
 public struct LogStatistics: Equatable, Sendable {
-    /// Log jobs that are complete: each is one flush of the write-ahead log.
+    /// Completed log jobs, each of which syncs the write-ahead log at most once.
     public var jobs: UInt64 = 0
     /// Entries made durable.
     public var entries: UInt64 = 0
     /// Bytes of entries made durable.
     public var bytes: UInt64 = 0
-    /// Segment flushes that are complete.
+    /// Completed flushes of entries to segments.
     public var flushes: UInt64 = 0
     /// Bytes of entries written to segments.
     public var flushedBytes: UInt64 = 0
-    /// Times that all segments were made durable.
+    /// Flushes that synced all modified segment files.
     public var syncs: UInt64 = 0
-    /// Logs that another replica's took the place of.
+    /// Snapshots installed from other replicas.
     public var installs: UInt64 = 0
-    /// Segments that were written anew, and their bytes afterwards.
+    /// Completed segment compactions.
     public var rewrites: UInt64 = 0
-    /// Bytes of segments that were written anew.
+    /// Bytes of the segment files that compaction produced.
     public var rewrittenBytes: UInt64 = 0
-    /// Bytes that writing segments anew has given back.
+    /// Bytes of disk space that compaction freed.
     public var freedBytes: UInt64 = 0
     /// Bytes that were overwritten with zeros.
     public var overwrittenBytes: UInt64 = 0
-    /// Files that wait to be overwritten, and those of the write-ahead log that are to be.
+    /// Segment and write-ahead log files that wait to be overwritten with zeros.
     public var filesToOverwrite = 0
     /// Replicas that were removed.
     public var removals: UInt64 = 0
@@ -30,33 +30,33 @@ public struct LogStatistics: Equatable, Sendable {
     public var queuedEntries = 0
     /// Bytes of entries that wait for a log job.
     public var queuedBytes = 0
-    /// Bytes of entries in memory that no segment has yet.
+    /// Bytes of entries in memory that are not in a segment yet.
     public var memtableBytes = 0
-    /// Bytes of entries in memory that segments have.
+    /// Bytes of entries that are cached in memory although a segment has them.
     public var retainedBytes = 0
-    /// Write-ahead log files.
+    /// Write-ahead log files, including free ones.
     public var walFiles = 0
     /// Write-ahead log files that are full and still needed.
     public var walFilesFull = 0
-    /// Segment files.
+    /// Segment files, both closed and active.
     public var segments = 0
-    /// Groups.
+    /// Registered groups, including removed ones.
     public var groups = 0
     /// Bytes of the write-ahead log's files.
     public var walBytes = 0
-    /// Bytes of those that wait to be used again.
+    /// Bytes of the write-ahead log files that are free for reuse.
     public var walFreeBytes = 0
-    /// Bytes of the segment files, those that are about to go included.
+    /// Bytes of the segment files, including those that await deletion.
     public var segmentBytes = 0
     /// Segment files that are compressed.
     public var compressedSegments = 0
-    /// Bytes of those.
+    /// Bytes of the compressed segment files.
     public var compressedBytes = 0
-    /// Bytes that compressed segment files would have otherwise.
+    /// Bytes that the compressed segment files would take uncompressed.
     public var expandedBytes = 0
-    /// Bytes of all those files.
+    /// Bytes of the write-ahead log and segment files together.
     public var fileBytes: Int { walBytes + segmentBytes }
 
-    /// Nothing yet.
+    /// Creates statistics with all values zero.
     public init() {}
 }

@@ -1,23 +1,24 @@
 public import WiberBase
 
 extension LogStore {
-    /// The most files that are made durable one by one; above it the file system is
+    /// Above this many modified files, a flush syncs the whole file system instead
     /// (docs/invariants.md, "File syncing").
     static let syncedFilesMax = 64
 
-    /// What a flush is made of, while it is made.
+    /// A flush job under construction.
     private struct Parts {
         var steps: [DiskStep] = []
         var parts: [FlushJob.Part] = []
         var bytes = 0
-        /// How far each group's segments reach once this has run.
+        /// For each slot, the last entry in its segments after the job.
         var flushed: [Int: LogIndex] = [:]
     }
 
-    /// Work for the flush thread; `nil` if there is none or a flush is out.
+    /// Takes the next job for the flush thread, or returns `nil` if it has none or one is in
+    /// flight.
     public mutating func nextFlush() -> FlushJob? {
         guard flushInFlight == nil, hasFlushWork else { return nil }
-        // What goes gives the room that the rest may need.
+        // Delete files first, because the writes may need their space.
         let removed = self.removals
         self.removals = []
         let discarded = takeDiscarded()
@@ -34,7 +35,7 @@ extension LogStore {
         parts.steps += overwrite?.steps ?? []
         let repairs = takeRepairs()
         let installs = takeInstalls()
-        // A rewrite ends with a new name, after which it cannot be run again: nothing may lack room then.
+        // Compaction comes last. After its final rename, the job cannot be retried for space.
         let rewrite = takeRewrite()
         parts.steps += repairs.steps + installs.steps + rewrite.steps
         let removals = (ending: takeEnding(), gone: discarded.slots)
@@ -61,7 +62,7 @@ extension LogStore {
         )
     }
 
-    /// Whether there may be something to flush: most turns have nothing, and should cost nothing.
+    /// A cheap test for pending work, because most turns have nothing to flush.
     @inline(__always)
     private var hasFlushWork: Bool {
         !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.free.isEmpty
@@ -69,7 +70,7 @@ extension LogStore {
             || rewrite != nil || !installs.isEmpty || !discarded.isEmpty || !ending.isEmpty
     }
 
-    /// Takes a flush back that has run.
+    /// Records that a flush has succeeded.
     public mutating func complete(_ job: FlushJob) {
         invariant(job.number == flushInFlight, "flush \(job.number) is not out")
         flushInFlight = nil
@@ -107,9 +108,9 @@ extension LogStore {
         counters.syncs += job.isSync ? 1 : 0
     }
 
-    /// Removes the segments whose messages and entries all lie below the given ones.
+    /// Deletes the oldest segments that lie entirely below both `sequence` and `index`.
     ///
-    /// Whole files only, from the front, durable successors only; never the newest.
+    /// A segment is deleted only after its successor is synced, so the newest one always stays.
     public mutating func trim(_ group: GroupID, below sequence: Sequence, index: LogIndex) {
         let slot = known(group)
         let synced = groups[slot].synced
@@ -146,7 +147,7 @@ extension LogStore {
         }
     }
 
-    /// Flushes what keeps the oldest full write-ahead log file from being used again.
+    /// Flushes the entries that prevent the reuse of the oldest full WAL file.
     private mutating func takePinning(_ parts: inout Parts) {
         let groups = groups
         wal.keepPinned { slot, generation in
@@ -161,7 +162,7 @@ extension LogStore {
         }
     }
 
-    /// How many of the oldest full files nothing needs once these parts are written and synced.
+    /// The number of full WAL files, oldest first, that are free once `parts` are synced.
     private func countReleasable(_ parts: Parts) -> Int {
         var count = 0
         for used in wal.full {
@@ -214,10 +215,9 @@ extension LogStore {
         dirtyDirectories = []
     }
 
-    /// Makes the next write-ahead log file while the one in use fills
-    /// (docs/invariants.md, "File syncing").
+    /// Creates the next WAL file ahead of time (docs/invariants.md, "File syncing").
     private mutating func prepareFile(_ parts: inout Parts) -> WALFile? {
-        // Who waits for room makes none itself, and may have none to say which files are free.
+        // On a full disk the log thread creates no files, and may lack space to record a release.
         let isOneComing = !wal.releasing.isEmpty || !wal.overwriting.isEmpty
         guard wal.free.isEmpty, !isPreparing, !isOneComing || hasMetFullDisk else { return nil }
         let file = wal.newFile(size: options.walFileSize)
@@ -226,7 +226,7 @@ extension LogStore {
         return file
     }
 
-    /// Segments are durable up to where they reach now; their groups' hard slots will say so.
+    /// Records that all flushed entries are synced, and schedules the hard slots that say so.
     private mutating func noteSynced() {
         for slot in dirtySlots.sorted() {
             groups[slot].synced = groups[slot].flushed

@@ -1,17 +1,17 @@
 import WiberBase
 
-/// A disk without room: what is trimmed, purged or deleted must still go, since nothing else gives room.
+/// Keeps deletions working on a full disk, because only they can free space.
 extension LogStore {
-    /// The most bytes that are overwritten at once before their files go.
+    /// The most bytes that one retry zeroes before it deletes their files.
     private static let overwrittenMax = 256 << 20
 
-    /// The flush that is out has met a full disk: the log makes no file of its own, which it would wait for.
+    /// Records that the flush in flight found the disk full, so that log jobs create no files.
     public mutating func flushMetFullDisk() { hasMetFullDisk = true }
 
-    /// The same flush, which has met a full disk and is not under way.
+    /// Prepares the retry of a flush that failed on a full disk and is not running.
     ///
-    /// Before it writes anything again, it removes what can go meanwhile. It writes nothing more for
-    /// groups that are to be removed, and makes no file for the write-ahead log: a later one does.
+    /// The retry first deletes the files that have become obsolete. It skips the writes of groups
+    /// that are being removed, and leaves the creation of a WAL file to a later flush.
     public mutating func renew(_ job: FlushJob) -> FlushJob {
         invariant(job.number == flushInFlight, "flush \(job.number) is not out")
         var job = job
@@ -22,13 +22,13 @@ extension LogStore {
         if let path = job.rewrite?.path,
             gone.contains(path) || gone.contains(path + SegmentName.unfinished)
         {
-            job.rewrite = nil  // It was given up, and may begin anew.
+            job.rewrite = nil  // The compaction was cancelled, and may start again.
         }
         let overwritten = takeOverwrites(&job)
         var steps = removals.map(DiskStep.remove) + discarded.steps + overwritten
         if let file = job.prepared {
             job.leaveOut([file.path])
-            // It keeps its number until the job is done: the log must not make it meanwhile.
+            // The file's number stays reserved until the job completes, so no log job creates it.
             steps.append(.remove(path: file.path))
             job.unmade = file
             job.prepared = nil
@@ -55,7 +55,7 @@ extension LogStore {
         }
     }
 
-    /// Segments that are to be overwritten before they go: no other flush will do it.
+    /// Zeroes and deletes the segments that await it, because no other flush can run.
     private func takeOverwrites(_ job: inout FlushJob) -> [DiskStep] {
         var steps: [DiskStep] = []
         var count = 0
@@ -76,7 +76,7 @@ extension LogStore {
 }
 
 extension FlushJob {
-    /// Does nothing more to files that go, or to what is in directories that do.
+    /// Drops the steps that touch files or directories that are about to be deleted.
     fileprivate mutating func leaveOut(_ paths: [String]) {
         guard !paths.isEmpty else { return }
         steps.removeAll { step in paths.contains { step.isInside($0) } }
@@ -84,7 +84,7 @@ extension FlushJob {
 }
 
 extension DiskStep {
-    /// Whether all that it changes is a file or directory, or in it.
+    /// Whether the step changes only the given path or files below it.
     fileprivate func isInside(_ directory: String) -> Bool {
         switch self {
         case .write(let path, _, _), .batch(let path, _, _), .chunks(let path, _, _),

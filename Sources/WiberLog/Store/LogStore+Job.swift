@@ -1,24 +1,24 @@
 import WiberBase
 
 extension LogStore {
-    /// What a job is made of, while it is made.
+    /// A log job under construction.
     private struct Parts {
         var steps: [DiskStep] = []
         var completions: [LogCompletion] = []
         var records: [(slot: Int, id: EntryID)] = []
         var rows: [BatchRow] = []
-        /// Groups whose marks are written (again), and groups that are whole afterwards.
+        /// Slots whose markers the job writes, and slots whose logs are intact after it.
         var marked: [Int] = []
         var healed: [Int] = []
         var installed: [Int] = []
         var payload = 0
         var generation: UInt64 = 0
         var hasBatch = false
-        /// Whether a file that has room was left: a batch has to say so.
+        /// Whether the WAL left a file that still had space, which a batch must record.
         var hasLeft = false
     }
 
-    /// Everything that waits, as one job; `nil` if nothing waits or a job is out.
+    /// Takes the pending writes as one job, or returns `nil` if it has none or a job is in flight.
     public mutating func nextJob() -> LogJob? {
         guard jobInFlight == nil, hasWork else { return nil }
         var parts = Parts()
@@ -39,18 +39,18 @@ extension LogStore {
         if hasRoom {
             takeQueue(taken.count, &parts)
         } else {
-            // What stands beside the log need not wait for its next file: what a full disk lacks may
-            // only be removed once it is written.
+            // Hard slots and the superblock do not wait for the next WAL file. On a full disk,
+            // files can be deleted only after these records are written.
             (marks, healing) = waiting
             parts = Parts()
             parts.installed = changed.installed
             parts.completions = changed.completions
             hasRoom = takeControlEntries(&parts)
         }
-        // A feature level is durable ahead of all that needs it.
+        // A feature level must be durable before any data that needs it.
         takeSuperblock(&parts)
         takeHard(&parts)
-        // A seal takes a block. So does that files can be used again, which the rest may wait for.
+        // A seal needs one block. So does a release of WAL files, which other writes may await.
         let isBlockDue = isSealRequested || !wal.releasing.isEmpty
         let isBatchDue = hasRoom || isBlockDue && wal.hasRoom(for: BatchHeader.size)
         if isBatchDue { makeBatch(&parts) }
@@ -80,7 +80,7 @@ extension LogStore {
         )
     }
 
-    /// Takes a job back that has run; says what is durable now.
+    /// Records that a job has succeeded, and returns the writes that are now durable.
     public mutating func complete(_ job: LogJob) -> [LogCompletion] {
         invariant(job.number == jobInFlight, "job \(job.number) is not out")
         jobInFlight = nil
@@ -104,12 +104,12 @@ extension LogStore {
         return job.completions
     }
 
-    /// Whether something waits to be written to the log, or to what stands beside it.
+    /// Whether entries, hard states, registrations or the superblock wait to be written.
     public var hasUnwritten: Bool {
         !queue.isEmpty || !changedHard.isEmpty || !registrations.isEmpty || isSuperblockChanged
     }
 
-    @inline(__always)  // A call would copy the store, in each turn.
+    @inline(__always)  // A call would copy the store in every turn.
     private var hasWork: Bool {
         !queue.isEmpty || !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty
             || isSuperblockChanged || isSealRequested || !wal.releasing.isEmpty
@@ -118,12 +118,11 @@ extension LogStore {
             || wal.mustRoll(for: BatchHeader.size)
     }
 
-    /// Groups that keep the oldest full file from being used again by entries that cannot be
-    /// flushed, because they are not committed.
+    /// The slots whose uncommitted entries prevent the reuse of the oldest full WAL file.
     ///
-    /// None before the full files hold twice what would be copied, and a file: so the copies cost
-    /// at most about as much as the entries themselves, however much is not committed. But at once
-    /// where the file is to be overwritten.
+    /// The list is empty until the full files hold one file plus twice the bytes to copy. Copying
+    /// therefore costs at most about as much as the original writes. A file that must be zeroed is
+    /// exempt from this threshold.
     private var pinnedByUncommitted: [Int] {
         guard let oldest = wal.full.first,
             wal.isStale(oldest.file)
@@ -135,7 +134,7 @@ extension LogStore {
         }
     }
 
-    /// Copies whole unflushed tails, first to last, so that their old file is free
+    /// Copies entire unflushed tails, in order, to free their old file
     /// (docs/invariants.md, "WAL replay").
     private mutating func takeReappends(_ parts: inout Parts) {
         for slot in pinnedByUncommitted where parts.payload < options.batchTarget {
@@ -156,7 +155,7 @@ extension LogStore {
         }
     }
 
-    /// Logs that take the place of others, of which nothing is written any more.
+    /// Takes the logs that a snapshot or a removal replaces, once their last flush is done.
     private mutating func takeLogs(_ parts: inout Parts) {
         let installed = takeWritten()
         parts.installed = changedLogs.installed + installed
@@ -165,7 +164,7 @@ extension LogStore {
         changedLogs = ChangedLogs()
     }
 
-    /// Words about groups go ahead of their entries.
+    /// Takes the markers, which must precede the entries of their groups.
     private mutating func takeMarks(_ parts: inout Parts) {
         for (slot, kind) in marks {
             add(.mark(RecordHeader(kind, groups[slot].id)), slot, &parts)
@@ -179,7 +178,7 @@ extension LogStore {
         marks = []
     }
 
-    /// The end of a log from the first entry on that was lost, in one batch: a torn one changes
+    /// Writes each repaired tail from its first hole on, in one batch so that a torn write changes
     /// nothing (docs/invariants.md, "WAL replay").
     private mutating func takeHealed(_ parts: inout Parts) {
         for slot in healing {
@@ -201,8 +200,9 @@ extension LogStore {
         return (count, bytes)
     }
 
-    /// What a later append has truncated meanwhile is left out: after a tail that was appended
-    /// again it would leave a gap.
+    /// Takes `count` queued entries, but skips those that a later append has truncated.
+    ///
+    /// They would leave a gap after a tail that was copied.
     private mutating func takeQueue(_ count: Int, _ parts: inout Parts) {
         for _ in 0..<count {
             guard let pending = queue.popFirst() else { break }
@@ -223,9 +223,9 @@ extension LogStore {
         takenTotal += UInt64(count)
     }
 
-    /// Uses the headroom of the file on a full disk, and returns whether it took any entries.
+    /// Uses the file's headroom on a full disk, and returns whether it took any entries.
     private mutating func takeControlEntries(_ parts: inout Parts) -> Bool {
-        // Marks go ahead of the entries of their groups.
+        // Markers must precede the entries of their groups.
         guard hasMetFullDisk, marks.isEmpty, healing.isEmpty else { return false }
         let (count, bytes) = QueueOrder.advanceControlEntries(
             in: &queue,
@@ -244,10 +244,10 @@ extension LogStore {
         parts.payload += chunk.bytes.count
     }
 
-    /// Goes to another file if the batch does not fit; `false` if that one is still being made.
+    /// Switches files if the batch does not fit, and returns `false` if no file is ready.
     ///
-    /// Records leave a block for their seal (docs/invariants.md, "Torn writes"): on a full disk
-    /// there may be no next file.
+    /// Records leave one block for their seal, because a full disk may not allow a next file
+    /// (docs/invariants.md, "Torn writes").
     private mutating func makeRoom(records: Int, payload: Int, _ parts: inout Parts) -> Bool {
         let seal = records > 0 ? WALFile.blockSize : 0
         let length = Batch.length(records: records, payload: payload) + seal
@@ -272,7 +272,7 @@ extension LogStore {
         return true
     }
 
-    /// Hard states go ahead of the entries, so that a log never has a term above its hard state.
+    /// Takes the hard states, which precede the entries so that no entry has a higher term.
     private mutating func takeHard(_ parts: inout Parts) {
         guard !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty else { return }
         var numbers = changedEnds.union(registrations)

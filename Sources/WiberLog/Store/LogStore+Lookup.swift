@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Where a message is.
+/// The location of a message in a group's log.
 public enum SequencePlace: Sendable {
     /// In memory, in the chunk at this index.
     case memory(LogIndex)
@@ -18,24 +18,25 @@ extension LogStore {
         slots[group].flatMap { groups[$0].entry(at: index)?.chunk }
     }
 
-    /// The last entry's header; `nil` in an empty log.
+    /// The last entry's header, or `nil` if the log is empty.
     public func lastHeader(_ group: GroupID) -> ChunkHeader? {
         slots[group].flatMap { groups[$0].lastHeader }
     }
 
-    /// The header of the entry at `index`, if it is in memory or the last one before it.
+    /// The header at `index`, if the entry is in memory or directly precedes those that are.
     public func header(_ group: GroupID, at index: LogIndex) -> ChunkHeader? {
         slots[group].flatMap { groups[$0].header(at: index) }
     }
 
-    /// The first entry that is still stored; `nil` in an empty log.
+    /// The first retained entry's index, or `nil` if the log is empty.
     public func firstIndex(_ group: GroupID) -> LogIndex? {
         guard let slot = slots[group], !groups[slot].isEmpty else { return nil }
         return groups[slot].firstIndex
     }
 
-    /// The first entry from `index` on that may take messages out of the topic: of a segment that has
-    /// any, or in memory; `nil` if there is none.
+    /// An index from `index` on that no entry with message deletions precedes.
+    ///
+    /// The result is exact only in memory. It is `nil` if there are no such entries.
     public func firstRemovals(_ group: GroupID, from index: LogIndex) -> LogIndex? {
         guard let slot = slots[group] else { return nil }
         let closed = groups[slot].closed.first {
@@ -57,7 +58,7 @@ extension LogStore {
         return nil
     }
 
-    /// The last entry's index; `nil` in an empty log.
+    /// The last entry's index, or `nil` if the log is empty.
     public func lastIndex(_ group: GroupID) -> LogIndex? {
         guard let slot = slots[group], !groups[slot].isEmpty else { return nil }
         return groups[slot].last.index
@@ -68,17 +69,17 @@ extension LogStore {
         slots[group].map { groups[$0].runs } ?? []
     }
 
-    /// The term of the entry at `index`, or of the one before the first; `nil` elsewhere.
+    /// The term at `index`, or `nil` unless the entry is in the log or directly precedes it.
     public func term(_ group: GroupID, at index: LogIndex) -> Term? {
         slots[group].flatMap { groups[$0].term(at: index) }
     }
 
-    /// The lowest index from which on every entry is in memory.
+    /// The lowest index from which all entries are in memory.
     public func firstIndexInMemory(_ group: GroupID) -> LogIndex {
         slots[group].map { groups[$0].firstInMemory } ?? LogIndex(1)
     }
 
-    /// How to read entries from `index` on that are in a segment; `nil` if none is there.
+    /// Plans a read from `index` on, or returns `nil` if that entry is not in a segment.
     public func plan(_ group: GroupID, from index: LogIndex, byteBudget: Int) -> ReadPlan? {
         guard let slot = slots[group] else { return nil }
         let log = groups[slot]
@@ -90,8 +91,9 @@ extension LogStore {
         return plan(log, segment: place, .index(index), byteBudget)
     }
 
-    /// Up to where whole closed segments follow `index`, and about how many bytes they have from there
-    /// on; `nil` if none begins behind it.
+    /// The last index and approximate size in bytes of the closed segments from `index` on.
+    ///
+    /// The result is `nil` if no closed segment starts at or after `index`.
     public func closedSpan(
         _ group: GroupID,
         from index: LogIndex
@@ -106,7 +108,7 @@ extension LogStore {
         return (last.lastIndex, bytes)
     }
 
-    /// Where the message with a sequence is, in memory or in a segment.
+    /// Locates the message with `sequence`, in memory or in a segment.
     public func index(
         _ group: GroupID,
         of sequence: Sequence,
@@ -133,7 +135,7 @@ extension LogStore {
         return .segment(plan)
     }
 
-    /// Where the first message at or after `time` is: in the chunk named, or after it.
+    /// Locates a chunk at or before the first message whose timestamp is at least `time`.
     public func index(
         _ group: GroupID,
         at time: Timestamp,
@@ -157,9 +159,9 @@ extension LogStore {
         return .segment(plan)
     }
 
-    /// An entry at or before the first one that begins at or after `time`, found without a read.
+    /// An index at or before the first entry that begins at or after `time`, without a disk read.
     ///
-    /// At most a segment early; `nil` in an empty log.
+    /// The result is at most one segment early. It is `nil` if the log is empty.
     public func firstIndex(_ group: GroupID, since time: Timestamp) -> LogIndex? {
         guard let slot = slots[group], !groups[slot].isEmpty else { return nil }
         let log = groups[slot]
@@ -173,7 +175,7 @@ extension LogStore {
         return after == 0 ? log.firstIndex : log.closed[after - 1].trailer.baseIndex
     }
 
-    /// What the log has done, and what waits in it now.
+    /// The current counters and gauges, computed in O(segments) time.
     public var statistics: LogStatistics {
         var now = counters
         now.queuedEntries = queue.count
@@ -221,12 +223,12 @@ extension LogStore {
             end: active.end,
             sparseInterval: options.sparseInterval
         )
-        // From the start of the file: its header is looked at, and put right, as well.
+        // A read from the start of the file also verifies and repairs the segment header.
         if row == nil { plan.frame = SegmentFrame(header: active.header) }
         return plan
     }
 
-    /// The first index in memory whose header is not `before`.
+    /// The first index in memory for which `before` is false.
     private func memoryIndex(_ log: GroupLog, before: (ChunkHeader) -> Bool) -> LogIndex {
         var low = 0
         var high = log.entries.count

@@ -1,11 +1,10 @@
-/// How much of the disk the log takes, without a look at the disk.
+/// Computes the log's disk usage without system calls.
 ///
-/// A file counts from when it is to be made until it is gone, so that the figure is not below what the
-/// files hold. Not counted are the files of damaged groups until they are repaired, those that a
-/// process before this one was about to remove, and what else is in the data directory: quarantine, the
-/// log for people, and the small files that say what is here.
+/// A file counts from when its creation is planned until it is deleted, so the figure is an upper
+/// bound. It excludes the files of damaged groups and the files that a previous process was about
+/// to delete. It also excludes quarantine, `logs/` and the small metadata files.
 extension LogStore {
-    /// Fills in what files take.
+    /// Fills in the file sizes.
     func measure(_ statistics: inout LogStatistics) {
         statistics.walBytes = wal.byteCount + (isPreparing ? options.walFileSize : 0)
         statistics.walFreeBytes = wal.free.reduce(0) { $0 + $1.size }
@@ -21,10 +20,9 @@ extension LogStore {
     }
 }
 
-/// Files that are to be removed, and are still there.
+/// The sizes of the files that await deletion.
 struct LeavingFiles: Sendable {
     private var sizes: [String: Int] = [:]
-    /// The bytes of all of them.
     private(set) var byteCount = 0
 
     mutating func add(_ segments: some Sequence<ClosedSegment>) {
@@ -45,14 +43,14 @@ struct LeavingFiles: Sendable {
 }
 
 extension GroupLog {
-    /// The bytes of its segment files, those that a removed replica has left behind included.
+    /// The size of the group's segment files, including those left by a removed replica.
     var segmentBytes: Int {
         closed.reduce(leftBytes + (active?.end ?? 0)) { $0 + $1.size }
     }
 }
 
 extension WriteAheadLog {
-    /// The bytes of all its files, in use or not.
+    /// The size of all WAL files, including free ones.
     var byteCount: Int {
         let files = [active.file] + full.map(\.file) + releasing.map(\.file) + free + overwriting
         return files.reduce(0) { $0 + $1.size }

@@ -1,47 +1,49 @@
 public import WiberBase
 
-/// The logs and hard states of all groups of a shard over one data directory.
+/// The Raft logs and hard states of all groups of a shard, stored in one data directory.
 ///
-/// A value that makes no system call after ``open(_:options:identity:)``: what has to be written
-/// comes out as a ``LogJob`` or a ``FlushJob``, and goes back in when it is done
-/// (docs/invariants.md, "Pure core"). One write-ahead log takes the entries of all groups;
-/// committed ones move to segment files of their group. At most one job of each kind is out at a
-/// time.
+/// The store makes no system calls after ``open(_:options:identity:)``
+/// (docs/invariants.md, "Pure core"). It returns pending writes as a ``LogJob`` or a ``FlushJob``.
+/// The caller runs the job and passes it back to `complete(_:)`. At most one job of each kind is in
+/// flight.
+///
+/// All groups share one write-ahead log (WAL). Committed entries later move to the segment files of
+/// their group.
 public struct LogStore: Sendable {
     struct Pending: Sendable {
         var slot: Int
         var chunk: Chunk
         var tag: Term
     }
-    /// Logs that were replaced or removed in memory, with no room yet for the job that says so.
+    /// Logs that were replaced or removed in memory, while there was no space to record it.
     struct ChangedLogs: Sendable {
         var installed: [Int] = []
         var completions: [LogCompletion] = []
     }
 
-    /// What the directory knows about itself.
+    /// The identity and feature level of the data directory.
     public internal(set) var superblock: Superblock
-    /// What this store has done.
+    /// Cumulative counts since the store was opened.
     public internal(set) var counters = LogStatistics()
     let options: LogOptions
     var wal: WriteAheadLog
     var groups: [GroupLog] = []
     var slots: [GroupID: Int] = [:]
 
-    // What waits for the next log job.
+    // Work for the next log job.
     var queue = RingBuffer<Pending>()
     var queuedBytes = 0
-    /// The bytes of entries that were ever given to this store.
+    /// The total size of all entries appended since the store was opened, in bytes.
     public private(set) var appendedBytes: UInt64 = 0
-    /// How many entries were ever queued, and taken out.
+    /// The numbers of entries that have ever entered and left the queue.
     var queuedTotal: UInt64 = 0
     var takenTotal: UInt64 = 0
-    /// Groups whose hard state has to be written, and since which entry of the queue.
+    /// For each slot with an unwritten hard state, ``queuedTotal`` at the time of the change.
     var changedHard: [Int: UInt64] = [:]
-    /// Groups whose hard slot has to be written for the log's own sake.
+    /// Slots whose log start or end has changed, so that their hard slot must be written.
     var changedEnds: Set<Int> = []
     var registrations: [Int] = []
-    /// Groups whose end has to be written again as a whole, and words about groups.
+    /// Slots whose repaired tail must be written again, and markers that wait to be written.
     var healing: [Int] = []
     var marks: [(slot: Int, kind: RecordHeader.Kind)] = []
     var isSuperblockChanged = false
@@ -50,7 +52,7 @@ public struct LogStore: Sendable {
     var jobInFlight: UInt64?
     var nextJobNumber: UInt64 = 1
 
-    // What waits for the next flush.
+    // Work for the next flush job.
     var due: [Int] = []
     var isSyncRequested = false
     var dirtyFiles: Set<String> = []
@@ -60,28 +62,27 @@ public struct LogStore: Sendable {
     var leaving = LeavingFiles()
     var repairs = RingBuffer<PendingRepair>()
     var rewrite: Rewrite?
-    /// Files to overwrite before they go, those that are being overwritten, and how many bytes may be.
+    /// Files to zero before their deletion, those in progress, and the byte budget for zeroing.
     var overwriting: Set<String> = []
     var overwrites: [Overwrite] = []
     var overwriteAllowance = 0
-    /// Groups whose new log is to be written, and those whose new log is durable.
+    /// Slots whose snapshot waits to be written, and slots whose snapshot is durable.
     var installs: [Int] = []
     var written: [Int] = []
-    /// Groups that are to be removed, those that the flush thread is done with, and those whose files
-    /// can go.
+    /// Slots being removed: before their last flush, after it, and with files ready to delete.
     var ending: [Int] = []
     var ended: [Int] = []
     var changedLogs = ChangedLogs()
     var discarded: [Int] = []
-    /// How many groups have no log here any more.
+    /// The number of groups whose replica was removed.
     var removedCount = 0
     var flushInFlight: UInt64?
-    /// Whether the disk was full when a flush was tried last.
+    /// Whether the last flush attempt found the disk full.
     var hasMetFullDisk = false
     var isPreparing = false
     var nextFlushNumber: UInt64 = 1
 
-    // Memory.
+    // Memory accounting.
     var unflushedBytes = 0
     var retainedBytes = 0
     var retained = RingBuffer<(slot: Int, through: LogIndex)>()
@@ -92,15 +93,14 @@ public struct LogStore: Sendable {
         self.wal = wal
     }
 
-    /// Makes a group known; its record goes with the next job, ahead of its first entry.
+    /// Adds a group, which the next job records ahead of the group's first entry.
     ///
     /// - Parameters:
-    ///   - group: The topic's id, or meta.
-    ///   - name: The topic's name; not used for the meta group.
-    ///   - since: The meta entry that brings the group here; an older one than the last that was
-    ///     carried out changes nothing.
-    /// - Returns: `false` if `name` cannot be a part of a path, or the group has another name, or its
-    ///   files of an earlier time are still there.
+    ///   - group: The topic's ID, or the meta group.
+    ///   - name: The topic's name. Ignored for the meta group.
+    ///   - since: The index of the meta entry that places the group on this node.
+    /// - Returns: `false` if `name` is not valid in a path or differs from the registered name.
+    ///   Also `false` if a removed replica still has files, or was removed after `since`.
     @discardableResult
     public mutating func register(
         _ group: GroupID,
@@ -120,18 +120,19 @@ public struct LogStore: Sendable {
         return true
     }
 
-    /// Whether the group is known and not removed.
+    /// Whether the group is registered and has not been removed.
     public func isRegistered(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].removal == nil } ?? false
     }
 
-    /// Adds entries; an index at or below the last first drops everything from there on.
+    /// Appends entries, and first discards any entries at or above the first new index.
     ///
     /// - Parameters:
-    ///   - group: Whose log.
-    ///   - chunks: Entries of this group whose indices follow one another.
-    ///   - tag: Comes back in the completion: the term in which the append was decided.
-    /// - Precondition: the group is registered, nothing committed is dropped, no gap is left.
+    ///   - group: The group that owns the log.
+    ///   - chunks: Entries of this group with consecutive indexes.
+    ///   - tag: The term in which the append was decided. The completion returns it.
+    /// - Precondition: The group is registered. The append keeps committed entries and leaves no
+    ///   gap.
     public mutating func append(_ group: GroupID, _ chunks: [Chunk], tag: Term) {
         guard let first = chunks.first else { return }
         let slot = known(group)
@@ -149,9 +150,9 @@ public struct LogStore: Sendable {
         queuedTotal += UInt64(chunks.count)
     }
 
-    /// Makes a group's hard state durable with the next job.
+    /// Makes a group's term and vote durable with the next job.
     ///
-    /// Its completion says that everything appended before is durable as well.
+    /// The completion implies that all entries appended earlier are durable too.
     public mutating func persist(_ group: GroupID, term: Term, votedFor: NodeID) {
         let slot = known(group)
         groups[slot].hard.term = term
@@ -159,21 +160,21 @@ public struct LogStore: Sendable {
         changedHard[slot] = queuedTotal
     }
 
-    /// Binds this directory to a cluster, and to one of its nodes, with the next job.
+    /// Binds this directory to a cluster and a node ID with the next job.
     public mutating func bind(clusterID: UniqueID, nodeID: NodeID) {
         superblock.clusterID = clusterID
         superblock.nodeID = nodeID
         isSuperblockChanged = true
     }
 
-    /// Notes with the next job, ahead of all that it writes, that the cluster is at a feature level.
+    /// Records a higher feature level with the next job, ahead of that job's other writes.
     public mutating func raise(to level: FeatureLevel) {
         guard level > superblock.level else { return }
         superblock.level = level
         isSuperblockChanged = true
     }
 
-    /// Says up to where a group's entries are committed: only those go to segments.
+    /// Advances a group's commit index, which allows those entries to move to segments.
     public mutating func commit(_ group: GroupID, through index: LogIndex) {
         let slot = known(group)
         groups[slot].advance(commit: index)
@@ -181,15 +182,16 @@ public struct LogStore: Sendable {
         noteFlushable(slot)
     }
 
-    /// Whether so much waits in memory for segments that publishers have to be slowed down.
+    /// Whether unflushed entries exceed the memory budget, so that publishers must slow down.
     public var isOverBudget: Bool { unflushedBytes > options.memoryBudget }
 
-    /// Whether nothing more may come, from other nodes neither: segments are not written.
+    /// Whether unflushed entries exceed four budgets, so that even replication must pause.
     public var isOverrun: Bool { unflushedBytes > 4 * options.memoryBudget }
 
-    /// Moves what can be moved of a group to segments soon.
+    /// Schedules a flush of the group's committed entries.
     ///
-    /// - Returns: `false` if there is nothing, so that memory gets no room by it.
+    /// - Returns: `false` if no entry is flushable or waits for the WAL, so no memory will be
+    ///   freed.
     public mutating func hurry(_ group: GroupID) -> Bool {
         guard let slot = slots[group] else { return false }
         let log = groups[slot]
@@ -197,24 +199,24 @@ public struct LogStore: Sendable {
         return log.flushable > log.flushed || log.durable < log.last.index
     }
 
-    /// Whether publishers of a group have to be slowed down: the budget is used up, and the group
-    /// has its share of it.
+    /// Whether the memory budget is exhausted and this group has used up its share of it.
     ///
-    /// A group that cannot commit so holds up itself only; all together stay below twice the budget
-    /// and a chunk a group.
+    /// A group that cannot commit therefore blocks only its own publishers. The total stays below
+    /// twice the budget plus one chunk per group.
     public func mustWait(_ group: GroupID) -> Bool {
         guard isOverBudget, let slot = slots[group] else { return false }
-        // A start writes all of it anew as one batch.
+        // Startup rewrites all unflushed entries as one batch, whose size is limited.
         guard unflushedBytes <= 16 * options.memoryBudget else { return true }
         return groups[slot].unflushedBytes >= options.memoryBudget
             / max(1, groups.count - removedCount)
     }
 
-    /// The most bytes that one group may hold uncommitted: a part of the budget.
+    /// The limit on one group's uncommitted entries, in bytes.
     public var uncommittedBytesMax: Int { options.memoryBudget / 4 }
 
-    /// Whether a durable end has not been recorded: ask for a ``seal()`` after 20 ms without jobs,
-    /// also while entries wait for room, and at a clean stop (docs/invariants.md, "Torn writes").
+    /// Whether the last batch still needs a ``seal()`` (docs/invariants.md, "Torn writes").
+    ///
+    /// Seal at a clean shutdown and after 20 ms without jobs, even if entries wait for disk space.
     public var needsSeal: Bool {
         !wal.isSealed && !isSealRequested && jobInFlight == nil && !Mutant.sealMissing.isOn
     }
@@ -225,12 +227,12 @@ public struct LogStore: Sendable {
         set { wal.mark = newValue }
     }
 
-    /// Records with the next job that everything before it is durable.
+    /// Makes the next job record that all earlier batches are durable.
     public mutating func seal() {
         if !wal.isSealed { isSealRequested = true }
     }
 
-    /// Moves everything committed to segments, which are then made durable: at a clean stop.
+    /// Moves all committed entries to segments and syncs them, for a clean shutdown.
     public mutating func flushAll() {
         isSyncRequested = true
         for slot in groups.indices where groups[slot].flushable > groups[slot].flushed {
@@ -238,7 +240,7 @@ public struct LogStore: Sendable {
         }
     }
 
-    /// Whether the disk was full when a flush was tried last, and no file is free for the log.
+    /// Whether the last flush found the disk full and the WAL has no free file.
     public var isOutOfRoom: Bool { hasMetFullDisk && wal.free.isEmpty }
 
     func known(_ group: GroupID) -> Int {

@@ -1,13 +1,13 @@
 import WiberBase
 
-/// A batch that is ready to be written; the payloads are the chunks themselves, not copies.
+/// A batch that is ready to be written, and shares its payloads with the chunks.
 struct Batch: Sendable {
     let header: BatchHeader
-    /// Header and table.
+    /// The encoded header and table.
     let head: [UInt8]
     let chunks: [Chunk]
 
-    /// Completes `header` with checksums, count and length.
+    /// Builds a batch, and fills in the checksums, count and length of `header`.
     init(_ header: BatchHeader, _ rows: [BatchRow], salt: UInt32) {
         var header = header
         var table: [UInt8] = []
@@ -30,7 +30,7 @@ struct Batch: Sendable {
     var length: Int { Int(header.length) }
     var paddedLength: Int { header.paddedLength }
 
-    /// How long a batch is, without padding.
+    /// The length of a batch without padding, in bytes.
     static func length(records: Int, payload: Int) -> Int {
         BatchHeader.size + records * RecordHeader.size + payload
     }

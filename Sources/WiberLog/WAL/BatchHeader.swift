@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The start of a batch: what one write and one flush make durable together
+/// The header of a batch, the unit that one write and one sync make durable
 /// (docs/invariants.md, "Torn writes").
 ///
 /// A batch starts on a 4 KiB block of its file and is padded with zeros to the next one.
@@ -22,7 +22,7 @@ import WiberBase
 struct BatchHeader: Equatable, Sendable {
     static let magic: UInt32 = 0x3154_4257
     static let size = 64
-    /// A start writes all that no segment has as one batch.
+    /// The limit is large because startup writes all unflushed entries as one batch.
     static let lengthMax = Int(UInt32.max) - 4_095
     static let countMax = lengthMax / RecordHeader.size
 
@@ -59,7 +59,7 @@ struct BatchHeader: Equatable, Sendable {
         bytes.setInteger(checksum, at: start + 4)
     }
 
-    /// Reads the header at the start of a block, and checks it against itself.
+    /// Decodes the header at the start of a block, and verifies its checksum and lengths.
     static func decode(
         _ block: UnsafeRawBufferPointer,
         salt: UInt32
@@ -89,8 +89,10 @@ struct BatchHeader: Equatable, Sendable {
         return header
     }
 
-    /// Whether a block held the header of batch `next`, or of a later one since `last`, a
-    /// generation, and is not intact.
+    /// Whether a block looks like a corrupt header of batch `next` or of a later batch.
+    ///
+    /// The checksum must fail, and two of three fields must match: the magic, the sequence `next`,
+    /// and a generation of at least `last`.
     static func isBroken(
         _ block: UnsafeRawBufferPointer,
         _ next: UInt64,

@@ -69,7 +69,7 @@ public struct DurableMark: Sendable {
 
     /// The last synced batch that has entries or changes the state of a group.
     public private(set) var batch: UInt64
-    /// The batch that the mark on the disk names, at least.
+    /// A lower bound for the batch that the synced mark names.
     public private(set) var syncedBatch: UInt64
     /// The batch that the last job recorded.
     private var recorded: UInt64

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// One row of a batch's table: which entry a payload is, so that a rotten one still has a name.
+/// One row of a batch's table, which identifies an entry even if its payload is corrupt.
 ///
 ///     byte  size  field
 ///     0     8     group
@@ -9,18 +9,16 @@ import WiberBase
 ///     24    4     length    of the entry, in bytes, below the kind in the three highest bits
 ///     28    4     checksum  CRC-32C of the entry
 struct RecordHeader: Equatable, Sendable {
-    /// What a row stands for.
     enum Kind: UInt32, Sendable {
-        /// An entry; its bytes are the payload.
+        /// An entry, whose bytes are the payload.
         case entry = 0
-        /// An entry that was in the log and is damaged: a *hole*, without payload
+        /// A damaged entry with a known index and term, and no payload
         /// (docs/invariants.md, "Torn writes").
         case hole = 1
-        /// From here on nothing is known of what the group's log has lost: it is *suspect*
-        /// (docs/invariants.md, "Suspect logs"). What the log held of the group before is of no
-        /// account.
+        /// The group may have lost unknown entries, and its earlier rows are void
+        /// (docs/invariants.md, "Suspect logs").
         case suspect = 2
-        /// The group is suspect no more.
+        /// The group is no longer suspect.
         case trusted = 3
         /// The entry with this index and term is committed. The row has no payload.
         case committed = 4
@@ -39,7 +37,6 @@ struct RecordHeader: Equatable, Sendable {
     /// The bytes of the batch's payload that belong to this row.
     var payloadLength: Int { kind == .entry ? Int(length) : 0 }
 
-    /// The row of an entry.
     init(_ chunk: Chunk) {
         group = chunk.header.group
         index = chunk.header.index
@@ -48,7 +45,7 @@ struct RecordHeader: Equatable, Sendable {
         checksum = CRC32C.checksum(chunk.bytes)
     }
 
-    /// A row about all of a group.
+    /// A marker that applies to a whole group.
     init(_ kind: Kind, _ group: GroupID) {
         self.kind = kind
         self.group = group
@@ -84,11 +81,10 @@ struct RecordHeader: Equatable, Sendable {
     }
 }
 
-/// What a batch says in one row.
+/// One row of a batch, with its payload.
 enum BatchRow: Sendable {
-    /// An entry.
     case entry(Chunk)
-    /// An entry that is damaged, or a word about the group.
+    /// A row without a payload: a hole, or a marker about the group.
     case mark(RecordHeader)
 
     var group: GroupID {
@@ -105,13 +101,13 @@ enum BatchRow: Sendable {
         }
     }
 
-    /// The entry, if it is whole.
+    /// The entry, if it is intact.
     var chunk: Chunk? {
         if case .entry(let chunk) = self { return chunk }
         return nil
     }
 
-    /// The name of the entry, if it is lost.
+    /// The header of the entry, if the row is a hole.
     var hole: RecordHeader? {
         if case .mark(let header) = self, header.kind == .hole { return header }
         return nil

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The first page of a write-ahead log file, written once when the file is made.
+/// The first page of a write-ahead log file, written once when the file is created.
 ///
 ///     byte  size  field
 ///     0     4     magic     "WWF1"
@@ -30,7 +30,6 @@ struct WALFileHeader: Equatable {
         return bytes
     }
 
-    /// Reads the first page of a file.
     static func decode(
         _ page: UnsafeRawBufferPointer,
         salt: UInt32
@@ -56,10 +55,10 @@ struct WALFile: Equatable, Sendable {
     static let directory = "wal"
     /// Every batch starts on a block of this size, in bytes.
     static let blockSize = 4_096
-    /// Where the first batch starts.
+    /// The offset of the first batch.
     static let firstOffset = 4_096
 
-    /// 1, 2, 3 …: says nothing about the order of use.
+    /// The number in the file's name, from 1, which does not reflect the order of use.
     let number: UInt64
     var size: Int
     let path: String
@@ -76,7 +75,7 @@ struct WALFile: Equatable, Sendable {
             + ".wal"
     }
 
-    /// The number in a file's name, if it is one that ``path(of:)`` makes.
+    /// Parses a file name in the form that ``path(of:)`` produces.
     static func number(ofName name: String) -> UInt64? {
         guard name.hasSuffix(".wal"), let number = UInt64(name.dropLast(4)), number > 0,
             path(of: number) == directory + "/" + name
@@ -84,7 +83,7 @@ struct WALFile: Equatable, Sendable {
         return number
     }
 
-    /// Makes the file with zeros and its header, durable with its name
+    /// Creates the zero-filled file with its header, and syncs it and its directory
     /// (docs/invariants.md, "File syncing").
     func creationSteps(salt: UInt32) -> [DiskStep] {
         let header = WALFileHeader(number: number, size: UInt64(size))
@@ -97,6 +96,6 @@ struct WALFile: Equatable, Sendable {
         return Mutant.nameNotSynced.isOn ? steps.dropLast() : steps
     }
 
-    /// `count` bytes in whole blocks.
+    /// Rounds a byte count up to a multiple of the block size.
     static func padded(_ count: Int) -> Int { (count + blockSize - 1) / blockSize * blockSize }
 }

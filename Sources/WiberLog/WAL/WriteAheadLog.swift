@@ -1,31 +1,31 @@
 import WiberBase
 
-/// Which file takes the next batch, which are full, and which can be used again.
+/// Tracks the files of the write-ahead log: the active one, the full ones and the reusable ones.
 ///
-/// Files have fixed names; the *generation* in the batches says in which order they were used, so
-/// that using one again costs no directory operation.
+/// Files have fixed names. The *generation* in each batch gives their order of use, so reusing a
+/// file needs no directory operation.
 struct WriteAheadLog: Sendable {
     /// A file in use.
     struct Used: Sendable {
         var file: WALFile
         var generation: UInt64
-        /// The groups, as slots, that have records in it; each once.
+        /// The slots of the groups that have records in the file, without duplicates.
         var slots: [Int] = []
     }
 
     let salt: UInt32
     private(set) var active: Used
-    /// Where the next batch goes.
+    /// The offset of the next batch in the active file.
     private(set) var offset: Int
     /// Full files, the oldest first.
     private(set) var full: [Used] = []
-    /// Files that nothing needs once the next batch says so.
+    /// Files that become free once a durable batch records that replay does not need them.
     private(set) var releasing: [Used] = []
-    /// Files that can be used at once.
+    /// Files that are ready for reuse.
     private(set) var free: [WALFile] = []
-    /// Free files that are being overwritten.
+    /// Unused files that are being zeroed.
     private(set) var overwriting: [WALFile] = []
-    /// Numbers of files that hold bytes which are to be overwritten before they are used again.
+    /// The numbers of the files that may contain erased messages, and must be zeroed.
     private(set) var stale: Set<UInt64> = []
     /// The last batch that was built, and its checksum.
     private(set) var sequence: UInt64
@@ -33,7 +33,7 @@ struct WriteAheadLog: Sendable {
     /// The last batch that is durable.
     private(set) var durable: UInt64
     private(set) var generation: UInt64
-    /// The highest number of a file that exists or is being made.
+    /// The highest number of a file that exists or is being created.
     private(set) var lastNumber: UInt64
     /// Whether the last batch is a seal.
     private(set) var isSealed = false
@@ -41,7 +41,7 @@ struct WriteAheadLog: Sendable {
     /// The slots of groups whose commit index has advanced since a batch recorded it.
     private(set) var unrecordedCommits = RingBuffer<Int>()
 
-    /// Continues after the batch of a start, which is durable (docs/invariants.md, "Page cache").
+    /// Continues after the synced batch that startup wrote (docs/invariants.md, "Page cache").
     init(
         salt: UInt32,
         active: WALFile,
@@ -78,15 +78,15 @@ struct WriteAheadLog: Sendable {
     var fileCount: Int { 1 + full.count + releasing.count + free.count + overwriting.count }
     /// The size of the full files together, in bytes.
     var fullBytes: Int { full.reduce(0) { $0 + $1.file.size } }
-    /// The first file that replay needs.
+    /// The generation of the first file that replay needs.
     var oldestGeneration: UInt64 { full.first?.generation ?? active.generation }
 
-    /// Whether a batch of `length` bytes goes to the file in use.
+    /// Whether a batch of `length` bytes fits into the active file.
     func hasRoom(for length: Int) -> Bool {
         offset + WALFile.padded(length) <= active.file.size
     }
 
-    /// A file that a batch of `length` bytes can start, taken out of the free ones.
+    /// Takes a free file that can hold a batch of `length` bytes, preferring one that is not stale.
     mutating func takeFree(for length: Int) -> WALFile? {
         let needed = WALFile.firstOffset + WALFile.padded(length)
         let clean = free.firstIndex { $0.size >= needed && !isStale($0) }
@@ -98,22 +98,21 @@ struct WriteAheadLog: Sendable {
 
     func isStale(_ file: WALFile) -> Bool { stale.contains(file.number) }
 
-    /// Whether the file in use is to be overwritten, and another one can take a batch of `length`
-    /// bytes.
+    /// Whether the active file is stale, and a clean file can take a batch of `length` bytes.
     func mustRoll(for length: Int) -> Bool {
         guard isStale(active.file) else { return false }
         let needed = WALFile.firstOffset + WALFile.padded(length)
         return free.contains { $0.size >= needed && !isStale($0) }
     }
 
-    /// What all files hold now is to be overwritten once it is not needed.
+    /// Marks all current files to be zeroed once they are free.
     mutating func markStale() {
         for file in [active.file] + full.map(\.file) + releasing.map(\.file) + free {
             stale.insert(file.number)
         }
     }
 
-    /// A file to overwrite, taken out of the free ones.
+    /// Takes a free file that must be zeroed.
     mutating func takeStale() -> WALFile? {
         guard let place = free.firstIndex(where: isStale) else { return nil }
         let file = free.remove(at: place)
@@ -121,20 +120,20 @@ struct WriteAheadLog: Sendable {
         return file
     }
 
-    /// A file that has nothing but zeros behind its header.
+    /// Frees a file that has been zeroed after its header.
     mutating func addClean(_ file: WALFile) {
         stale.remove(file.number)
         overwriting.removeAll { $0.number == file.number }
         free.append(file)
     }
 
-    /// Numbers a file that is about to be made.
+    /// Reserves the number of a file that is about to be created.
     mutating func newFile(size: Int) -> WALFile {
         lastNumber += 1
         return WALFile(number: lastNumber, size: size)
     }
 
-    /// Takes back that a file is being made.
+    /// Releases the number of a file whose creation was abandoned.
     mutating func forget(_ file: WALFile) {
         invariant(file.number == lastNumber, "log file \(file.number) of \(lastNumber)")
         lastNumber -= 1
@@ -142,13 +141,13 @@ struct WriteAheadLog: Sendable {
 
     mutating func addFree(_ file: WALFile) { free.append(file) }
 
-    /// Leaves only the groups in the oldest full file that need it: they grow no more.
+    /// Drops the groups that no longer need the oldest full file, and so never will again.
     mutating func keepPinned(_ isPinned: (_ slot: Int, _ generation: UInt64) -> Bool) {
         guard let oldest = full.first else { return }
         full[0].slots.removeAll { !isPinned($0, oldest.generation) }
     }
 
-    /// Goes on with another file.
+    /// Makes `file` the active file.
     mutating func roll(to file: WALFile) {
         full.append(active)
         generation += 1
@@ -207,22 +206,22 @@ struct WriteAheadLog: Sendable {
         return steps
     }
 
-    /// Notes that a group has records in the file in use.
+    /// Records that a group has records in the active file.
     mutating func note(slot: Int) { active.slots.append(slot) }
 
-    /// The batch that was built last is durable.
+    /// Records that the last batch is durable.
     mutating func completeBatch() {
         durable = sequence
         if !isSealed { mark.advance(to: sequence) }
     }
 
-    /// The oldest full files are needed no more; the next batch will say so.
+    /// Releases the oldest `count` full files, which the next batch will record.
     mutating func release(_ count: Int) {
         releasing += full.prefix(count)
         full.removeFirst(count)
     }
 
-    /// The batch that says so is durable: they can be used again.
+    /// Frees released files, once the batch that records their release is durable.
     mutating func completeRelease(_ generations: [UInt64]) {
         for used in releasing where generations.contains(used.generation) {
             free.append(used.file)

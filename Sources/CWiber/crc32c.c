@@ -5,12 +5,13 @@
 // The reflected Castagnoli polynomial (RFC 3720, appendix B.4).
 #define POLYNOMIAL 0x82f63b78u
 
-// The instruction takes three cycles, and one can begin in each: long runs go in three lanes of so many bytes.
-enum { lane = 512 };
+// The CRC instruction has a latency of three cycles and a throughput of one per cycle. Long inputs
+// are therefore processed as three interleaved stripes of this many bytes.
+enum { stripe = 512 };
 
 static uint32_t table[256];
-// What each of the four bytes of a state becomes while a lane of zeros goes by.
-static uint32_t after_lane[4][256];
+// For each of the four bytes of a CRC state, its contribution after a stripe of zeros.
+static uint32_t after_stripe[4][256];
 static int has_instruction;
 
 __attribute__((constructor)) static void prepare(void) {
@@ -19,12 +20,12 @@ __attribute__((constructor)) static void prepare(void) {
         for (int bit = 0; bit < 8; bit++) crc = crc & 1 ? crc >> 1 ^ POLYNOMIAL : crc >> 1;
         table[i] = crc;
     }
-    // A CRC is linear: what becomes of single bits says what becomes of all.
+    // A CRC is linear, so the results for single bits determine the whole table.
     for (int bit = 0; bit < 32; bit++) {
         uint32_t crc = 1u << bit;
-        for (int i = 0; i < lane; i++) crc = crc >> 8 ^ table[crc & 0xff];
+        for (int i = 0; i < stripe; i++) crc = crc >> 8 ^ table[crc & 0xff];
         for (int byte = 0; byte < 256; byte++) {
-            if (byte >> bit % 8 & 1) after_lane[bit / 8][byte] ^= crc;
+            if (byte >> bit % 8 & 1) after_stripe[bit / 8][byte] ^= crc;
         }
     }
 #if defined(__x86_64__)
@@ -41,9 +42,9 @@ uint32_t wiber_crc32c_portable(uint32_t crc, const void *bytes, size_t count) {
 }
 
 #if defined(__x86_64__)
-static uint32_t skip_lane(uint32_t state) {
-    return after_lane[0][state & 0xff] ^ after_lane[1][state >> 8 & 0xff]
-        ^ after_lane[2][state >> 16 & 0xff] ^ after_lane[3][state >> 24];
+static uint32_t skip_stripe(uint32_t state) {
+    return after_stripe[0][state & 0xff] ^ after_stripe[1][state >> 8 & 0xff]
+        ^ after_stripe[2][state >> 16 & 0xff] ^ after_stripe[3][state >> 24];
 }
 
 __attribute__((target("sse4.2"))) static uint64_t add_word(uint64_t state, const uint8_t *bytes) {
@@ -55,14 +56,14 @@ __attribute__((target("sse4.2"))) static uint64_t add_word(uint64_t state, const
 __attribute__((target("sse4.2"))) static uint32_t with_instruction(
     uint32_t crc, const uint8_t *next, size_t count) {
     uint64_t state = ~crc;
-    for (; count >= 3 * lane; count -= 3 * lane, next += 3 * lane) {
+    for (; count >= 3 * stripe; count -= 3 * stripe, next += 3 * stripe) {
         uint64_t second = 0, third = 0;
-        for (int at = 0; at < lane; at += 8) {
+        for (int at = 0; at < stripe; at += 8) {
             state = add_word(state, next + at);
-            second = add_word(second, next + lane + at);
-            third = add_word(third, next + 2 * lane + at);
+            second = add_word(second, next + stripe + at);
+            third = add_word(third, next + 2 * stripe + at);
         }
-        state = skip_lane(skip_lane((uint32_t)state) ^ (uint32_t)second) ^ third;
+        state = skip_stripe(skip_stripe((uint32_t)state) ^ (uint32_t)second) ^ third;
     }
     for (; count >= 8; count -= 8, next += 8) state = add_word(state, next);
     uint32_t rest = (uint32_t)state;

@@ -2,13 +2,14 @@ import Synchronization
 import WiberBase
 package import WiberLog
 
-/// A disk in memory that knows three accidents as three different things: the process dies and the
-/// page cache stays; a sync fails, the pages look clean and the disk has the old bytes; the power
-/// is cut, and of what was not synced any blocks may be there or not.
+/// An in-memory disk that models three distinct failures.
+///
+/// After a process crash, the page cache survives. After a failed sync, the pages look clean but
+/// the disk has the old bytes. After a power cut, any subset of the unsynced blocks survives.
 package final class MemoryDisk: Disk {
-    /// What happens at an operation.
+    /// A failure that can be injected into an operation.
     package enum Fault {
-        /// The process dies within it.
+        /// The process dies during the operation.
         case crash
         /// A sync fails and its pages are marked clean (Rebello 2020).
         case failedSync
@@ -17,7 +18,7 @@ package final class MemoryDisk: Disk {
     private struct Node {
         var cache: [UInt8] = []
         var durable: [UInt8] = []
-        /// Blocks that the cache has and the disk may not have.
+        /// Blocks that are in the page cache, and may not be on the disk.
         var dirty: Set<Int> = []
     }
 
@@ -34,11 +35,11 @@ package final class MemoryDisk: Disk {
         var faultAt: Int?
         var fault = Fault.crash
         var isDead = false
-        /// The operation that finds no room for more than a part of its bytes.
+        /// The number of the operation that fails partway with ENOSPC.
         var fullAt: Int?
-        /// No file can be made.
+        /// Whether every file creation fails with ENOSPC.
         var isFull = false
-        /// No file can be read.
+        /// Whether every read fails.
         var isUnreadable = false
         var random = RandomSource(seed: 1)
     }
@@ -49,17 +50,17 @@ package final class MemoryDisk: Disk {
     package init() { state = Mutex(State()) }
     private init(_ state: sending State) { self.state = Mutex(state) }
 
-    // MARK: What tests ask and do
+    // MARK: Test controls
 
     package var operations: Int { state.withLock { $0.operations } }
     package var syncs: Int { state.withLock { $0.syncs } }
     package var writes: Int { state.withLock { $0.writes } }
-    /// How many bytes reads have asked for.
+    /// The total number of bytes that reads have requested.
     package var bytesRead: Int { state.withLock { $0.bytesRead } }
     package var directorySyncs: Int { state.withLock { $0.directorySyncs } }
     package var paths: [String] { state.withLock { $0.names.keys.sorted() } }
 
-    /// Lets operation number `operation`, from 1, go wrong; later ones fail.
+    /// Injects a fault into the given operation, counted from 1, and fails all later ones.
     package func fail(at operation: Int, _ fault: Fault, seed: UInt64) {
         state.withLock {
             $0.faultAt = operation
@@ -68,15 +69,15 @@ package final class MemoryDisk: Disk {
         }
     }
 
-    /// Lets operation number `operation` from now, from 1, find the disk full; later ones do not.
+    /// Makes one operation fail with ENOSPC, where 1 is the next operation.
     package func fillUp(at operation: Int) {
         state.withLock { $0.fullAt = $0.operations + operation }
     }
 
-    /// Lets no file be made from now on, or again.
+    /// Sets whether every file creation fails with ENOSPC.
     package func setFull(_ isFull: Bool) { state.withLock { $0.isFull = isFull } }
 
-    /// Lets no file be read from now on, or again.
+    /// Sets whether every read fails.
     package func setUnreadable(_ isUnreadable: Bool) {
         state.withLock { $0.isUnreadable = isUnreadable }
     }
@@ -93,7 +94,7 @@ package final class MemoryDisk: Disk {
         }
     }
 
-    /// The disk after the process has died: the page cache is all there, and still not durable.
+    /// The disk after a process crash, with the page cache intact but still not durable.
     package func afterProcessCrash() -> MemoryDisk {
         MemoryDisk(
             state.withLock { state in
@@ -107,7 +108,7 @@ package final class MemoryDisk: Disk {
         )
     }
 
-    /// The disk after a power cut: each block and each name that was not synced may be lost.
+    /// The disk after a power cut, which may lose each unsynced block and directory entry.
     package func afterPowerCut(seed: UInt64) -> MemoryDisk {
         MemoryDisk(
             state.withLock { state in
@@ -122,7 +123,7 @@ package final class MemoryDisk: Disk {
                     next.names[name] = node
                     next.durableNames[name] = node
                     guard node != nil else { continue }
-                    // A directory that was removed comes back with what was in it.
+                    // A deleted directory reappears together with its files.
                     for end in name.indices where name[end] == "/" {
                         next.directories.insert(String(name[..<end]))
                     }
@@ -219,7 +220,7 @@ package final class MemoryDisk: Disk {
             guard !isCut, let node = state.names[path] else { return }
             let bytes = state.nodes[node].cache
             state.nodes[node].cache = Array(bytes.prefix(size))
-            // A journalled change: durable at once, or later; tests look at both in other runs.
+            // The journal may make a truncation durable before the next sync.
             if Bool.random(using: &state.random) {
                 state.nodes[node].durable = Array(state.nodes[node].durable.prefix(size))
             }
@@ -283,9 +284,9 @@ package final class MemoryDisk: Disk {
         }
     }
 
-    // MARK: Parts
+    // MARK: Helpers
 
-    /// A file that does not exist is an error, as on a real disk.
+    /// Throws if the file does not exist, as a real disk does.
     private func require(_ path: String, _ what: String) throws(DiskError) {
         guard try size(path) == nil else { return }
         throw DiskError(operation: what, path: path, code: 2, reason: "no such file")
@@ -297,7 +298,9 @@ package final class MemoryDisk: Disk {
         throw DiskError(operation: what, path: path, code: 2, reason: "no such directory")
     }
 
-    /// Counts an operation and lets it go wrong if it is the one that shall.
+    /// Counts an operation and injects any fault.
+    ///
+    /// `body` is told whether it is interrupted.
     private func step(
         _ what: String,
         _ path: String,

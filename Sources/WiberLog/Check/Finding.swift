@@ -1,13 +1,13 @@
-/// What helps against damage.
+/// How a damaged part of a data directory can be repaired.
 public enum Remedy: String, Sendable {
-    /// The next start puts it right, and so does ``LogRepair``.
+    /// The next start repairs it locally, and so does ``LogRepair``.
     case start
-    /// The node starts, and other replicas have what is missing.
+    /// The node starts and fetches the missing data from other replicas.
     case replicas
-    /// Nothing here: the node refuses to start.
+    /// No repair is possible, and the node refuses to start.
     case none
 
-    /// The same for people.
+    /// An explanation for the operator.
     public var text: String {
         switch self {
         case .start: "the node repairs this at its next start"
@@ -19,11 +19,11 @@ public enum Remedy: String, Sendable {
     }
 }
 
-/// One damage, and what helps against it.
+/// A damaged part of a data directory, and its remedy.
 public struct Finding: Hashable, Sendable {
-    /// What is damaged.
+    /// The location and description of the damage.
     public var damage: Damage
-    /// What helps.
+    /// How the damage can be repaired.
     public var remedy: Remedy
 
     init(_ damage: Damage, _ remedy: Remedy) {
@@ -33,7 +33,7 @@ public struct Finding: Hashable, Sendable {
 }
 
 extension Damage {
-    /// What helps, as far as the damage itself says.
+    /// The remedy that the repair action implies.
     var remedy: Remedy {
         switch cure {
         case .entry, .file, .start: .replicas

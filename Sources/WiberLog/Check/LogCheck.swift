@@ -2,17 +2,17 @@ import WiberBase
 
 /// Verifies every checksum of a data directory, offline, and changes nothing.
 public struct LogCheck {
-    /// What was found.
+    /// The result of a check.
     public struct Report: Sendable {
-        /// What is damaged, each with what helps; the directory is sound if there is nothing.
+        /// All damage that was found, with its remedies.
         public var findings: [Finding] = []
-        /// The damages alone.
+        /// The findings without their remedies.
         public var damages: [Damage] { findings.map(\.damage) }
-        /// What a crash explains, and the next start puts right.
+        /// Harmless traces of a crash, which the next start cleans up.
         public var notes: [String] = []
-        /// Entries that were verified, in segments and in the write-ahead log.
+        /// The number of entries verified, in segments and in the write-ahead log.
         public var entries = 0
-        /// Files that were read.
+        /// The number of files read.
         public var files = 0
 
         /// Whether nothing is damaged.
@@ -140,7 +140,7 @@ public struct LogCheck {
         }
     }
 
-    /// Reads all of a closed segment: the chunks must follow one another, and give its footer.
+    /// Verifies that a closed segment's chunks are consecutive and match its footer.
     private mutating func checkClosed(_ segment: ClosedSegment) throws(LogError) {
         report.files += 1
         do throws(LogError) {
@@ -151,7 +151,7 @@ public struct LogCheck {
         }
     }
 
-    /// Lists all damage in the files of a group, after the first was found.
+    /// Lists all damage in the files of a group, because recovery stops at the first.
     private mutating func surveyAll(
         _ slot: GroupSlot,
         _ hard: HardSlot,

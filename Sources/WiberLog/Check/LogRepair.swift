@@ -1,15 +1,15 @@
 import WiberBase
 
-/// Puts right, offline, what follows from what is intact: copies of slots, headers, footers.
+/// Repairs, offline, the slot copies, headers and footers that can be derived from intact data.
 ///
-/// The same as the next start does; the write-ahead log is read and never changed. What is
-/// overwritten is kept in quarantine.
+/// The next start would make the same repairs. The write-ahead log is read but never changed.
+/// Overwritten bytes are kept in quarantine.
 public struct LogRepair {
-    /// What was done, and what is left.
+    /// The result of a repair.
     public struct Report: Sendable {
-        /// What was put right, in words.
+        /// A description of each repair.
         public var repaired: [String] = []
-        /// What is still damaged: for other replicas, or for nobody.
+        /// Damage that needs other replicas, or cannot be repaired.
         public var remaining: [Finding] = []
     }
 
@@ -22,7 +22,7 @@ public struct LogRepair {
             try repair(disk, &report)
         } catch .disk(let error) {
             throw error
-        } catch {}  // The check names it.
+        } catch {}  // The check below reports it.
         report.remaining = try LogCheck.run(disk).findings
         return report
     }
@@ -30,7 +30,7 @@ public struct LogRepair {
     private static func repair(_ disk: any Disk, _ report: inout Report) throws(LogError) {
         var slots = SlotRecovery(disk)
         guard let superblock = try slots.superblock(), LevelRefusal(superblock) == nil else {
-            return  // The check says why.
+            return  // The final check reports the reason.
         }
         try slots.readGroups()
         guard slots.damages.isEmpty else { return }
@@ -51,7 +51,7 @@ public struct LogRepair {
         }
     }
 
-    /// What the write-ahead log holds: it says which part of the segments counts.
+    /// Replays the write-ahead log, which determines how much of each segment is valid.
     private static func replay(
         _ superblock: Superblock,
         _ groups: [(slot: GroupSlot, hard: HardSlot)],
@@ -83,6 +83,6 @@ public struct LogRepair {
         )
         do throws(LogError) {
             _ = try recovery.readRepairing(disk) { report.repaired.append($0.description) }
-        } catch .damaged {}  // The check names it.
+        } catch .damaged {}  // The final check reports it.
     }
 }

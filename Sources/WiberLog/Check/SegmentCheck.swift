@@ -10,7 +10,7 @@ struct SegmentCheck {
         self.segment = segment
     }
 
-    /// - Returns: How many entries it has.
+    /// - Returns: The number of entries in the segment.
     func run() throws(LogError) -> Int {
         var reader = try SegmentReader.open(segment.path, on: disk)
         try reader.checkForm(of: segment.trailer.group)

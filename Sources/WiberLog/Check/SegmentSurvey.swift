@@ -1,10 +1,9 @@
 import WiberBase
 
-/// Lists every chunk of a segment that is not intact, as far as the file can be followed.
+/// Lists the damaged chunks of a segment, for reports only.
 ///
-/// After a damaged chunk it goes on where that one says that it ends, if what stands there follows
-/// it; otherwise at the next row of the sparse index, if that is intact. Only for people: what
-/// repairs goes from chunk to chunk.
+/// After a damaged chunk, the survey continues at that chunk's claimed end if the next entry is
+/// there. Otherwise it continues at the next row of the sparse index, if the index is intact.
 struct SegmentSurvey {
     private let disk: any Disk
     private let path: String
@@ -25,7 +24,7 @@ struct SegmentSurvey {
         do throws(LogError) {
             place = ChunkPlace(try reader.header())
         } catch .damaged {
-            return []  // The recovery has named it.
+            return []  // Recovery has already reported it.
         }
         let trailer = try reader.trailer()
         let rows = try sparse(trailer, &reader)
@@ -69,7 +68,7 @@ struct SegmentSurvey {
             do throws(LogError) {
                 _ = try reader.verify(next, of: group, isWhole: false)
                 return next
-            } catch .damaged {}  // Then the length is not to be believed, or two are damaged.
+            } catch .damaged {}  // The length is corrupt, or the next chunk is damaged too.
         }
         return rows.first { $0.index > place.index }.map { ChunkPlace($0, place.spacing) }
     }

@@ -21,8 +21,8 @@ struct ChunkSalvage {
         var offset = 0
         var lastEnd = 0
         while offset + ChunkHeader.size <= file.size {
-            // The skipped bytes limit how many entries can be missing. This rejects a chunk that
-            // is only the payload of a damaged message, or was written to the wrong place.
+            // The skipped bytes limit how many entries can be missing. This rejects a chunk that is
+            // only the payload of a damaged message, or that a misdirected write has left.
             let missingMax = UInt64((offset - lastEnd) / ChunkHeader.size)
             guard let (chunk, length) = try chunk(at: offset), chunk.header.group == group,
                 chunk.header.index >= expected,

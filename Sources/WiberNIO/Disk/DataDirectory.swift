@@ -2,14 +2,14 @@ import CWiber
 import Glibc
 public import WiberLog
 
-/// Why a data directory cannot be used at all.
+/// A failure to create or lock a data directory.
 public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
-    /// Another process has it.
+    /// Another process holds the lock.
     case inUse(path: String, processID: Int?)
     /// A system call failed.
     case disk(DiskError)
 
-    /// What is wrong, and what to do.
+    /// The cause, with advice for the operator.
     public var description: String {
         switch self {
         case .inUse(let path, let processID):
@@ -21,20 +21,23 @@ public enum DataDirectoryError: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// A node's directory: its lock for life, and the file with its process id
+/// A node's data directory, which stays locked while this object lives
 /// (docs/invariants.md, "Replica identity").
 public final class DataDirectory: Sendable {
     static let lockName = "lock"
 
-    /// The directory.
+    /// The directory's path.
     public let path: String
-    /// Its files, for all who use them: a deleted file takes room as long as somebody keeps it open.
+    /// Access to the directory's files.
+    ///
+    /// All users must share this instance, because a deleted file occupies space for as long as any
+    /// instance keeps it open.
     public let disk: PosixDisk
     private let lock: Int32
 
-    /// Makes the directory with its parents if it is missing, locks it, and writes `wiber.pid`.
+    /// Creates the directory and its parents if needed, locks it, and writes `wiber.pid`.
     ///
-    /// - Throws: ``DataDirectoryError``.
+    /// - Throws: ``DataDirectoryError`` if another process holds the lock or a system call fails.
     public init(path: String) throws(DataDirectoryError) {
         self.path = path
         try Self.makeAll(path)
@@ -56,7 +59,7 @@ public final class DataDirectory: Sendable {
             try disk.truncate("wiber.pid.new", to: text.count)
             try disk.rename("wiber.pid.new", to: "wiber.pid")
         } catch {
-            // On a full disk reading goes on, and nobody must take another process for this one.
+            // A node with a full disk still serves reads, but must not leave a stale process ID.
             guard error.isNoSpace else { throw .disk(error) }
             removeProcessID()
         }
@@ -64,10 +67,10 @@ public final class DataDirectory: Sendable {
 
     deinit { close(lock) }
 
-    /// Removes `wiber.pid`: the last act of an orderly stop.
+    /// Deletes `wiber.pid`, as the last step of an orderly shutdown.
     public func removeProcessID() { unlink(path + "/wiber.pid") }
 
-    /// The process that says it uses a directory, if one does.
+    /// The process ID in a directory's `wiber.pid`, which may be stale, or `nil` if there is none.
     public static func processID(in path: String) -> Int? {
         guard let bytes = try? PosixDisk(root: path).read("wiber.pid", at: 0, count: 32) else {
             return nil
@@ -75,7 +78,7 @@ public final class DataDirectory: Sendable {
         return Int(String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self))
     }
 
-    /// Closes a directory that already existed to other users, if this user owns it.
+    /// Removes other users' access to an existing directory, if this user owns it.
     private static func restrictAccess(to path: String) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_uid == geteuid(), status.st_mode & 0o077 != 0

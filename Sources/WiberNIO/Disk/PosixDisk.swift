@@ -3,9 +3,10 @@ import Glibc
 import Synchronization
 public import WiberLog
 
-/// A data directory of a real file system.
+/// A data directory on a real file system.
 ///
-/// Thread-safe: log, flush and read threads share one. Keeps at most ``openFilesMax`` files open.
+/// The type is thread-safe, and all disk threads share one instance. It keeps at most
+/// ``openFilesMax`` files open.
 public final class PosixDisk: Disk {
     /// The most files that stay open between calls.
     public static let openFilesMax = 128
@@ -13,29 +14,27 @@ public final class PosixDisk: Disk {
     /// The pause between two attempts to get a file descriptor, in microseconds.
     private static let descriptorRetry: UInt32 = 20_000
 
-    /// The data directory.
+    /// The path of the data directory.
     public let root: String
     let files = OpenFiles()
     let calls = DiskCalls()
-    /// Whether a call waits for a free file descriptor instead of failing.
-    ///
-    /// A running node does.
+    /// Whether a call waits for a free file descriptor instead of failing, as in a running node.
     let waitsForDescriptors = Atomic(false)
     /// The earliest time of the next check in ``checkAfterSync(_:_:)``, in nanoseconds.
     let nextLogCheck = Atomic<UInt64>(0)
     private let threadsWithoutDescriptor = Atomic(0)
-    /// Open for life: a new descriptor would not hear of a write that failed once another process has.
+    /// The directory, kept open because `syncfs` on a new descriptor can miss an earlier write
+    /// error.
     let rootFile: OpenFile?
 
-    /// Opens files below `root`, which exists.
+    /// Accesses the files below the existing directory `root`.
     public init(root: String) {
         self.root = root
         let descriptor = Glibc.open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         rootFile = descriptor >= 0 ? OpenFile(descriptor) : nil
     }
 
-    /// How many bytes of the file system are free for this process, and how many it has; `nil` if it
-    /// does not say.
+    /// The file system's available and total bytes, or `nil` if they cannot be determined.
     public func space() -> (free: UInt64, size: UInt64)? {
         var status = statvfs()
         guard calls.track("stat", "", { statvfs(root, &status) }) == 0 else { return nil }
@@ -48,7 +47,7 @@ public final class PosixDisk: Disk {
         return isFreeTooMuch || isSizeTooMuch ? nil : (free, size)
     }
 
-    /// The names in a directory.
+    /// Lists a directory with `readdir`, and treats a missing one as empty.
     public func list(_ directory: String) throws(DiskError) -> [String] {
         let descriptor = openDescriptor(directory, flags: O_RDONLY | O_DIRECTORY)
         guard descriptor >= 0, let stream = fdopendir(descriptor) else {
@@ -73,7 +72,7 @@ public final class PosixDisk: Disk {
         return names
     }
 
-    /// A file's size.
+    /// A file's size in bytes, or `nil` if the file does not exist.
     public func size(_ path: String) throws(DiskError) -> Int? {
         var status = stat()
         guard calls.track("stat", path, { stat(absolute(path), &status) }) == 0 else {
@@ -83,7 +82,7 @@ public final class PosixDisk: Disk {
         return Int(status.st_size)
     }
 
-    /// Reads with `pread`, again after a short read or EINTR.
+    /// Reads with `pread`, and retries after a short read or EINTR.
     public func read(_ path: String, at offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         let file = try openToRead(path)
         var code: Int32 = 0
@@ -113,7 +112,7 @@ public final class PosixDisk: Disk {
         _ = try open(path, flags: O_RDWR | O_CREAT)
     }
 
-    /// Writes with `pwrite`, again after a short write or EINTR.
+    /// Writes with `pwrite`, and retries after a short write or EINTR.
     public func write(
         _ path: String,
         at offset: Int,
@@ -134,7 +133,7 @@ public final class PosixDisk: Disk {
         }
     }
 
-    /// Writes zeros: fallocate would cost a journal commit at each flush
+    /// Writes zeros, because `fallocate` would cost a journal commit at each sync
     /// (docs/invariants.md, "File syncing").
     ///
     /// An existing file keeps its blocks, which another process could take on a full disk.
@@ -152,20 +151,20 @@ public final class PosixDisk: Disk {
         guard result == 0 else { throw failure("create", path) }
     }
 
-    /// Makes a file end early.
+    /// Calls `ftruncate`.
     public func truncate(_ path: String, to size: Int) throws(DiskError) {
         let file = try open(path, flags: O_RDWR)
         try perform("truncate", path) { ftruncate(file.descriptor, off_t(size)) }
     }
 
-    /// Calls fdatasync, which includes a changed size.
+    /// Calls `fdatasync`, which also covers a changed size.
     public func sync(_ path: String) throws(DiskError) {
         let file = try open(path, flags: O_RDWR)
         try perform(DiskCalls.sync, path) { fdatasync(file.descriptor) }
         try checkAfterSync(path, file)
     }
 
-    /// Calls fsync on a directory.
+    /// Calls `fsync` on a directory.
     public func syncDirectory(_ path: String) throws(DiskError) {
         let descriptor = openDescriptor(path, flags: O_RDONLY | O_DIRECTORY)
         guard descriptor >= 0 else { throw failure("open", path) }
@@ -173,7 +172,7 @@ public final class PosixDisk: Disk {
         try perform(DiskCalls.sync, path) { fsync(descriptor) }
     }
 
-    /// Replaces a name.
+    /// Calls `rename`, and drops the cached descriptors of both paths.
     public func rename(_ path: String, to other: String) throws(DiskError) {
         let code = calls.track("rename", path) {
             files.changing([path, other]) { Glibc.rename(absolute(path), absolute(other)) }
@@ -181,7 +180,7 @@ public final class PosixDisk: Disk {
         guard code == 0 else { throw failure("rename", path, code) }
     }
 
-    /// Removes a file.
+    /// Calls `unlink`, and drops the file's cached descriptor.
     public func remove(_ path: String) throws(DiskError) {
         let code = calls.track("remove", path) {
             files.changing([path]) { unlink(absolute(path)) }
@@ -189,21 +188,21 @@ public final class PosixDisk: Disk {
         guard code == 0 else { throw failure("remove", path, code) }
     }
 
-    /// Makes a directory unless it is there.
+    /// Creates a directory with mode 0700, unless it exists.
     public func makeDirectory(_ path: String) throws(DiskError) {
         let result = calls.track("create", path) { mkdir(absolute(path), 0o700) }
         guard result != 0, errno != EEXIST else { return }
         throw failure("create", path)
     }
 
-    /// Removes a directory if it is there and empty.
+    /// Deletes a directory if it exists and is empty.
     public func removeDirectory(_ path: String) throws(DiskError) {
         let result = calls.track("remove", path) { rmdir(absolute(path)) }
         guard result != 0, errno != ENOENT, errno != ENOTEMPTY, errno != EEXIST else { return }
         throw failure("remove", path)
     }
 
-    /// Calls syncfs.
+    /// Calls `syncfs`.
     public func syncAll() throws(DiskError) {
         guard let rootFile else { throw failure("open", "", ENOENT) }
         try perform(DiskCalls.sync, "") { wiber_syncfs(rootFile.descriptor) }
@@ -226,9 +225,8 @@ public final class PosixDisk: Disk {
 
     /// Calls `open`.
     ///
-    /// If no descriptor is free, it closes other data files, and then waits.
-    ///
-    /// A failed `open` has changed nothing on the disk, so a retry is safe.
+    /// If no descriptor is free, it closes other data files and then waits. A failed `open` has
+    /// changed nothing on the disk, so a retry is safe.
     private func openDescriptor(_ path: String, flags: Int32) -> Int32 {
         calls.track("open", path) {
             var isWaiting = false
@@ -250,7 +248,7 @@ public final class PosixDisk: Disk {
         }
     }
 
-    /// A directory that may only be read can still be checked.
+    /// Falls back to read-only access, so that a read-only directory can still be checked.
     private func openToRead(_ path: String) throws(DiskError) -> OpenFile {
         do throws(DiskError) {
             return try open(path, flags: O_RDWR)
@@ -274,7 +272,7 @@ public final class PosixDisk: Disk {
         DiskError(
             operation: what,
             path: path.isEmpty ? root : path,
-            code: code == EDQUOT ? ENOSPC : code,  // To a node a quota is the disk's size.
+            code: code == EDQUOT ? ENOSPC : code,  // Treat an exceeded quota as a full disk.
             reason: String(cString: strerror(code)) + (code == EMFILE ? " (raise `ulimit -n`)" : "")
         )
     }

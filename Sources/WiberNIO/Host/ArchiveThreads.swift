@@ -2,9 +2,9 @@ import Dispatch
 import NIOCore
 import WiberNode
 
-/// The threads of the archive: one writes and one reads, so that no reader waits for a write.
+/// Runs archive writes and reads on separate threads, so that a read never waits for a write.
 ///
-/// The store may hang for ever; nobody waits for these threads, not even at the end of the process.
+/// The store may hang forever, so not even the shutdown waits for these threads.
 final class ArchiveThreads: Sendable {
     private let store: any ArchiveStore
     private let writing = DispatchQueue(label: "wiber.archive.write")
@@ -12,7 +12,7 @@ final class ArchiveThreads: Sendable {
 
     init(_ store: any ArchiveStore) { self.store = store }
 
-    /// Does a job, and tells what became of it on any thread.
+    /// Runs a job, and calls `done` on an arbitrary thread.
     func run(
         _ job: ArchiveJob,
         done: @escaping @Sendable (Result<ArchiveAnswer, ArchiveError>) -> Void

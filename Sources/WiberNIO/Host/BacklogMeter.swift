@@ -3,16 +3,16 @@ import WiberNode
 
 /// Tells the shard how much of a client's output waits in NIO because the socket is full.
 ///
-/// While the client keeps up, this costs one look at the channel per 8 KiB and no allocation.
+/// While the client keeps up, this costs one query of the channel per 8 KiB and no allocation.
 final class BacklogMeter {
-    /// Less output than this is not worth a look at the channel, in bytes.
+    /// The least output that justifies a query of the channel, in bytes.
     private static let step = 8 << 10
     /// The memory that NIO needs for one pending write besides its contents, in bytes.
     private static let overhead = 192
 
     private let host: ShardHost
     private let connection: ConnectionID
-    /// The writes since the last look at the channel.
+    /// The writes since the last query of the channel.
     private var recentBytes = 0
     private var recentShared: [SharedBuffer] = []
     private var backlog = WriteBacklog(own: 0)
@@ -38,7 +38,7 @@ final class BacklogMeter {
             recentBytes = 0
             recentShared.removeAll(keepingCapacity: recentShared.count <= 64)
         }
-        // Only a closed channel refuses, and it holds nothing.
+        // The query fails only on a closed channel, which has no backlog.
         let waiting = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
         guard let waiting, waiting > 0 else { return }
         let (bytes, shared) = (recentBytes, recentShared)

@@ -1,11 +1,12 @@
 import NIOCore
 import NIOPosix
 
-// SAFETY: the variables are touched on `loop` only.
+// SAFETY: the variables are accessed only on `loop`.
 /// Decides how long a connection to an address may take to open.
 ///
-/// The limit is one second, so that a healed partition is noticed quickly. After a timeout, a patient
-/// probe runs beside the regular attempts. If the probe connects, the link is slow and the limit grows.
+/// The limit is one second, so that a healed partition is noticed quickly. After a timeout, a probe
+/// with a longer limit runs alongside the regular attempts. If the probe connects, the link is slow
+/// and the limit grows.
 final class ConnectTimeouts: @unchecked Sendable {
     private static let shortest = TimeAmount.seconds(1)
     private static let probeLimit = TimeAmount.seconds(16)

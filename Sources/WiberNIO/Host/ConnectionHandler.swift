@@ -1,33 +1,32 @@
 import NIOCore
 import WiberNode
 
-/// Lends a connection's bytes to the shard; everything that decides is there.
+/// Passes a connection's bytes and events to the shard, which makes all protocol decisions.
 final class ConnectionHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
-    /// How a connection came to be.
     enum Origin {
         case client
         case peer
-        /// Dialled by the shard, which already knows it.
+        /// Dialed by the shard, which already knows its ID.
         case dialed
     }
 
     /// How long a client may take to close its side once it has all replies.
     static let lingerTime = TimeAmount.seconds(2)
-    /// How long it may take to read what fills the buffer towards it.
+    /// How long a client may take to read its pending output when the connection closes.
     static let lastReadTime = TimeAmount.seconds(10)
 
     let connection: ConnectionID
     let origin: Origin
-    /// Whether something was written since the last flush.
+    /// Whether there was a write since the last flush.
     var isUnflushed = false
     /// `nil` before the connection is open.
     private(set) var channel: (any Channel)?
     private(set) var isClosing = false
     private let host: ShardHost
     private var hasInputEnded = false
-    /// Whether everything is out since ``close()``.
+    /// Whether all output has been sent since ``close()``.
     private var isDrained = false
     private var unwritableSince: NIODeadline?
     private var wasReset = false
@@ -109,7 +108,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         if let channel { receiveBuffer.release(in: channel) }
     }
 
-    /// Writes and sends; `buffer` is free again afterwards, unless the socket is full.
+    /// Writes and flushes through `buffer`, which can be reused unless the socket is full.
     func writeAndFlush(_ bytes: [UInt8], by buffer: inout ByteBuffer) {
         guard !isClosing, let channel else { return }
         buffer.clear(minimumCapacity: bytes.count)
@@ -119,7 +118,6 @@ final class ConnectionHandler: ChannelInboundHandler {
         meter?.flushed(channel)
     }
 
-    /// Sends what was written.
     func flush() {
         isUnflushed = false
         guard let channel else { return }
@@ -127,7 +125,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         meter?.flushed(channel)
     }
 
-    /// Closes once what was written is out, which may take ``lastReadTime`` for a client that reads.
+    /// Closes the connection once its output is sent, or after at most ``lastReadTime``.
     func close() {
         guard !isClosing, let channel else { return }
         isClosing = true
@@ -139,16 +137,16 @@ final class ConnectionHandler: ChannelInboundHandler {
         channel.writeAndFlush(channel.allocator.buffer(capacity: 0)).assumeIsolated()
             .whenComplete { result in
                 limit.cancel()
-                // A connection that is gone, with its loop at the end of the process, needs no more.
+                // The channel may already be closed, and at shutdown its loop may be gone too.
                 guard case .success = result, channel.isActive else { return }
                 self.drained(channel)
             }
     }
 
-    /// Everything is out: ends this side, and the other one's with it.
+    /// Closes the connection after all output has been sent.
     ///
-    /// A client that still sends is given ``lingerTime`` to stop: a socket that is closed with
-    /// bytes unread resets the connection, and the reset may overtake the last reply.
+    /// A client gets ``lingerTime`` to stop sending. Closing a socket with unread input resets the
+    /// connection, and the reset may overtake the last reply.
     private func drained(_ channel: any Channel) {
         isDrained = true
         guard origin == .client, !hasInputEnded else { return channel.close(promise: nil) }

@@ -1,11 +1,11 @@
 import Glibc
 import NIOCore
 
-/// Where to listen.
+/// A host and port to listen on.
 public struct ListenAddress: Sendable, CustomStringConvertible {
-    /// Who connects there.
+    /// The kind of connections that a port accepts.
     public enum Purpose: Sendable {
-        /// Clients.
+        /// NATS and text-protocol clients.
         case clients
         /// The other nodes of the cluster.
         case nodes
@@ -24,12 +24,12 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
 
     /// The address to bind.
     public var host: String
-    /// The port to bind; 0 for one that is free.
+    /// The port to bind, or 0 for any free port.
     public var port: Int
-    /// Who connects there.
+    /// The kind of connections, which error messages use to name the setting.
     public var purpose: Purpose
 
-    /// Where to listen.
+    /// Creates an address without resolving or validating it.
     public init(host: String, port: Int, purpose: Purpose = .clients) {
         self.host = host
         self.port = port
@@ -40,14 +40,14 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
     public var description: String { "\(host):\(port)" }
 }
 
-/// Why a port cannot be had.
+/// A failure to bind a port.
 public struct ListenError: Error, CustomStringConvertible {
-    /// Which one.
+    /// The address that could not be bound.
     public var address: ListenAddress
-    /// What is wrong, and what to do.
+    /// The cause, with advice for the operator.
     public var description: String
 
-    /// A port that cannot be had, because of what the system said.
+    /// Explains the error that binding `address` has thrown.
     public init(address: ListenAddress, cause: any Error) {
         self.address = address
         let key = address.purpose.key

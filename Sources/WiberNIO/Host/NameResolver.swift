@@ -12,11 +12,11 @@ struct LookUpFailure: Error {
     var isFinal = false
 }
 
-// SAFETY: the variables are touched on `loop` only. The threads use only `query`.
+// SAFETY: the variables are accessed only on `loop`. The threads use only `query`.
 /// Resolves the names of other nodes, and keeps each answer however late it comes.
 ///
-/// Each lookup has a thread of its own. NIO resolves the names of a loop one after the other, so one
-/// lookup that hangs would keep this node from dialling any other.
+/// Each lookup has its own thread. NIO resolves the names of a loop one at a time, so one hung
+/// lookup would keep this node from dialing any other.
 final class NameResolver: @unchecked Sendable {
     private struct Name {
         var known: [SocketAddress]?
@@ -25,10 +25,10 @@ final class NameResolver: @unchecked Sendable {
         var waiters: [UInt64: @Sendable (LookUp) -> Void] = [:]
     }
 
-    /// The most threads that look for one host.
+    /// The maximum number of concurrent lookups of one host.
     private static let lookUpsMax = 16
     private static let namesMax = 256
-    /// A known host is dialled at its last address if the new answer takes longer than this.
+    /// A known host is dialed at its last address if the new answer takes longer than this.
     private static let refreshWait = TimeAmount.milliseconds(100)
 
     private let loop: any EventLoop

@@ -1,7 +1,7 @@
 import Crypto
 public import WiberTopic
 
-/// The shard's digests: the first 128 bits of a SHA-256.
+/// The digest function for production shards: the first 128 bits of SHA-256.
 public let sha256Digester: Digester = { bytes in
     var hash = SHA256()
     hash.update(bufferPointer: bytes)

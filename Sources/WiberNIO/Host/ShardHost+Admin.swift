@@ -1,11 +1,11 @@
 import NIOCore
 public import WiberNode
 
-/// Commands of people who run the cluster.
+/// Passes operator commands to the shard.
 extension ShardHost {
-    /// Gives the shard a command, and waits for what becomes of it.
+    /// Submits a command to the shard, and waits for its outcome.
     ///
-    /// - Throws: an error if the host is closed.
+    /// A host that is shutting down refuses the command.
     public func administer(_ command: AdminCommand) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {
@@ -24,7 +24,7 @@ extension ShardHost {
         commands.removeValue(forKey: token)?.succeed(outcome)
     }
 
-    /// Nobody will answer what is under way.
+    /// Fails the commands in progress, which the stopped shard will never answer.
     func abandonCommands() {
         for (_, promise) in commands {
             promise.succeed(

@@ -4,7 +4,7 @@ import NIOPosix
 import WiberBase
 import WiberNode
 
-/// Sockets: those that others open, and those that the shard asks for.
+/// Accepts and dials the shard's connections.
 extension ShardHost {
     // MARK: Accepting
 
@@ -89,7 +89,7 @@ extension ShardHost {
         )
     }
 
-    // MARK: Dialling
+    // MARK: Dialing
 
     func dial(_ connection: ConnectionID, _ host: String, _ port: Int) {
         dialing.insert(connection)
@@ -101,7 +101,7 @@ extension ShardHost {
         }
     }
 
-    /// Tries one address after the other.
+    /// Tries the addresses in order.
     private func connect(_ id: ConnectionID, _ addresses: ArraySlice<SocketAddress>, _ port: Int) {
         guard dialing.contains(id), var first = addresses.first else { return }
         first.port = port
@@ -129,10 +129,10 @@ extension ShardHost {
         return ClientBootstrap(group: loop)
             .connectTimeout(limit)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            // What the other node's machine does not confirm for so long is not coming: without
-            // this, the kernel tries again ever more rarely, long after a partition has healed.
+            // Close the connection if data stays unacknowledged for this long. Otherwise the
+            // kernel's retransmission backoff would last long after a partition has healed.
             .channelOption(Self.tcp(TCP_USER_TIMEOUT), value: silence)
-            // A relayed subscription only listens: it must find out that the other machine is gone.
+            // A proxied subscription only receives, so it needs keepalives to detect a dead peer.
             .channelOption(.socketOption(.so_keepalive), value: 1)
             .channelOption(Self.tcp(TCP_KEEPIDLE), value: 2)
             .channelOption(Self.tcp(TCP_KEEPINTVL), value: 2)
@@ -147,14 +147,14 @@ extension ShardHost {
             }
     }
 
-    /// An error of the network in a few words.
+    /// A short description of a network error.
     private static func reason(_ error: any Error) -> String {
         if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
         if case .connectTimeout? = error as? ChannelError { return "connection timed out" }
         return "\(error)"
     }
 
-    // MARK: What happens to a connection
+    // MARK: Connection events
 
     func opened(_ handler: ConnectionHandler, address: String) {
         let connection = handler.connection
@@ -169,7 +169,7 @@ extension ShardHost {
             handle(.peerAccepted(connection, address: address))
         case .dialed:
             guard dialing.remove(connection) != nil else {
-                // The shard has given it up in the meantime.
+                // The shard has cancelled the dial meanwhile.
                 handler.channel?.close(promise: nil)
                 return
             }

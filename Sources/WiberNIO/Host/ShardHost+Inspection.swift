@@ -2,12 +2,12 @@ import NIOCore
 import WiberBase
 public import WiberNode
 
-/// What HTTP asks about the shard.
+/// Gives HTTP handlers read access to the shard.
 extension ShardHost {
-    /// Looks at the shard on its loop, one look after the other.
+    /// Runs `body` on the shard's event loop, one inspection at a time.
     ///
-    /// NIO looks at its sockets only when no task is due. After each look there is a pause as long as it
-    /// took, so that whoever asks all the time has half of the loop at most.
+    /// NIO polls its sockets only when no task is due. Each inspection is therefore followed by an
+    /// equally long pause, so that monitoring takes at most half of the loop's time.
     public func inspect<Result: Sendable>(
         _ body: @escaping @Sendable (ShardCore) -> Result
     ) async throws -> Result {

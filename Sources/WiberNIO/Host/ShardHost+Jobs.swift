@@ -3,7 +3,7 @@ import NIOPosix
 import WiberLog
 import WiberNode
 
-/// The threads that block for the shard; it has one job of a kind under way at a time.
+/// Runs the shard's blocking jobs on dedicated threads.
 extension ShardHost {
     func run(_ job: LogJob) {
         logThread.submit { state in
@@ -58,7 +58,7 @@ extension ShardHost {
     }
 
     func run(_ job: ArchiveJob, token: UInt64) {
-        guard let archive else { return }  // Without one the shard asks for nothing.
+        guard let archive else { return }  // Without an archive the shard has no such jobs.
         archive.run(job) { result in
             self.loop.execute { self.handle(.archiveCompleted(token: token, result)) }
         }
@@ -81,8 +81,9 @@ extension ShardHost {
         )
     }
 
-    /// A full disk is waited for, and the shard is told; anything else ends the process
-    /// (docs/invariants.md, "Write errors").
+    /// Reports a full disk to the shard and retries later.
+    ///
+    /// Any other error ends the process (docs/invariants.md, "Write errors").
     private func failed(
         _ error: DiskError,
         _ job: DiskJob?,

@@ -4,22 +4,22 @@ import WiberBase
 public import WiberLog
 public import WiberNode
 
-// SAFETY: every variable and the shard are touched on `loop` only; what others call (`start`,
-// `stop`, `close`, `inspect`) goes there first, and the threads use `disk` and `callbacks` only.
-/// Runs a shard on one event loop: sockets, the timer, and the threads that block for it.
+// SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
+// `stop`, `close` and `inspect` hop there first. The threads use only `disk` and `callbacks`.
+/// Runs a shard on one event loop, with its sockets, its timer and its disk threads.
 public final class ShardHost: @unchecked Sendable {
-    /// What the host does with what the shard says about itself.
+    /// Handlers for the shard's log events and lifecycle.
     public struct Callbacks: Sendable {
-        /// Something to log.
+        /// Receives an event to log, on any thread.
         public var trace: @Sendable (TraceEvent) -> Void
-        /// Whether each connection that opens and closes is worth a trace.
+        /// Whether to log each connection that opens or closes.
         public var tracesConnections: Bool
-        /// The process must end, and why.
+        /// Receives the reason why the process must exit, on any thread.
         public var fatal: @Sendable (String) -> Void
-        /// An orderly stop is complete.
+        /// Called when an orderly shutdown is complete.
         public var stopped: @Sendable () -> Void
 
-        /// What is told to whom.
+        /// Creates the handlers, which must not block.
         public init(
             trace: @escaping @Sendable (TraceEvent) -> Void,
             tracesConnections: Bool = false,
@@ -33,27 +33,27 @@ public final class ShardHost: @unchecked Sendable {
         }
     }
 
-    /// The ports that a host got.
+    /// The ports that a host has bound.
     public struct Ports: Sendable {
-        /// For clients.
+        /// The port for clients.
         public var client: Int
-        /// For other nodes.
+        /// The port for other nodes, or `nil` if the host does not listen for them.
         public var peer: Int?
     }
 
-    /// The most clients at a time, if the system allows as many files.
+    /// The maximum number of client connections, if the limit on open files allows it.
     public static let connectionsMax = 1_000_000
-    /// How long a job that met a full disk waits until it is tried again.
+    /// The delay before a job that found the disk full is retried.
     static let fullDiskRetry = TimeAmount.seconds(1)
     /// The time between two readings of the kernel's clock error.
     static let clockErrorInterval = TimeAmount.seconds(1)
-    /// How many bytes are worth a system call of their own, and not too many to keep memory for.
+    /// The write sizes that justify their own system call, and are small enough for `scratch`.
     private static let muchToWrite = 8 << 10...1 << 20
-    /// How many bytes of a connection the shard takes in before it may have to send.
+    /// The most input bytes that the shard processes before it may have to send its output.
     static let pieceBytes = 64 << 10
-    /// Between two turns that nothing but the first has caused, in nanoseconds.
+    /// The shortest delay of a timer, which lets NIO poll its sockets, in nanoseconds.
     static let breath: UInt64 = 50_000
-    /// How long clients have at the end to read their last replies.
+    /// The time that clients have at shutdown to read their last replies.
     static let farewellTime = TimeAmount.milliseconds(250)
 
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
@@ -62,7 +62,7 @@ public final class ShardHost: @unchecked Sendable {
     let disk: any Disk
     let callbacks: Callbacks
     let clock: SystemClock
-    /// The most clients at a time.
+    /// The maximum number of client connections.
     public let clientsMax: Int
     let logThread = NIOThreadPool(numberOfThreads: 1)
     let flushThread = NIOThreadPool(numberOfThreads: 1)
@@ -86,21 +86,21 @@ public final class ShardHost: @unchecked Sendable {
     /// What goes out is copied here, and the next thing after it: that memory is warm.
     private var scratch = ByteBuffer()
     let buffers = SocketBuffers()
-    /// Commands that the shard has not answered.
+    /// Admin commands that the shard has not answered yet.
     var commands: [UInt64: EventLoopPromise<AdminOutcome>] = [:]
     var nextCommand: UInt64 = 1
     private var isTurnScheduled = false
-    /// Whether what a turn has decided is being carried out.
+    /// Whether the effects of a turn are being performed.
     private var isInTurn = false
-    /// Whether the last connections are being closed: nothing is decided or timed any more.
+    /// Whether the host is closing its last connections, and runs no more turns or timers.
     private(set) var isEnding = false
-    /// Looks at the shard that wait for their turn.
+    /// Inspections that wait to run.
     var looks: [() -> Void] = []
-    /// When the next one may begin.
+    /// The earliest start of the next inspection.
     var nextLook = Instant.zero
     private var timer: (at: Instant, task: Scheduled<Void>)?
 
-    /// Takes a shard over; nothing runs before ``start(client:peer:)``.
+    /// Takes ownership of a shard, which does not run before ``start(client:peer:)``.
     public init(
         core: sending ShardCore,
         disk: any Disk,
@@ -121,10 +121,10 @@ public final class ShardHost: @unchecked Sendable {
         watchdog = Watchdog(disk: disk as? PosixDisk, loop: loop)
     }
 
-    /// Listens, and lets the shard run.
+    /// Binds the ports and starts the shard.
     ///
-    /// - Returns: the ports, which matter if 0 was asked for.
-    /// - Throws: ``ListenError`` if a port cannot be had.
+    /// - Returns: The bound ports, which differ from the requested ones if those were 0.
+    /// - Throws: ``ListenError`` if a port cannot be bound.
     @discardableResult
     public func start(
         client: ListenAddress,
@@ -146,12 +146,12 @@ public final class ShardHost: @unchecked Sendable {
         return ports
     }
 
-    /// Hands leadership over and says goodbye; ``Callbacks/stopped`` follows.
+    /// Transfers leaderships and shuts the shard down, then calls ``Callbacks/stopped``.
     public func stop() {
         loop.execute { self.handle(.shutdown) }
     }
 
-    /// The same without haste, so that clients move first; ``stop()`` cuts it short.
+    /// Enters lame duck mode, so that clients move before the shutdown or a call of ``stop()``.
     public func leave() {
         loop.execute { self.handle(.lameDuck) }
     }
@@ -163,9 +163,9 @@ public final class ShardHost: @unchecked Sendable {
         loop.execute { [capped] in self.handle(.limitsReloaded(capped)) }
     }
 
-    /// Closes every connection and ends the threads; nothing can be asked of the host after.
+    /// Closes all connections and stops the threads, after which the host must not be used.
     ///
-    /// Clients have a moment to read their last replies. A job that has begun is waited for.
+    /// Clients get a moment to read their last replies. The call waits for running jobs.
     public func close() async {
         let channels = try? await loop.submit { self.beginFarewell() }.get()
         let closings = (channels ?? []).map(\.closeFuture)
@@ -203,7 +203,7 @@ public final class ShardHost: @unchecked Sendable {
         scheduleTurn()
     }
 
-    /// Ends the turn once everything that is ready has been taken in.
+    /// Ends the turn after all events that are ready have been handled.
     func scheduleTurn() {
         guard !isTurnScheduled, !isEnding else { return }
         isTurnScheduled = true
@@ -215,7 +215,7 @@ public final class ShardHost: @unchecked Sendable {
         runTurn()
     }
 
-    /// Ends the turn now; at the end of all nothing is decided or timed any more.
+    /// Ends the turn now and performs its effects, unless the host is closing.
     func runTurn() {
         guard !isEnding else { return }
         isInTurn = true
@@ -229,10 +229,10 @@ public final class ShardHost: @unchecked Sendable {
         armTimer()
     }
 
-    /// Runs `body` now, or once the turn that is being carried out has ended.
+    /// Runs `body` now, or after the effects of the current turn.
     ///
-    /// NIO reads what is left of a connection inside the write that finds it gone: taken in there, it
-    /// would overtake what came before it, and could begin a turn within the turn.
+    /// When a write finds a connection closed, NIO reads the remaining input inside that write.
+    /// Handling it there would reorder events, and could start a nested turn.
     func outsideTurn(_ body: @escaping () -> Void) {
         guard isInTurn else { return body() }
         loop.assumeIsolated().execute(body)
@@ -258,7 +258,7 @@ public final class ShardHost: @unchecked Sendable {
         let deadline = core.nextDeadline
         if let timer, timer.at <= deadline { return }
         timer?.task.cancel()
-        // NIO looks at its sockets only when no task is due: a shard that goes on at once lets them in.
+        // NIO polls its sockets only when no task is due, so even an expired deadline must wait.
         let wait = max(Self.breath, deadline.since(SystemClock.now).nanoseconds)
         let task = loop.scheduleTask(in: .nanoseconds(Int64(clamping: wait))) {
             self.timer = nil
@@ -276,7 +276,7 @@ public final class ShardHost: @unchecked Sendable {
         case .dial(let connection, let host, let port): dial(connection, host, port)
         case .setReading(let connection, let isReading):
             connections[connection]?.channel?.setOption(.autoRead, value: isReading)
-                .whenFailure { _ in }  // Only a channel that is closed refuses.
+                .whenFailure { _ in }  // This fails only on a closed channel.
         case .stopListening: stopListening()
         case .runLog(let job): run(job)
         case .runFlush(let job): run(job)
@@ -291,8 +291,9 @@ public final class ShardHost: @unchecked Sendable {
         }
     }
 
-    /// Writes much at once; what is little is flushed at the end of the turn, once for all that it
-    /// brings.
+    /// Sends a large write at once.
+    ///
+    /// Small writes are flushed together at the end of the turn.
     private func write(_ bytes: [UInt8], to connection: ConnectionID) {
         guard let handler = connections[connection] else { return }
         if Self.muchToWrite.contains(bytes.count) {
@@ -302,7 +303,7 @@ public final class ShardHost: @unchecked Sendable {
         markUnflushed(handler)
     }
 
-    /// All connections that get a payload share one buffer, also while they cannot be written to.
+    /// Writes a payload from one buffer that all its recipients share, even in their backlogs.
     private func write(_ payload: SharedBytes, to connection: ConnectionID) {
         guard let handler = connections[connection] else { return }
         handler.write(buffers.buffer(of: payload))

@@ -36,7 +36,7 @@ struct ReceiveBuffer {
     mutating func release(in channel: any Channel) {
         guard size > 0 else { return }
         size = 0
-        // Only a closed channel refuses.
+        // This fails only on a closed channel.
         try? channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
         try? channel.syncOptions?.setOption(.maxMessagesPerRead, value: Self.poolSize)
     }

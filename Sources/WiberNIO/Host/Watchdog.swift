@@ -4,11 +4,11 @@ import Synchronization
 import WiberLog
 import WiberNode
 
-/// Detects hung or lost storage and a stuck event loop (docs/decisions/0029).
+/// Detects hung or lost storage and a stuck event loop (decision 29).
 ///
 /// It ticks on a queue that never blocks, so its verdict does not depend on anything it watches.
 final class Watchdog: Sendable {
-    /// Where the findings go.
+    /// The receivers of the watchdog's findings.
     struct Reports: Sendable {
         /// Gets an event for the shard, on its event loop.
         var event: @Sendable (ShardEvent) -> Void
@@ -19,7 +19,7 @@ final class Watchdog: Sendable {
 
     /// The ticks after which a disk call or the event loop counts as hung.
     static let hungTicks = 15
-    /// The ticks without a sync after which the watchdog makes one itself.
+    /// The ticks without a sync after which the watchdog probes the disk.
     private static let probeTicks = 2
     /// The most segment files that are checked in one tick.
     private static let segmentsPerTick = 128
@@ -30,9 +30,9 @@ final class Watchdog: Sendable {
         var isProbing = false
         var wasHung = false
         var wasOutOfFiles = false
-        /// The ticks since the event loop was asked for a sign of life, or `nil` if it gave one.
+        /// The age of the unanswered ping to the event loop in ticks, or `nil` if there is none.
         var loopDelay: Int?
-        /// Files that are checked in every tick, and segments that wait for their turn.
+        /// Files that are checked in every tick, and segments that are checked round-robin.
         var essentialFiles: [String] = []
         var uncheckedSegments: [String] = []
     }

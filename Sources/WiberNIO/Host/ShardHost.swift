@@ -70,7 +70,7 @@ public final class ShardHost: @unchecked Sendable {
     let readThread = NIOThreadPool(numberOfThreads: 1)
     let archive: ArchiveThreads?
     var connections: [ConnectionID: ConnectionHandler] = [:]
-    /// Connections that the shard wants and that are not open yet.
+    /// Outgoing connections that are not open yet.
     var dialing: Set<ConnectionID> = []
     let names: NameResolver
     let connectTimeouts: ConnectTimeouts
@@ -83,7 +83,7 @@ public final class ShardHost: @unchecked Sendable {
     var nextConnection: UInt64 = 2
     private var effects: [ShardEffect] = []
     private var unflushed: [ConnectionHandler] = []
-    /// What goes out is copied here, and the next thing after it: that memory is warm.
+    /// A buffer that large writes reuse, so that its memory stays in the CPU cache.
     private var scratch = ByteBuffer()
     let buffers = SocketBuffers()
     /// Admin commands that the shard has not answered yet.

@@ -101,7 +101,7 @@ struct BlockFileTests {
     }
 
     @Test(arguments: [100, 999, 64 << 10])
-    func `any part of the plain file can be read`(blockLength: Int) throws {
+    func `any range of the uncompressed file can be read`(blockLength: Int) throws {
         let sample = try Sample(chunks: 9, blockLength: blockLength)
         #expect(sample.damages() == [])
         let size = sample.stored.count
@@ -121,7 +121,7 @@ struct BlockFileTests {
         }
     }
 
-    @Test func `every flipped bit is seen, and what follows from the rest is put right`() throws {
+    @Test func `every flipped bit is detected, and derivable data is repaired`() throws {
         let sample = try Sample(chunks: 5, blockLength: 400)
         var cured = 0
         for bytes in sample.stored.flippedBits {
@@ -140,7 +140,7 @@ struct BlockFileTests {
         #expect(cured >= table * 8)
     }
 
-    @Test func `a file that is cut short is damaged, and read as far as it goes`() throws {
+    @Test func `a truncated file is reported as damaged, and its intact blocks are readable`() throws {
         let sample = try Sample(chunks: 5, blockLength: 400)
         for count in 0..<sample.stored.count {
             try sample.put(Array(sample.stored.prefix(count)))
@@ -152,7 +152,7 @@ struct BlockFileTests {
         }
     }
 
-    @Test func `a file that could not be read when it was opened is not called damaged`() throws {
+    @Test func `an I/O error while opening a file is not reported as corruption`() throws {
         let sample = try Sample(chunks: 5, blockLength: 400)
         sample.disk.setUnreadable(true)
         var reader = SegmentReader(sample.disk, Self.path, size: sample.stored.count)
@@ -174,7 +174,7 @@ struct BlockFileTests {
         #expect(try again.trailer() == sample.segment.trailer)
     }
 
-    @Test func `what does not get smaller is kept as it is`() {
+    @Test func `incompressible data is stored uncompressed`() {
         var random = RandomSource(seed: 1)
         let noise = (0..<5_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
         let block = noise.withUnsafeBytes { Block.encode($0, start: 0, mayCompress: true) }
@@ -182,7 +182,7 @@ struct BlockFileTests {
         #expect(block.dropFirst(Block.headerLength).elementsEqual(noise))
     }
 
-    @Test func `a table that lies about lengths is refused`() throws {
+    @Test func `a table with invalid lengths is refused`() throws {
         for (length, stored) in [(0, 1), (1, 0), (1, 2), (Block.lengthMax + 1, 5)] {
             var table = BlockTable()
             table.append(length: length, storedLength: stored)

@@ -4,9 +4,9 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("What people are told about damage, and can do against it")
+@Suite("Offline checks and repairs")
 struct LogRepairTests {
-    /// A directory with several closed segments below what the write-ahead log holds.
+    /// A directory with several closed segments whose entries have left the write-ahead log.
     private func directory() throws -> (disk: MemoryDisk, segments: [String]) {
         var options = LogDriver.options
         options.walFileSize = 20 << 10
@@ -33,7 +33,7 @@ struct LogRepairTests {
         disk.set(path, bytes)
     }
 
-    /// Where the chunks of a segment start.
+    /// The offsets of a segment's chunks.
     private func chunks(_ disk: MemoryDisk, _ path: String) throws -> [Int] {
         var reader = try SegmentReader.open(path, on: disk)
         let trailer = try #require(try reader.trailer())
@@ -46,7 +46,7 @@ struct LogRepairTests {
         return offsets
     }
 
-    @Test func `all damage is listed, each with what helps`() throws {
+    @Test func `all damage is listed with its remedy`() throws {
         let (disk, segments) = try directory()
         let offsets = try chunks(disk, segments[0])
         #expect(offsets.count > 6)
@@ -66,7 +66,7 @@ struct LogRepairTests {
     }
 
     @Test
-    func `what follows from what is intact is put right, byte for byte, and the rest is named`()
+    func `derivable data is restored byte for byte, and other damage is reported`()
         throws
     {
         let (disk, segments) = try directory()
@@ -90,7 +90,7 @@ struct LogRepairTests {
         #expect(report.remaining.map(\.remedy) == [.replicas])
     }
 
-    @Test func `a damaged write-ahead log is left alone and named, segments are repaired`() throws {
+    @Test func `a damaged WAL is reported and left unchanged while segments are repaired`() throws {
         let (disk, segments) = try directory()
         let before = disk.bytes(segments[1])
         flip(disk, segments[1], 20)

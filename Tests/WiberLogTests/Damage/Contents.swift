@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// What a directory holds, as far as anybody was promised anything about it.
+/// The state of a data directory that durability guarantees cover.
 struct Contents: Equatable {
     struct Group: Equatable {
         var name = ""
@@ -13,7 +13,7 @@ struct Contents: Equatable {
         var termRuns: [EntryID] = []
         var configurations: [[UInt8]] = []
         var lastHeader: ChunkHeader?
-        /// Every entry's bytes, from the one after `base` on; `nil` where a read was refused.
+        /// The bytes of every entry after `base`, with `nil` for an entry that failed to read.
         var entries: [[UInt8]?] = []
     }
 
@@ -22,8 +22,9 @@ struct Contents: Equatable {
     var incarnation: UInt64
     var groups: [GroupID: Group] = [:]
 
-    /// Reads back everything that a start found, but groups that wait for other replicas; `refused`
-    /// gets the error of each entry that cannot be read.
+    /// Reads back all groups that startup has put into service.
+    ///
+    /// `refused` receives the error of each unreadable entry.
     init(_ store: LogStore, _ recovery: Recovery, _ disk: any Disk, refused: (LogError) -> Void) {
         clusterID = store.superblock.clusterID
         storeID = store.superblock.storeID
@@ -61,7 +62,7 @@ struct Contents: Equatable {
         return try store.plan(group, from: index, byteBudget: 1 << 20)?.run(on: disk) ?? []
     }
 
-    /// Whether all that could be read is as in `other`, and nothing is missing or added.
+    /// Whether the contents equal `other`, ignoring the bytes of unreadable entries.
     func agrees(with other: Contents) -> Bool {
         var filled = self
         for (id, group) in groups {
@@ -75,7 +76,6 @@ struct Contents: Equatable {
         return filled == other
     }
 
-    /// The same without some groups.
     func without(_ ids: [GroupID]) -> Contents {
         var rest = self
         for id in ids { rest.groups[id] = nil }

@@ -2,29 +2,29 @@ import WiberBase
 
 @testable import WiberLog
 
-/// What a start made of one damaged file.
+/// The result of opening a data directory with one damaged file.
 enum Outcome: Hashable {
-    /// The start refuses, and names the file.
+    /// Startup fails with an error that names the file.
     case refused
-    /// The group is not in use until other replicas have helped; the file is named.
+    /// The group waits for repair from other replicas, and the file is reported.
     case waiting
-    /// The start has seen nothing; reading the entry is refused, and the file is named.
+    /// Startup notices nothing, but reading the entry fails with an error that names the file.
     case unreadable
-    /// Everything is there, and the file is as it was: its other copy, or what stands around it,
-    /// says what has to be there.
+    /// Nothing is lost, and the file was restored from its other copy or from adjacent data.
     case repaired
-    /// Everything is there without the damaged bytes.
+    /// Nothing is lost, because the damaged bytes were not needed.
     case unchanged
-    /// The same, and the start names them.
+    /// Nothing is lost, and startup reports the damaged bytes.
     case noted
     /// Exactly the last batch is missing.
     case cut
-    /// The same, and nothing is left of its header that could be told.
+    /// The last batch is missing, and no recognizable part of its header is left.
     case cutWithoutTrace
-    /// Everything is there, and the start says that a last write was cut short: of a seal, or what
-    /// follows the last batch looks like one.
+    /// Nothing is lost, but startup reports a torn write.
+    ///
+    /// Either a seal was damaged, or the bytes after the last batch look like a torn batch.
     case notedTail
-    /// What must never be.
+    /// A result that is never allowed.
     case wrong(String)
 }
 
@@ -80,7 +80,7 @@ extension Story {
         return .repaired
     }
 
-    /// Whether two files differ in nothing but zeros at the end.
+    /// Whether two files differ only in trailing zeros.
     private static func isSame(_ one: [UInt8], _ other: [UInt8]) -> Bool {
         let count = min(one.count, other.count)
         let rests = [one[count...], other[count...]]
@@ -109,7 +109,7 @@ extension Story {
         return .waiting
     }
 
-    /// Whether the files outside of the write-ahead log are as after an undamaged start.
+    /// Whether the files outside the write-ahead log match those after an undamaged start.
     private func keeps(_ start: Start, _ disk: ShelfDisk, but path: String) -> Bool {
         let files = disk.all.filter { !$0.key.hasPrefix("quarantine/") }
         return files.keys.count == start.files.keys.count
@@ -122,7 +122,7 @@ extension Story {
     private static func isNamed(_ path: String, _ error: LogError) -> Bool {
         guard case .damaged(let list) = error else { return false }
         return list.contains { damage in
-            // Of a header that is gone altogether only the batch after it can tell.
+            // Only the next batch can reveal that a header is missing entirely.
             damage.path == path
                 || path.hasPrefix("wal/") && damage.what.contains("which precedes this batch")
         }

@@ -4,14 +4,14 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Torn writes", "Chunk format".
-@Suite("Every bit of segments")
+@Suite("Bit flips and truncations in segments")
 struct SegmentDamageTests {
-    /// What a flipped bit may lead to: refusal by the start or by the read, or a repair.
+    /// The allowed results of a flipped bit: a failed start, a failed read or a repair.
     ///
-    /// `unchanged` is what becomes of bytes that the write-ahead log holds, too.
+    /// `unchanged` applies to bytes that the write-ahead log also has.
     private static let allowed: Set<Outcome> = [.waiting, .unreadable, .repaired, .unchanged]
 
-    @Test func `a flipped bit is found, and never read as something else`() throws {
+    @Test func `a flipped bit is detected, and never read as valid data`() throws {
         let story = try Story(.sealed, .short)
         var sweep = Sweep(story)
         for path in Self.segments(story) {
@@ -27,7 +27,7 @@ struct SegmentDamageTests {
         sweep.show("segments, flips")
     }
 
-    @Test func `a segment that ends early is found at every length`() throws {
+    @Test func `a truncated segment is detected at every length`() throws {
         let story = try Story(.sealed, .short)
         var sweep = Sweep(story)
         for path in Self.segments(story) {

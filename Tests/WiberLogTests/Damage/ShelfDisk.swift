@@ -1,8 +1,7 @@
 import Synchronization
 import WiberLog
 
-/// Files that share their bytes with the shelf that they were taken from until they are changed:
-/// cheap enough to open a directory a million times.
+/// An in-memory disk with copy-on-write files, cheap enough to open a directory a million times.
 final class ShelfDisk: Disk {
     private let files: Mutex<[String: [UInt8]]>
 

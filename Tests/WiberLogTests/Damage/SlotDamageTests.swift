@@ -4,10 +4,10 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Hard state", "Replica identity".
-@Suite("Every bit of hard state, groups and superblock")
+@Suite("Bit flips and truncations in the hard state, groups and superblock files")
 struct SlotDamageTests {
     @Test(arguments: ["super", "groups", "hard"])
-    func `a flipped bit in one copy, or in one of no record, is put right`(path: String) throws {
+    func `a flipped bit in one copy or in an unused slot is repaired`(path: String) throws {
         let story = try Story(.open, .short)
         var sweep = Sweep(story)
         sweep.flip(path) { _ in [.repaired] }
@@ -17,7 +17,7 @@ struct SlotDamageTests {
     }
 
     @Test(arguments: ["super", "groups", "hard"])
-    func `a file that ends early is refused, or put right from its first page`(
+    func `a truncated file is refused, or repaired from its first page`(
         path: String
     ) throws {
         let story = try Story(.open, .short)

@@ -3,37 +3,40 @@ import WiberBase
 
 @testable import WiberLog
 
-/// A directory with everything in it that a damage can hit, and what a start must find there.
+/// A data directory with every structure that can be damaged, and the expected result of opening
+/// it.
 ///
-/// Three groups, several terms, batches of several groups in log files that were used before, seals
-/// between them, tails that were appended again under another term, hard states written many times,
-/// closed segments with sparse indices and a configuration, and an open one.
+/// It has three groups, several terms and hard states that were written many times. Its WAL has
+/// reused files, batches of several groups, seals, and tails that a later term replaced. It has an
+/// active segment, and closed ones with sparse indexes and a configuration.
 struct Story {
     /// How the write-ahead log ends.
     enum End: CaseIterable {
-        /// With a seal: nothing may be lost.
+        /// With a seal, so that nothing may be lost.
         case sealed
-        /// With a batch that nothing says was durable: it alone may be cut.
+        /// With a batch that is not recorded as durable, which is the only one that may be
+        /// discarded.
         case open
     }
 
-    /// How much of everything there is.
+    /// The dimensions of a fixture.
     struct Size {
         var walFileSize: Int
-        /// The chunks of a batch that goes to segments.
+        /// The number of chunks in each batch that moves to segments.
         var chunks: Int
-        /// The batches that stay in the write-ahead log.
+        /// The number of batches that stay in the write-ahead log.
         var rounds: Int
         var segmentSize: Int
 
-        /// The longest payload of a message.
+        /// The maximum payload of a message, in bytes.
         var payloadMax: Int
-        /// Whether a start may count on other replicas.
+        /// Whether startup may rely on other replicas.
         var hasReplicas = false
 
-        /// 64 KiB of batches that a start replays.
+        /// A fixture with 64 KiB of batches to replay.
         ///
-        /// The last one begins no file: a start that cut it would make a file more than ``before``.
+        /// The last batch must not start a file. Otherwise a start that discards it would create
+        /// one more file than ``before`` has.
         static let full = Size(
             walFileSize: 44 << 10,
             chunks: 3,
@@ -41,7 +44,7 @@ struct Story {
             segmentSize: 6 << 10,
             payloadMax: 300
         )
-        /// So little that it can be opened some ten thousand times a minute in a debug build.
+        /// A fixture that a debug build can open tens of thousands of times a minute.
         static let short = Size(
             walFileSize: 20 << 10,
             chunks: 1,
@@ -51,7 +54,7 @@ struct Story {
         )
     }
 
-    /// What a start leaves.
+    /// The state after a start.
     struct Start {
         var contents: Contents
         var committed: [GroupID: LogIndex]
@@ -59,22 +62,24 @@ struct Story {
         var recovery: Recovery
     }
 
-    /// A batch that replay needs.
+    /// The location of a batch that replay needs.
     struct Place {
         var path: String
         var range: Range<Int>
     }
 
     private let size: Size
-    /// Every file.
+    /// The contents of every file, by path.
     let files: [String: [UInt8]]
-    /// An undamaged start.
+    /// The result of an undamaged start.
     let whole: Start
-    /// The same if the last batch had never been written.
+    /// The result of a start if the last batch had never been written.
     let before: Start
-    /// The batches that replay needs, in order; the last one is the last of the log.
+    /// The batches that replay needs, in order, through the end of the log.
     let batches: [Place]
-    /// The log files that the superblock counts; one more may be made, and nothing is in it yet.
+    /// The WAL files that the superblock counts.
+    ///
+    /// One more empty file may exist.
     let logFiles: Set<String>
 
     init(_ end: End, _ size: Size) throws {
@@ -84,7 +89,7 @@ struct Story {
         try telling.seal()
         let last = telling.driver.disk.afterProcessCrash()
         if end == .open { try telling.writeLast() }
-        // The last job writes hard states first: those stay, whatever becomes of its batch.
+        // The last job writes hard states first, so they survive even if its batch does not.
         last.set("hard", telling.driver.disk.bytes("hard"))
         // The process ended before it could mark the last batch.
         telling.driver.disk.set(DurableMark.path, last.bytes(DurableMark.path))
@@ -97,7 +102,6 @@ struct Story {
         logFiles = Set((1...fileCount).map(WALFile.path))
     }
 
-    /// Opens a disk as a start does.
     func open(_ disk: any Disk) throws(LogError) -> (LogStore, Recovery) {
         try LogStore.open(disk, options: size.startOptions, identity: LogDriver.identity)
     }
@@ -145,7 +149,7 @@ extension Story.Size {
         return options
     }
 
-    /// A start makes smaller files, so that it is quick.
+    /// Startup creates smaller files, to keep the tests fast.
     var startOptions: LogOptions {
         var options = self.options
         options.walFileSize = 8 << 10

@@ -1,19 +1,20 @@
 import Foundation
 
-/// Damages a file in every way, one at a time, and counts what comes of it.
+/// Damages a file in every possible way, one at a time, and counts the outcomes.
 struct Sweep {
-    /// Whether zeros are no exception, and the write-ahead log is one of 64 KiB: for minutes, in a
-    /// release build.
+    /// Whether to test every zero byte too, with a 64 KiB write-ahead log.
+    ///
+    /// This takes minutes in a release build.
     static let isFull = ProcessInfo.processInfo.environment["WIBER_EVERY_BIT"] != nil
     private static let isShowing = ProcessInfo.processInfo.environment["WIBER_SHOW"] != nil
-    /// Otherwise, of zeros only one bit in so many bytes is flipped, and one length tried.
+    /// In a sampled run, the distance between the zero bytes and the lengths that are tested.
     private static let stride = 64
 
     let story: Story
-    /// Whether one bit of each byte and each eighth length are enough, in the short form.
+    /// Whether a sampled run tests only one bit of each byte, and every eighth length.
     private let isThin: Bool
     private(set) var counts: [Outcome: Int] = [:]
-    /// What is not allowed: the first few, in words.
+    /// Descriptions of the first few outcomes that were not allowed.
     private(set) var failures: [String] = []
 
     init(_ story: Story, isThin: Bool = false) {
@@ -21,8 +22,9 @@ struct Sweep {
         self.isThin = isThin && !Self.isFull
     }
 
-    /// Flips each bit of `range`, or in a `sample` few of its zeros; `allowed` says what may come of
-    /// it, by the byte.
+    /// Flips each bit in `range`, but only some bits of zero bytes if `sample` is set.
+    ///
+    /// `allowed` gives the allowed outcomes for each byte offset.
     mutating func flip(
         _ path: String,
         in range: Range<Int>,
@@ -47,7 +49,7 @@ struct Sweep {
         flip(path, in: 0..<(story.files[path]?.count ?? 0), allowed: allowed)
     }
 
-    /// Writes each sector that has something in it to each other sector's place.
+    /// Simulates misdirected writes by copying each nonzero sector over each other sector.
     mutating func misplace(_ path: String, allowed: (Int) -> Set<Outcome>) {
         guard let whole = story.files[path] else { return failures.append("\(path) is missing") }
         let starts = Swift.stride(from: 0, to: whole.count, by: 512)
@@ -62,7 +64,7 @@ struct Sweep {
         }
     }
 
-    /// Cuts a file at each length.
+    /// Truncates a file to each length.
     mutating func truncate(_ path: String, allowed: (Int) -> Set<Outcome>) {
         guard let bytes = story.files[path] else { return failures.append("\(path) is missing") }
         for count in bytes.indices
@@ -74,7 +76,7 @@ struct Sweep {
         }
     }
 
-    /// One bit of every so many bytes.
+    /// Selects one bit in every ``stride`` bytes.
     private static func bits(_ byte: Int) -> Range<Int> {
         let bit = byte / stride % 8
         return byte % stride == 0 ? bit..<bit + 1 : 0..<0
@@ -86,7 +88,7 @@ struct Sweep {
         failures.append("\(what): \(outcome)")
     }
 
-    /// Prints the figures, for `docs`.
+    /// Prints the counts that the documentation quotes.
     func show(_ what: String) {
         guard Self.isShowing else { return }
         print(what, counts.map { "\($0.key): \($0.value)" }.sorted().joined(separator: ", "))

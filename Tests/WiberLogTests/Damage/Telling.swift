@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberLog
 
-/// Makes a story happen, as a shard would.
+/// Writes the files of a fixture, as a shard would.
 struct Telling {
     var driver: LogDriver
     private let size: Story.Size
@@ -14,7 +14,7 @@ struct Telling {
         self.driver.store.bind(clusterID: UniqueID(high: 5, low: 6), nodeID: NodeID(1))
     }
 
-    /// Moves committed entries to segments until log files have been used twice.
+    /// Moves committed entries to segments until WAL files have been reused.
     mutating func fillSegments() throws {
         appendConfiguration()
         while driver.store.wal.generation < 5 {
@@ -28,7 +28,7 @@ struct Telling {
         try driver.settle()
     }
 
-    /// A batch of all groups, with another tail now and then, a hard state, and seals between them.
+    /// Writes a batch of all groups and a hard state, and sometimes replaces a tail or adds a seal.
     mutating func write(_ round: Int) throws {
         let keeping = round % 2 == 1 ? count(GroupID(9)) - 1 : nil
         driver.append(GroupID(9), count: size.chunks + 1, keeping: keeping)

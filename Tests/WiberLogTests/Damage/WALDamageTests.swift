@@ -4,7 +4,7 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Page cache", "Torn writes".
-@Suite("Every bit of the write-ahead log")
+@Suite("Bit flips and truncations in the write-ahead log")
 struct WALDamageTests {
     private static let size = Sweep.isFull ? Story.Size.full : .short
 
@@ -14,16 +14,16 @@ struct WALDamageTests {
         return size
     }
 
-    /// What a byte of a log file is.
+    /// The region of a WAL file that a byte belongs to.
     private enum Place: Hashable {
         case header
-        /// Of a batch that was durable, and is needed.
+        /// A batch that was durable, and that replay needs.
         case batch
-        /// Of the last batch, which nothing says was durable.
+        /// The last batch, which is not recorded as durable.
         case last
-        /// Behind the last batch: zeros, or what an earlier use of the file has left.
+        /// The zeros or old contents after the last batch.
         case rest
-        /// Of a file that was made for later and is made again by a start.
+        /// A file that was created ahead of time, and that startup creates again.
         case spare
 
         init(_ path: String, _ byte: Int, _ story: Story) {
@@ -52,7 +52,7 @@ struct WALDamageTests {
         }
     }
 
-    @Test func `a story has all that a damage can hit`() throws {
+    @Test func `the fixture contains every structure that can be damaged`() throws {
         for end in Story.End.allCases {
             let story = try Story(end, Self.size)
             #expect(story.whole.recovery.repairs == [] && story.whole.recovery.tornTail == nil)
@@ -67,7 +67,7 @@ struct WALDamageTests {
     }
 
     @Test(arguments: [false, true])
-    func `a flipped bit is refused, or its groups wait for others; of the last batch it is cut`(
+    func `a flipped bit is refused or awaits repair, but discards an unsealed last batch`(
         hasReplicas: Bool
     ) throws {
         let story = try Story(.open, Self.size(hasReplicas: hasReplicas))
@@ -89,7 +89,7 @@ struct WALDamageTests {
         sweep.show("WAL, flips" + (hasReplicas ? ", with replicas" : ""))
     }
 
-    @Test func `a flipped bit in a seal loses nothing, and before it is refused`() throws {
+    @Test func `a flipped bit loses nothing in a seal, and is refused before the seal`() throws {
         let story = try Story(.sealed, Self.size)
         var sweep = Sweep(story)
         let seal = try #require(story.batches.last)
@@ -103,7 +103,7 @@ struct WALDamageTests {
     }
 
     @Test(arguments: Story.End.allCases, [false, true])
-    func `a sector in another one's place is no batch, and none is lost by it`(
+    func `a misdirected sector is never taken for a batch, and loses none silently`(
         end: Story.End,
         hasReplicas: Bool
     ) throws {
@@ -124,7 +124,7 @@ struct WALDamageTests {
     }
 
     @Test(arguments: [false, true])
-    func `a log file that ends early is refused at every length, or its groups wait`(
+    func `a truncated WAL file is refused at every length, or its groups await repair`(
         hasReplicas: Bool
     ) throws {
         let story = try Story(.open, Self.size(hasReplicas: hasReplicas))

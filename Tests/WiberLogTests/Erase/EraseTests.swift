@@ -4,11 +4,11 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("What is erased leaves the files of the log (decision 15)")
+@Suite("Erasure of messages from the log's files (decision 15)")
 struct EraseTests {
     private static let group = GroupID(7)
 
-    /// A log with a message of 64 equal bytes, then one that shall stay.
+    /// A log for two recognizable messages, one to erase and one to keep.
     private struct Story {
         var driver: LogDriver
         var last: ChunkHeader?
@@ -50,7 +50,7 @@ struct EraseTests {
             driver.store.commit(EraseTests.group, through: chunk.header.index)
         }
 
-        /// Does what a shard does, but for the clock.
+        /// Erases a message with the steps that a shard takes, without its timers.
         mutating func erase(_ sequence: UInt64, entry: LogIndex) throws {
             let group = EraseTests.group
             try flush(entry)
@@ -102,7 +102,7 @@ struct EraseTests {
         WiberBase.Removal(first: Sequence(sequence), count: 1, isErasing: true)
     }
 
-    @Test func `an entry that erases ends the segment before it, and only if the message is there`()
+    @Test func `an erasure closes the active segment only if the message is in it`()
         throws
     {
         var story = try Story()
@@ -118,7 +118,7 @@ struct EraseTests {
         #expect(next.closed.count == 1, "the message is in a closed segment already")
     }
 
-    @Test func `an erased body is in no file any more, and its neighbour is`() throws {
+    @Test func `an erased body is in no file, and its neighbor is kept`() throws {
         var story = try Story()
         try story.add([Story.secret, Story.other])
         #expect(!story.holders(of: Story.secret).isEmpty)
@@ -139,7 +139,7 @@ struct EraseTests {
         #expect(store.lastIndex(Self.group) == LogIndex(2))
     }
 
-    @Test func `the old file is full of zeros before it goes`() throws {
+    @Test func `the old file is overwritten with zeros before it is deleted`() throws {
         var story = try Story()
         try story.add([Story.secret, Story.other])
         try story.add([], removing: [Self.removal(1)])
@@ -169,7 +169,7 @@ struct EraseTests {
         #expect(!story.driver.disk.paths.contains(path) && !story.driver.store.hasOverwrites)
     }
 
-    @Test func `nothing is overwritten without leave`() throws {
+    @Test func `nothing is overwritten without an allowance`() throws {
         var story = try Story()
         try story.add([Story.secret])
         try story.add([], removing: [Self.removal(1)])
@@ -179,7 +179,7 @@ struct EraseTests {
         #expect(story.driver.store.counters.overwrittenBytes == 0)
     }
 
-    @Test func `an uncommitted end of another group does not keep the log from being overwritten`()
+    @Test func `another group's uncommitted tail does not prevent overwriting the WAL`()
         throws
     {
         var story = try Story()
@@ -197,7 +197,7 @@ struct EraseTests {
         #expect(store.lastIndex(GroupID(9)) == LogIndex(5))
     }
 
-    @Test func `many passes over the log need no more files than a few`() throws {
+    @Test func `overwriting the WAL many times needs only a few files`() throws {
         var story = try Story()
         for round in 0..<30 {
             try story.add([Story.other])

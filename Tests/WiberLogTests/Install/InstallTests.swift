@@ -4,11 +4,11 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A snapshot takes the place of a log, all at once")
+@Suite("Atomic installation of a snapshot")
 struct InstallTests {
     private static let group = GroupID(7)
 
-    /// The log of another replica, of which only the end is left there.
+    /// The log of another replica, from which snapshots are taken.
     private static func others(_ count: Int, term: Term) -> [Chunk] {
         var log: [Chunk] = []
         for _ in 0..<count {
@@ -47,7 +47,7 @@ struct InstallTests {
         disk.paths.filter { $0.hasPrefix("topics/7-") }
     }
 
-    @Test func `the log begins with the snapshot, takes what follows, and is so after a start`()
+    @Test func `the log starts at the snapshot, accepts later entries and survives a restart`()
         throws
     {
         var driver = try driver()
@@ -82,7 +82,7 @@ struct InstallTests {
         #expect(report.isSound)
     }
 
-    @Test func `a second one takes the place of the first, and a third that of the second`() throws
+    @Test func `successive snapshots alternate between two directories`() throws
     {
         var driver = try driver()
         let log = Self.others(90, term: Term(5))
@@ -96,7 +96,7 @@ struct InstallTests {
         }
     }
 
-    @Test func `what the log has is not replaced`() throws {
+    @Test func `a snapshot is refused if the log covers it or another is being installed`() throws {
         var driver = try driver()
         let log = Self.others(60, term: Term(5))
         let isBegun = driver.store.install(try Self.snapshot(log, first: 15))
@@ -107,7 +107,7 @@ struct InstallTests {
     }
 
     @Test(arguments: 0..<6 as Range<UInt64>)
-    func `wherever the process or the power ends, the log is the old one or the new one`(
+    func `a crash or power cut at any operation leaves either the old log or the new one`(
         seed: UInt64
     ) throws {
         let log = Self.others(60, term: Term(5))
@@ -141,7 +141,7 @@ struct InstallTests {
         #expect(results == [28, 30])
     }
 
-    @Test func `entries of the old log behind the snapshot never come back`() throws {
+    @Test func `entries of the old log after the snapshot never come back`() throws {
         var driver = try driver(tail: 30)
         let log = Self.others(40, term: Term(5))
         let isBegun = driver.store.install(try Self.snapshot(log, first: 40))
@@ -162,7 +162,7 @@ struct InstallTests {
         }
     }
 
-    @Test func `the hard state is never behind the snapshot's term, and keeps its vote otherwise`()
+    @Test func `a snapshot raises a lower term, and otherwise keeps the vote`()
         throws
     {
         for term in [1, 9] as [UInt64] {
@@ -180,7 +180,7 @@ struct InstallTests {
         }
     }
 
-    @Test func `parts that are not of one log are no snapshot`() throws {
+    @Test func `inconsistent parts do not form a snapshot`() throws {
         let log = Self.others(9, term: Term(5))
         let first = log[8]
         #expect(LogSnapshot(first: log[0], previousTerm: Term(5), configuration: nil) == nil)

@@ -32,21 +32,21 @@ struct CrashTests {
             let after =
                 isPowerCut
                 ? disk.afterPowerCut(seed: UInt64(operation)) : disk.afterProcessCrash()
-            // A slot that was cut short looks like rot, and has a copy; nothing else may look so.
+            // A torn slot looks like corruption, but has a second copy. No other damage is allowed.
             let damages = try LogCheck.run(after).damages
             #expect(damages.filter { !$0.what.hasPrefix("one of ") } == [])
             _ = try driver.reopen(after, "operation \(operation)")
         }
     }
 
-    @Test func `a failed sync ends the process and loses nothing that was reported`() throws {
+    @Test func `a failed sync loses nothing that was reported durable`() throws {
         for operation in stride(from: 1, through: Self.operations, by: 2) {
             let disk = MemoryDisk()
             disk.fail(at: operation, .failedSync, seed: UInt64(operation))
             guard let driver = Self.run(disk, seed: 11, steps: 300) else { continue }
             let restarted = disk.afterProcessCrash()
             let next = try driver.reopen(restarted, "operation \(operation)")
-            // What the start took over from the page cache is durable now, power cut or not.
+            // Startup has synced the entries that it found in the page cache.
             let cut = restarted.afterPowerCut(seed: UInt64(operation))
             _ = try next.reopen(cut, "power cut after operation \(operation)")
         }
@@ -61,7 +61,7 @@ struct CrashTests {
             let what = "seed \(seed), round \(round)"
             let isCut = Bool.random(using: &random)
             disk = isCut ? disk.afterPowerCut(seed: random.next()) : disk.afterProcessCrash()
-            // The start itself may be hit.
+            // The start itself may crash too.
             let copy = disk.afterProcessCrash()
             let early = Int.random(in: 1...40, using: &random)
             copy.fail(at: early, .crash, seed: random.next())

@@ -4,14 +4,14 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A start for which a compressed segment is too long (decision 16)")
+@Suite("Startup truncates a compressed segment (decision 16)")
 struct ExpansionTests {
     private static let group = GroupID(7)
 
-    /// A log of which the write-ahead log still has entries that are in compressed segments, too.
+    /// A log with entries that are both in the write-ahead log and in compressed segments.
     private func compressed(seed: UInt64) throws -> LogDriver {
         var options = LogDriver.options
-        options.firstWALFileSize = 24 << 10  // It ends in the middle of these entries.
+        options.firstWALFileSize = 24 << 10  // The file ends in the middle of these entries.
         var driver = try LogDriver(MemoryDisk(), seed: seed, options: options)
         driver.append(Self.group, count: 40 + Int(seed % 20))
         driver.persist(Self.group)
@@ -42,7 +42,7 @@ struct ExpansionTests {
         SegmentName(path: path)?.isCompressed ?? false
     }
 
-    /// Files that are written anew as plain ones at a start.
+    /// The segments that a start has rewritten as uncompressed files.
     private func expansions(_ before: MemoryDisk, _ after: MemoryDisk) -> [String] {
         let old = Set(before.paths)
         return after.paths.filter { path in
@@ -53,7 +53,7 @@ struct ExpansionTests {
         }
     }
 
-    @Test func `without space for the plain file, only its group waits`() throws {
+    @Test func `without space for the uncompressed file, only its group waits`() throws {
         var count = 0
         for seed in 1...12 as ClosedRange<UInt64> {
             let driver = try compressed(seed: seed)
@@ -71,7 +71,7 @@ struct ExpansionTests {
         #expect(count > 0)
     }
 
-    @Test func `its front is written anew as a plain file, and nothing is lost`() throws {
+    @Test func `the segment is rewritten uncompressed, and nothing is lost`() throws {
         var count = 0
         for seed in 1...24 as ClosedRange<UInt64> {
             let driver = try compressed(seed: seed)
@@ -79,7 +79,7 @@ struct ExpansionTests {
             let after = driver.disk.afterProcessCrash()
             var next = try driver.reopen(after, "seed \(seed)")
             count += expansions(driver.disk, after).count
-            // It goes on behind it, and starts once more.
+            // The log accepts more entries, and survives another restart.
             next.append(Self.group, count: 30)
             try next.settle()
             _ = try next.reopen(next.disk.afterPowerCut(seed: seed), "seed \(seed), again")
@@ -87,7 +87,7 @@ struct ExpansionTests {
         #expect(count > 3)
     }
 
-    @Test func `a start that ends at any operation, by a kill or a power cut, loses nothing`()
+    @Test func `a crash or power cut at any operation of the start loses nothing`()
         throws
     {
         var seed: UInt64 = 1

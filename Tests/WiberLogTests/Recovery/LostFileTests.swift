@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("Segment files that come back, grow or go")
+@Suite("Segment files that are missing, too long or obsolete")
 struct LostFileTests {
     private static let group = GroupID(7)
 
@@ -44,7 +44,7 @@ struct LostFileTests {
         #expect(count > 5)
     }
 
-    @Test func `a closed segment with more behind its end is cut by the next start`() throws {
+    @Test func `the next start truncates extra bytes after a closed segment`() throws {
         let driver = try driver()
         let disk = driver.disk.afterProcessCrash()
         let path = segments(disk)[1]
@@ -55,7 +55,7 @@ struct LostFileTests {
         #expect(disk.bytes(path) == bytes)
     }
 
-    @Test func `a rename that was done can be run again`() throws {
+    @Test func `a completed rename can be run again`() throws {
         let disk = MemoryDisk()
         try disk.create("a")
         for _ in 0..<2 { try DiskStep.rename(path: "a", to: "b").run(on: disk) }
@@ -78,7 +78,7 @@ struct LostFileTests {
         try heal(&store, disk, driver)
     }
 
-    @Test func `a file that is put back keeps its name, wherever the process before has died`()
+    @Test func `a restored file is durable wherever the previous process crashed`()
         throws
     {
         let driver = try driver()
@@ -104,12 +104,12 @@ struct LostFileTests {
         }
     }
 
-    @Test func `segments that a start keeps for want of the write-ahead log outlast a power cut`()
+    @Test func `segments that a start keeps because the WAL is lost survive a power cut`()
         throws
     {
         let driver = try driver()
         let disk = driver.disk.afterProcessCrash()
-        // As a start leaves it that has cut a segment, written it again, and died.
+        // Simulate a start that truncated a segment, wrote it again and crashed.
         let path = segments(disk)[1]
         let bytes = disk.bytes(path)
         try disk.truncate(path, to: 0)
@@ -129,7 +129,7 @@ struct LostFileTests {
     }
 
     @Test(arguments: [false, true])
-    func `a file that has left the log does not stand in for a lost first one`(
+    func `a trimmed file does not substitute for a lost first segment`(
         isZeroed: Bool
     )
         throws
@@ -161,7 +161,7 @@ struct LostFileTests {
         return nil
     }
 
-    /// Puts back what is missing, one thing at a time, until the group can be used.
+    /// Applies one repair at a time until the group is back in service.
     private func heal(_ store: inout LogStore, _ disk: MemoryDisk, _ driver: LogDriver) throws {
         let log = try #require(driver.models[Self.group]?.log)
         var token: UInt64 = 1

@@ -5,9 +5,9 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Replica identity".
-@Suite("Groups that are opened together")
+@Suite("Groups that are registered together")
 struct RegistrationTests {
-    @Test func `a power cut while several groups are opened is no damage`() throws {
+    @Test func `a power cut while several groups are registered causes no damage`() throws {
         for operation in 1...5 {
             for seed in UInt64(0)..<20 {
                 let disk = MemoryDisk()

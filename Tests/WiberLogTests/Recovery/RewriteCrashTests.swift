@@ -5,11 +5,11 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Page cache".
-@Suite("A kill while a segment is written anew, then a power cut")
+@Suite("A crash during compaction, followed by a power cut")
 struct RewriteCrashTests {
     private static let group = GroupID(7)
 
-    /// A log with a closed segment that is about to be written anew.
+    /// A log in which the compaction of a closed segment has just begun.
     private func begun() throws -> LogDriver {
         var driver = try LogDriver(MemoryDisk(), seed: 3)
         driver.append(Self.group, count: 50)
@@ -32,7 +32,7 @@ struct RewriteCrashTests {
         }
     }
 
-    @Test func `one of the two files is whole, whatever a start took from the page cache`() throws {
+    @Test func `one of the two files is intact, whatever a start found in the page cache`() throws {
         var whole = try begun()
         let before = whole.disk.operations
         try finish(&whole)

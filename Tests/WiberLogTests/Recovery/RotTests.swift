@@ -5,7 +5,7 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Torn writes".
-@Suite("Rot is never taken for what was written")
+@Suite("Corrupt data is never taken for valid data")
 struct RotTests {
     /// A directory with closed and active segments and a sealed write-ahead log.
     static func make() throws -> LogDriver {
@@ -28,9 +28,9 @@ struct RotTests {
         return driver
     }
 
-    /// What a start made of a changed file.
+    /// The result of opening a directory with a changed file.
     enum Outcome {
-        /// By the whole node, or by the group until other replicas have repaired it.
+        /// The node refuses to start, or the group waits for repair from other replicas.
         case refused
         case intact
         case different
@@ -67,8 +67,9 @@ struct RotTests {
         return .intact
     }
 
-    /// One bit of every 23rd byte that says something, and of some that do not; the tests of the
-    /// formats flip every bit.
+    /// Selects one bit of every 23rd nonzero byte, and of a few zero bytes.
+    ///
+    /// The format tests flip every bit.
     static func places(_ bytes: [UInt8]) -> [Int] {
         let used = bytes.indices.filter { bytes[$0] != 0 || $0 % 1_021 == 0 }
         return used.enumerated().filter { $0.offset % 23 == 0 }.map { place, byte in
@@ -99,7 +100,7 @@ struct RotTests {
         #expect(refusals > 100)
     }
 
-    /// The bytes that put a damage right, and where; entries come from `log`.
+    /// The write that a repair action results in, with entries taken from `log`.
     private func bytes(_ cure: Cure, _ log: [Chunk]) -> (offset: Int, bytes: [UInt8]) {
         switch cure {
         case .bytes(_, let offset, let bytes): return (offset, bytes)
@@ -111,7 +112,7 @@ struct RotTests {
         }
     }
 
-    @Test func `a segment file that goes while it is in use is read again from what is known`()
+    @Test func `a segment file that is lost while in use is restored by its repair actions`()
         throws
     {
         let driver = try Self.make()
@@ -143,7 +144,7 @@ struct RotTests {
         }
     }
 
-    @Test func `a file cut anywhere is refused or nothing is lost`() throws {
+    @Test func `a file truncated anywhere is refused or loses nothing`() throws {
         let driver = try Self.make()
         for path in driver.disk.paths {
             let bytes = driver.disk.bytes(path)
@@ -155,7 +156,7 @@ struct RotTests {
         }
     }
 
-    @Test func `a file that is missing is refused, unless the log still has all of it`() throws {
+    @Test func `a missing file is refused, unless the WAL still has its entries`() throws {
         let driver = try Self.make()
         var refused: [String] = []
         for path in driver.disk.paths {
@@ -170,7 +171,7 @@ struct RotTests {
         #expect(refused.count >= driver.disk.paths.count - 1)
     }
 
-    @Test func `both copies of a hard state bad is refused, one is repaired`() throws {
+    @Test func `one bad copy of a hard state is repaired, and two are refused`() throws {
         let driver = try Self.make()
         let disk = driver.disk.afterProcessCrash()
         var bytes = disk.bytes("hard")
@@ -185,7 +186,7 @@ struct RotTests {
         #expect(try LogCheck.run(disk).damages == [])
     }
 
-    @Test func `a damaged last batch is cut only if it is neither sealed nor marked`() throws {
+    @Test func `a damaged last batch is discarded only if it is neither sealed nor marked`() throws {
         var driver = try Self.make()
         let oldMark = driver.disk.bytes(DurableMark.path)
         driver.append(.meta, count: 1)

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A replica leaves a node, all at once")
+@Suite("Atomic removal of a replica")
 struct RemoveTests {
     private static let group = GroupID(7)
 
@@ -34,7 +34,7 @@ struct RemoveTests {
         try driver.settle()
     }
 
-    @Test func `nothing is left but the vote, and a start misses nothing`() throws {
+    @Test func `only the term and vote are left, and a start reports no damage`() throws {
         var driver = try driver()
         let hard = driver.models[Self.group]?.hard
         try remove(&driver)
@@ -82,13 +82,13 @@ struct RemoveTests {
             #expect(found.last.index == LogIndex(5))
             #expect(next.store.placement(of: Self.group) == LogIndex(60))
         }
-        // What an old decision says does not touch it.
+        // An outdated removal has no effect.
         let isIgnored = driver.store.remove(Self.group, since: LogIndex(50))
         #expect(isIgnored && driver.store.isRegistered(Self.group))
     }
 
     @Test(arguments: 0..<6 as Range<UInt64>)
-    func `wherever the process or the power ends, the group is there as it was, or is gone`(
+    func `a power cut at any operation leaves the group either unchanged or removed`(
         seed: UInt64
     ) throws {
         var results: Set<String> = []
@@ -122,9 +122,9 @@ struct RemoveTests {
         #expect(results.isSuperset(of: ["30", "gone"]), "\(results)")
     }
 
-    @Test func `the word of it needs no room in the log`() throws {
+    @Test func `recording a removal needs no space in the WAL`() throws {
         var driver = try driver()
-        // The next log file is being made, and the one in use is full.
+        // The active WAL file is full, and the next one is still being created.
         driver.store.isPreparing = true
         for _ in 0..<2_000 {
             driver.append(GroupID(9), count: 4)

@@ -4,11 +4,11 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A read takes from the disk what it needs")
+@Suite("Reads load only the bytes that they need")
 struct ReadPlanTests {
     private static let group = GroupID(7)
     private var driver: LogDriver
-    /// Chunks of 200 KB that are in segments, five in each.
+    /// Chunks of 200 KB, five in each segment.
     private var log: [Chunk] = []
 
     init() throws {
@@ -39,7 +39,7 @@ struct ReadPlanTests {
         return plan
     }
 
-    @Test func `a time between two chunks costs the bodies of the later one only`() throws {
+    @Test func `a lookup by time between two chunks reads only the later chunk's bodies`() throws {
         let before = driver.disk.bytesRead
         let place = driver.store.index(Self.group, at: log[1].lastTime.next, byteBudget: 1)
         #expect(try driver.resolve(place)?.bytes == log[2].bytes)
@@ -58,7 +58,7 @@ struct ReadPlanTests {
         #expect(try driver.resolve(place)?.id == log[4].id)
     }
 
-    @Test func `bodies that nobody needs are not read, and come as erased ones do`() throws {
+    @Test func `unneeded bodies are not read, and appear as erased`() throws {
         let before = driver.disk.bytesRead
         let chunks = try plan(bodiesFrom: 5).run(on: driver.disk)
         let expected = log[..<4].compactMap { $0.erasing { _ in true } } + [log[4]]
@@ -67,7 +67,7 @@ struct ReadPlanTests {
         #expect(driver.disk.bytesRead - before < 240_000)
     }
 
-    @Test func `without the bodies any damage of header or table is found all the same`() throws {
+    @Test func `a read without bodies still detects damage to the header or table`() throws {
         let plan = try plan(bodiesFrom: .max)
         let intact = driver.disk.bytes(plan.path)
         let start = try #require(plan.header).length

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("The segments' formats")
+@Suite("Segment formats")
 struct SegmentFormatTests {
     static let header = SegmentHeader(
         group: GroupID(7),
@@ -73,7 +73,7 @@ struct SegmentFormatTests {
         }
     }
 
-    @Test func `a name says the first index, in one way`() {
+    @Test func `a file name has one canonical form, and contains the first index`() {
         #expect(SegmentName(Self.header.name)?.baseIndex == LogIndex(11))
         for name in ["", "a", "1-1.seg", Self.header.name + "x", "x" + Self.header.name, "-.seg"] {
             #expect(SegmentName(name) == nil)

@@ -4,7 +4,7 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "Hard state".
-@Suite("Records in two slots")
+@Suite("Records with two copies")
 struct SlotTests {
     static let hard: HardSlot = {
         var slot = HardSlot(group: GroupID(7))
@@ -66,7 +66,7 @@ struct SlotTests {
         }
     }
 
-    @Test func `of two copies the good and newer one counts`() {
+    @Test func `the newer of two intact copies is used`() {
         var newer = Self.hard
         newer.generation += 1
         newer.term = Term(6)
@@ -89,7 +89,7 @@ struct SlotTests {
         #expect(pair(old, twin.encode()) == .damaged)
     }
 
-    @Test func `a copy that was written to a wrong place is a bad one`() {
+    @Test func `a misdirected copy counts as damaged`() {
         var other = Self.hard
         other.group = GroupID(99)
         let file = file(other.encode(), Self.hard.encode())

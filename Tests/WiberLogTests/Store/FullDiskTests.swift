@@ -4,14 +4,14 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A disk without room gets room back from what is removed")
+@Suite("Deletions free space on a full disk")
 struct FullDiskTests {
-    /// A log whose next flush finds no room for a new segment, driven as a host does.
+    /// Drives a log as a host does, on a disk that has no space for a new segment.
     private struct Host {
         var driver: LogDriver
         var waiting: FlushJob?
 
-        /// Several closed segments of a group, and more entries that are committed.
+        /// Writes several closed segments, fills the disk, and commits entries until a flush fails.
         init(_ options: LogOptions = LogDriver.options) throws {
             driver = try LogDriver(MemoryDisk(), seed: 41, options: options)
             try RecyclingTests.work(&driver, rounds: 60)
@@ -25,7 +25,7 @@ struct FullDiskTests {
             #expect(waiting != nil)
         }
 
-        /// Runs all jobs; a flush that meets the full disk waits for the next time.
+        /// Runs all jobs, and keeps a flush that finds the disk full for a later retry.
         mutating func run() throws {
             for _ in 0..<8 {
                 try driver.runJob()
@@ -46,7 +46,7 @@ struct FullDiskTests {
         var segments: [String] { driver.disk.paths.filter { $0.hasPrefix("topics/7-") } }
     }
 
-    @Test func `a topic that is deleted while its own flush waits for room is gone at once`() throws
+    @Test func `a topic can be deleted while its own flush waits for space`() throws
     {
         var host = try Host()
         let isBegun = host.driver.store.remove(group, since: LogIndex(50))
@@ -64,7 +64,7 @@ struct FullDiskTests {
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))
     }
 
-    @Test func `what is trimmed goes while a flush waits for room, and nothing else`() throws {
+    @Test func `only trimmed segments are deleted while a flush waits for space`() throws {
         var host = try Host()
         let before = host.segments
         let durable = try #require(host.driver.models[group]?.durable)
@@ -79,7 +79,7 @@ struct FullDiskTests {
         #expect(next.store.lastIndex(group) == durable)
     }
 
-    @Test func `a segment whose rewrite is given up meanwhile is not written to`() throws {
+    @Test func `a retried flush skips a compaction that was cancelled meanwhile`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 43)
         try RecyclingTests.work(&driver, rounds: 60)
         let segment = try #require(driver.store.closedSegment(group, after: .zero))
@@ -102,7 +102,7 @@ struct FullDiskTests {
         _ = try driver.reopen(driver.disk.afterPowerCut(seed: 2))
     }
 
-    @Test func `no file for the log is made where there is no room, until there is`() throws {
+    @Test func `no WAL file is created until the disk has space again`() throws {
         var host = try Host()
         for _ in 0..<200 where !host.driver.store.isOutOfRoom {
             host.driver.append(GroupID(9), count: 8)
@@ -121,7 +121,7 @@ struct FullDiskTests {
     }
 
     @Test(arguments: [1, 16])
-    func `a log whose entries wait for room is still sealed`(entriesInBatch: Int) throws {
+    func `a log whose entries wait for space is still sealed`(entriesInBatch: Int) throws {
         var host = try Host()
         for _ in 0..<200 where !host.driver.store.hasUnwritten {
             host.driver.append(GroupID(9), count: entriesInBatch)
@@ -156,7 +156,7 @@ struct FullDiskTests {
     }
 
     @Test(arguments: 1...12 as ClosedRange<UInt64>)
-    func `starts without space keep every promise, whatever ends the process`(seed: UInt64) throws {
+    func `restarts on a full disk lose nothing after any kind of crash`(seed: UInt64) throws {
         var driver = try LogDriver(MemoryDisk(), seed: seed)
         var inPlaceCount = 0
         for round in 0..<8 as Range<UInt64> {
@@ -177,17 +177,17 @@ struct FullDiskTests {
         #expect(inPlaceCount > 0)
     }
 
-    @Test func `a start removes what nothing needs before it asks for room`() throws {
+    @Test func `a start deletes obsolete files before it needs space`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 42)
         try RecyclingTests.work(&driver, rounds: 60)
         driver.store.trim(group, below: Sequence(.max / 4), index: LogIndex(60))
         driver.models[group]?.trimmed = LogIndex(60)
-        try driver.runJob()  // It says so durably; the flush that removes the files never comes.
+        try driver.runJob()  // The trim is durable, but its files are never deleted.
         let disk = driver.disk.afterProcessCrash()
         let before = disk.paths
         disk.setFull(true)
         var options = driver.store.options
-        options.walFileSize *= 8  // No file that is there is large enough for the next start.
+        options.walFileSize *= 8  // No existing file is large enough for the next start.
         let (_, recovery) = try LogStore.open(disk, options: options, identity: LogDriver.identity)
         #expect(recovery.isContinuedInPlace)
         #expect(disk.paths.count < before.count)

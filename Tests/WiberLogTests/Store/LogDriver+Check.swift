@@ -5,7 +5,7 @@ import WiberBase
 @testable import WiberLog
 
 extension LogDriver {
-    /// Opens the disk again and checks that every promise was kept.
+    /// Opens the disk again, and checks that everything reported as durable is there.
     func reopen(_ disk: MemoryDisk, _ what: String = "") throws -> LogDriver {
         var next = try LogDriver(disk, seed: 5, options: store.options)
         for (id, _) in Self.groups {
@@ -51,7 +51,7 @@ extension LogDriver {
             }
         }
         after.durable = last
-        // Raft never takes back what was committed, although this replica may not know it yet.
+        // Committed entries stay committed, although this replica may not know it yet.
         after.commit = min(model.commit, last)
         after.hard = hard
         after.hardAsked = []

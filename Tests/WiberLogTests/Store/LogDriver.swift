@@ -4,23 +4,23 @@ import WiberBase
 
 @testable import WiberLog
 
-/// A small log, driven as a shard does, with a model of what was promised.
+/// Drives a small log as a shard does, and keeps a model of its expected contents.
 struct LogDriver {
     static let groups: [(id: GroupID, name: String)] = [
         (.meta, ""), (GroupID(7), "orders"), (GroupID(9), "notes-2"),
     ]
 
-    /// What was said to be durable about one group, and what was asked for since.
+    /// One group's state that was reported as durable, and the writes requested since.
     struct Model {
         /// Chunks as appended, from index 1.
         var log: [Chunk] = []
-        /// Everything ever appended, by entry.
+        /// The bytes of every entry that was ever appended.
         var ever: [EntryID: [UInt8]] = [:]
-        /// Up to here the log was reported durable; a truncation lowers it.
+        /// The last entry that was reported as durable, which a truncation lowers.
         var durable = LogIndex.zero
         var commit = LogIndex.zero
         var hard = Hard()
-        /// States asked for after the reported one.
+        /// Hard states that were requested after the last durable one.
         var hardAsked: [Hard] = []
         var term = Term(1)
         var trimmed = LogIndex(1)
@@ -38,7 +38,7 @@ struct LogDriver {
         bootID: UniqueID(high: 3, low: 4)
     )
 
-    /// Files so small that every rule is met within a hundred steps.
+    /// Sizes so small that a hundred steps exercise every rule.
     static var options: LogOptions {
         var options = LogOptions()
         options.walFileSize = 48 << 10
@@ -57,7 +57,7 @@ struct LogDriver {
     var recovery: Recovery
     var models: [GroupID: Model] = [:]
     var random: RandomSource
-    /// The longest payload of a message.
+    /// The maximum payload of a message, in bytes.
     var payloadMax = 300
 
     init(_ disk: MemoryDisk, seed: UInt64, options: LogOptions = LogDriver.options) throws {
@@ -70,7 +70,7 @@ struct LogDriver {
         }
     }
 
-    /// Makes the chunk that follows a log.
+    /// Builds the chunk that follows `last`.
     static func chunk(
         _ group: GroupID,
         after last: ChunkHeader?,
@@ -98,7 +98,7 @@ struct LogDriver {
         return builder.seal(header)
     }
 
-    /// Appends `count` chunks, after `keeping` entries of the log if that is given.
+    /// Appends `count` chunks, after truncating the log to `keeping` entries if that is given.
     mutating func append(_ group: GroupID, count: Int, keeping: Int? = nil) {
         guard var model = models[group] else { return }
         if let keeping, keeping < model.log.count, UInt64(keeping) >= model.commit.rawValue {
@@ -142,7 +142,7 @@ struct LogDriver {
         store.commit(group, through: index)
     }
 
-    /// Runs a log job; what it completes enters the model.
+    /// Runs a log job, and applies its completions to the model.
     mutating func runJob() throws {
         guard let job = store.nextJob() else { return }
         try job.run(on: disk)
@@ -170,7 +170,7 @@ struct LogDriver {
         store.complete(job)
     }
 
-    /// Lets everything that waits happen.
+    /// Runs all pending jobs.
     mutating func settle() throws {
         for _ in 0..<64 {
             try runJob()
@@ -178,7 +178,7 @@ struct LogDriver {
         }
     }
 
-    /// One random thing that a shard does.
+    /// Performs one random operation.
     mutating func step() throws {
         let group = Self.groups[Int.random(in: 0..<3, using: &random)].id
         guard let model = models[group] else { return }

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A log from open to open")
+@Suite("The log store across restarts")
 struct LogStoreTests {
     @Test func `a new directory is empty and has an identity`() throws {
         let driver = try LogDriver(MemoryDisk(), seed: 1)
@@ -13,7 +13,7 @@ struct LogStoreTests {
         #expect(driver.store.superblock.storeID == LogDriver.identity.newStoreID)
     }
 
-    @Test func `what a job completed is there after a start`() throws {
+    @Test func `completed writes survive a restart`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 1)
         driver.append(.meta, count: 3)
         driver.append(GroupID(7), count: 5)
@@ -73,7 +73,7 @@ struct LogStoreTests {
                 #expect(found?.id == header.id)
             }
             let found = try driver.resolve(driver.store.index(group, at: chunk.lastTime))
-            // Where a chunk begins the one before it may be named: the message is after that.
+            // A lookup of a chunk's first timestamp may return the previous chunk.
             #expect(
                 found?.id == header.id || header.count == 1 && found?.id.index.next == header.index
             )
@@ -87,7 +87,7 @@ struct LogStoreTests {
         }
     }
 
-    @Test func `a suffix that is appended again replaces what was there`() throws {
+    @Test func `appending at an existing index replaces the suffix`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 4)
         let group = GroupID(9)
         driver.append(group, count: 6)
@@ -119,7 +119,7 @@ struct LogStoreTests {
         }
     }
 
-    @Test func `a cluster is bound for ever`() throws {
+    @Test func `the cluster binding survives a restart`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 4)
         driver.store.bind(clusterID: UniqueID(high: 5, low: 6), nodeID: NodeID(1))
         try driver.settle()
@@ -127,7 +127,7 @@ struct LogStoreTests {
         #expect(next.store.superblock.clusterID == UniqueID(high: 5, low: 6))
     }
 
-    @Test func `old segments go, and the log starts after them for ever`() throws {
+    @Test func `trimming deletes old segments, and the new start survives a restart`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 8)
         let group = GroupID(7)
         for _ in 0..<100 {
@@ -148,7 +148,7 @@ struct LogStoreTests {
 }
 
 extension LogDriver {
-    /// The chunk that a place names.
+    /// The chunk at a location.
     func resolve(_ place: SequencePlace) throws -> Chunk? {
         switch place {
         case .memory(let index): store.chunk(GroupID(7), at: index)

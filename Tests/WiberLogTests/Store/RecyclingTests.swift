@@ -5,7 +5,7 @@ import WiberBase
 @testable import WiberLog
 
 /// See docs/invariants.md, "WAL replay", "File syncing".
-@Suite("Files are used again")
+@Suite("Reuse of WAL files and memory")
 struct RecyclingTests {
     /// Appends, commits and flushes `rounds` times.
     static func work(_ driver: inout LogDriver, rounds: Int, group: GroupID = GroupID(7)) throws {
@@ -17,7 +17,7 @@ struct RecyclingTests {
         }
     }
 
-    @Test func `a few log files serve for ever, without new names`() throws {
+    @Test func `a few WAL files are reused without creating new ones`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 31)
         try Self.work(&driver, rounds: 60)
         let files = driver.disk.paths.filter { $0.hasPrefix("wal/") }
@@ -29,7 +29,7 @@ struct RecyclingTests {
         #expect(next.store.lastIndex(GroupID(7)) == LogIndex(520))
     }
 
-    @Test func `an uncommitted tail does not hold files for ever`() throws {
+    @Test func `an uncommitted tail does not pin WAL files forever`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 32)
         driver.append(GroupID(9), count: 5)
         try driver.settle()
@@ -41,7 +41,7 @@ struct RecyclingTests {
         #expect(next.store.lastIndex(GroupID(9)) == LogIndex(5))
     }
 
-    @Test func `a large uncommitted tail is not copied again and again`() throws {
+    @Test func `a large uncommitted tail is not copied repeatedly`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 39)
         for _ in 0..<300 {
             driver.append(GroupID(9), count: 2)
@@ -56,7 +56,7 @@ struct RecyclingTests {
         #expect(next.store.lastIndex(GroupID(9)) == LogIndex(600))
     }
 
-    @Test func `memory keeps what no segment has, and little else`() throws {
+    @Test func `memory holds only unflushed entries and a small cache`() throws {
         var driver = try LogDriver(MemoryDisk(), seed: 33)
         try Self.work(&driver, rounds: 300)
         let statistics = driver.store.statistics
@@ -66,7 +66,7 @@ struct RecyclingTests {
         #expect(!driver.store.isOverBudget)
     }
 
-    @Test func `a log that cannot move entries to segments asks for patience`() throws {
+    @Test func `a log is over budget until it can move entries to segments`() throws {
         var options = LogDriver.options
         options.memoryBudget = 20 << 10
         var driver = try LogDriver(MemoryDisk(), seed: 34, options: options)
@@ -103,7 +103,7 @@ struct RecyclingTests {
         #expect(!driver.store.mustWait(GroupID(7)))
     }
 
-    @Test func `a batch larger than a log file gets a file of its own`() throws {
+    @Test func `a batch larger than a WAL file gets a file of its own`() throws {
         var options = LogDriver.options
         options.batchTarget = 1 << 20
         var driver = try LogDriver(MemoryDisk(), seed: 35, options: options)
@@ -114,7 +114,7 @@ struct RecyclingTests {
         _ = try driver.reopen(driver.disk.afterPowerCut(seed: 4))
     }
 
-    @Test func `a job that met a full disk can be run again`() throws {
+    @Test func `a job that found the disk full can be run again`() throws {
         let operations = try count { _ in }
         for operation in 1...operations {
             let found = try count { $0.fillUp(at: operation) }
@@ -122,7 +122,7 @@ struct RecyclingTests {
         }
     }
 
-    /// Works with every failed job run again; returns how many operations that took.
+    /// Runs a workload that retries every failed job, and returns its number of disk operations.
     private func count(_ prepare: (MemoryDisk) -> Void) throws -> Int {
         let disk = MemoryDisk()
         var driver = try LogDriver(disk, seed: 36)

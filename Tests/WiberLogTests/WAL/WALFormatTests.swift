@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("The write-ahead log's formats")
+@Suite("Write-ahead log formats")
 struct WALFormatTests {
     static let salt: UInt32 = 77
     static let header = BatchHeader(
@@ -60,7 +60,7 @@ struct WALFormatTests {
         }
     }
 
-    @Test func `no flipped bit and no missing end of a batch is accepted`() throws {
+    @Test func `a batch with a flipped bit or a missing end is rejected`() throws {
         let chunks = Self.chunks
         let batch = Batch(Self.header, chunks.map(BatchRow.entry), salt: Self.salt)
         let disk = MemoryDisk()
@@ -81,7 +81,7 @@ struct WALFormatTests {
         }
     }
 
-    @Test func `a name of a file is a number, written in one way`() {
+    @Test func `a file name is a number in one canonical form`() {
         for number in [1, 12, 99_999_999, 100_000_000, UInt64.max] {
             let name = String(WALFile.path(of: number).dropFirst(4))
             #expect(WALFile.number(ofName: name) == number)

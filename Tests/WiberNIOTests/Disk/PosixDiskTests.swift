@@ -6,7 +6,7 @@ import WiberNIO
 
 @Suite("A data directory on a real file system")
 struct PosixDiskTests {
-    /// A new directory for one test; the system's temporary directory is emptied by the system.
+    /// Creates a directory for one test, and leaves its cleanup to the system.
     private func makeRoot() -> String {
         let unique = String(repeating: "X", count: 6)
         var template = Array("/tmp/wiber-disk-\(unique)".utf8CString)
@@ -17,7 +17,7 @@ struct PosixDiskTests {
         return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    @Test func `what was written is read, and a file's end ends a read`() throws {
+    @Test func `reads return the written bytes, and stop at the end of the file`() throws {
         let disk = PosixDisk(root: makeRoot())
         #expect(try disk.size("a") == nil)
         try disk.create("a")
@@ -36,7 +36,7 @@ struct PosixDiskTests {
         #expect(try disk.list("missing") == [])
     }
 
-    @Test func `a new file of zeros replaces what had its name`() throws {
+    @Test func `creating a zero-filled file replaces an existing one`() throws {
         let disk = PosixDisk(root: makeRoot())
         try disk.makeDirectory("d")
         try disk.makeDirectory("d")
@@ -56,7 +56,7 @@ struct PosixDiskTests {
         #expect(error?.description.contains("No such file") == true)
     }
 
-    @Test func `a file that is gone does not come back by a write`() throws {
+    @Test func `a write does not recreate a deleted file`() throws {
         let root = makeRoot()
         try PosixDisk(root: root).create("a")
         #expect(unlink(root + "/a") == 0)
@@ -80,13 +80,13 @@ struct PosixDiskTests {
         }
     }
 
-    @Test func `a directory that was not there can be synced as a whole`() throws {
+    @Test func `the file system of a newly created directory can be synced`() throws {
         let root = makeRoot()
         let data = try DataDirectory(path: root + "/new/n1")
         #expect(throws: Never.self) { try data.disk.syncAll() }
     }
 
-    @Test func `a directory has one user, and says which`() throws {
+    @Test func `a locked directory refuses a second user, and names the process`() throws {
         let root = makeRoot() + "/some/where"
         let first = try DataDirectory(path: root)
         #expect(DataDirectory.processID(in: root) == Int(getpid()))
@@ -96,7 +96,7 @@ struct PosixDiskTests {
         #expect(DataDirectory.processID(in: root) == nil)
     }
 
-    @Test func `a log lives on it from open to open`() throws {
+    @Test func `a log can be written and opened again`() throws {
         let disk = PosixDisk(root: makeRoot())
         let identity = LogIdentity(
             nodeID: NodeID(1),

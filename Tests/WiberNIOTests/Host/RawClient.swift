@@ -1,6 +1,6 @@
 import Glibc
 
-/// A blocking TCP connection to this machine that gives up after ten seconds of silence.
+/// A blocking TCP connection to localhost, whose calls time out after 60 seconds.
 final class RawClient {
     struct Failure: Error {
         let call: String
@@ -50,17 +50,17 @@ final class RawClient {
         }
     }
 
-    /// Lets the end of this object reset the connection.
+    /// Makes the connection end with a reset when this object is released.
     func reset() {
         var option = linger(l_onoff: 1, l_linger: 0)
         let size = socklen_t(MemoryLayout<linger>.size)
         setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &option, size)
     }
 
-    /// Says that nothing more will be sent.
+    /// Closes the sending side of the connection.
     func endInput() { shutdown(descriptor, Int32(SHUT_WR)) }
 
-    /// The next line, or `nil` at the end.
+    /// The next line, or `nil` once the server has closed the connection.
     func line() throws -> String? {
         var scanned = 0
         while true {
@@ -81,7 +81,7 @@ final class RawClient {
         return lines
     }
 
-    /// Waits for the next byte, and leaves it where it is.
+    /// Waits for the next byte without consuming it.
     func waitForInput() throws {
         var byte: UInt8 = 0
         guard recv(descriptor, &byte, 1, Int32(MSG_PEEK)) == 1 else {

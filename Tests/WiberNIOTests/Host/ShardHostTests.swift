@@ -6,7 +6,7 @@ import WiberNIO
 
 @Suite("A shard on real sockets and a real disk", .serialized, .timeLimit(.minutes(5)))
 struct ShardHostTests {
-    @Test func `a client gets the replies to what it sent before it closed its side`() async throws
+    @Test func `a client that half-closes still gets its replies`() async throws
     {
         let test = try await TestHost()
         let client = try test.client()
@@ -17,7 +17,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a long reply is complete though the client closed its side before`() async throws {
+    @Test func `a client that half-closes gets all of a long reply`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         let text = String(repeating: "x", count: 1_000_000)
@@ -33,7 +33,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `half a line before the end is no request`() async throws {
+    @Test func `an incomplete line at the end of the input is ignored`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         try client.send("PING\nPUB notes a")
@@ -45,7 +45,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client that sends on after QUIT still reads the reply`() async throws {
+    @Test func `a client that keeps sending after QUIT still reads the reply`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         try client.send("PUB notes a\nQUIT\n" + String(repeating: "PING\n", count: 20_000))
@@ -92,7 +92,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client that is gone with much under way harms nobody else`() async throws {
+    @Test func `a client that resets with much pending output does not affect others`() async throws {
         let test = try await TestHost()
         let burst = Array(String(repeating: "PUB x 0\r\n\r\n", count: 40_000).utf8)
         for _ in 0..<30 {
@@ -108,7 +108,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a port in use is named, with what to do`() async throws {
+    @Test func `the error for a port in use names the port and its setting`() async throws {
         let one = try await TestHost()
         let two = try await TestHost()
         let address = ListenAddress(host: "127.0.0.1", port: one.port, purpose: .nodes)
@@ -122,7 +122,7 @@ struct ShardHostTests {
         await two.host.close()
     }
 
-    @Test func `a full disk is waited for: what waits is answered after, the rest refused`()
+    @Test func `on a full disk pending publishes wait for space, and new ones are refused`()
         async throws
     {
         let test = try await TestHost()
@@ -141,7 +141,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `any other error of the disk ends the process with one line`() async throws {
+    @Test func `any other disk error ends the process with a one-line message`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         try client.send("PUB notes a\n")
@@ -167,7 +167,7 @@ struct ShardHostTests {
             #expect(try client.line() == "OK \(number)")
         }
         try client.send("HISTORY notes 1 7\nQUIT\n")
-        // Once the reply has begun the node has closed its side; most of it is still to come.
+        // Once the reply has begun, the node is closing the connection with most of it unsent.
         try client.waitForInput()
         client.endInput()
         let lines = try client.linesToEnd()
@@ -177,7 +177,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `who asks for much at once keeps nobody else waiting`() async throws {
+    @Test func `a client with many requests does not delay other clients`() async throws {
         let test = try await TestHost()
         let greedy = try test.client()
         try greedy.send("PUB notes a\n")
@@ -191,7 +191,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a stop ends connections with an end, not a reset`() async throws {
+    @Test func `a shutdown closes connections without resetting them`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         try client.send("PUB notes a\n")

@@ -2,14 +2,14 @@ import Synchronization
 import WiberLog
 import WiberNIO
 
-/// A directory on the real disk whose writes and syncs can be made to fail.
+/// A directory on the real disk whose writes can be made to fail.
 final class TestDisk: Disk {
     private let disk: PosixDisk
     private let failure = Mutex<Int32?>(nil)
 
     init(root: String) { disk = PosixDisk(root: root) }
 
-    /// From now on writes fail with this error; with `nil` they work again.
+    /// Makes all later writes fail with this `errno`, or succeed again if it is `nil`.
     func fail(with code: Int32?) { failure.withLock { $0 = code } }
 
     private func check(_ operation: String, _ path: String) throws(DiskError) {

@@ -6,7 +6,7 @@ import WiberLog
 import WiberNIO
 import WiberNode
 
-/// A node of its own on free ports, with a new directory.
+/// A single-node cluster on free ports, with a new data directory.
 final class TestHost: Sendable {
     enum Event: Sendable, Equatable {
         case trace(String)
@@ -18,7 +18,7 @@ final class TestHost: Sendable {
     let disk: TestDisk
     let port: Int
     private let folder: String
-    /// What the shard and its host said.
+    /// The callbacks of the host, in order.
     let events: AsyncStream<Event>
 
     init(clientsMax: Int = 100) async throws {
@@ -85,7 +85,7 @@ final class TestHost: Sendable {
         return client
     }
 
-    /// The first event that is wanted.
+    /// Waits for the first event that matches.
     func event(where isWanted: (Event) -> Bool) async -> Event? {
         await events.first(where: isWanted)
     }

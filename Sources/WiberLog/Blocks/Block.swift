@@ -7,12 +7,12 @@ import WiberBase
 ///     byte  size  field
 ///     0     4     magic         "WZB1"
 ///     4     4     checksum      CRC-32C of bytes 8 ..< 32
-///     8     8     start         of what it has, in the plain file
-///     16    4     length        of what it has: 1 ... lengthMax
-///     20    4     storedLength  of what follows; the same as length: it is not compressed
-///     24    4     storedChecksum  CRC-32C of what follows
+///     8     8     start         of the range, in the uncompressed file
+///     16    4     length        of the range: 1 ... lengthMax
+///     20    4     storedLength  of the data; equal to length if it is not compressed
+///     24    4     storedChecksum  CRC-32C of the data
 ///     28    4     zeros
-///     32    …     a zstd frame, or the bytes themselves
+///     32    …     data          a zstd frame, or the uncompressed bytes
 struct Block: Equatable, Sendable {
     static let magic: UInt32 = 0x3142_5A57
     static let headerLength = 32

@@ -7,7 +7,7 @@ import WiberBase
 ///     …     32    trailer:
 ///     0     4     magic          "WZT1"
 ///     4     4     checksum       CRC-32C of the trailer's bytes 8 ..< 32
-///     8     8     length         of the plain file
+///     8     8     length         of the uncompressed file
 ///     16    8     blocksEnd      where the rows start
 ///     24    4     count          of the rows
 ///     28    4     rowsChecksum   CRC-32C of the rows

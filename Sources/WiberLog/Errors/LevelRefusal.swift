@@ -1,18 +1,17 @@
 public import WiberBase
 
-/// A directory that a binary must not open: the cluster's feature level was another when it was
-/// written.
+/// The reason why this binary cannot open a directory at the directory's feature level.
 public struct LevelRefusal: Hashable, Sendable, CustomStringConvertible {
-    /// The release that wrote it last; empty if it did not say.
+    /// The release that last wrote the directory, or empty if it is unknown.
     public var writer: String
-    /// The release that is to open it.
+    /// The release that tries to open the directory.
     public var reader: String
-    /// The levels that this one can work at.
+    /// The feature levels that this binary supports in its configuration.
     public var levels: LevelRange
-    /// What is in the way.
+    /// The mismatch between the directory's level and ``levels``.
     public var conflict: LevelConflict
 
-    /// Why a directory is refused; `nil` if it is not.
+    /// Returns `nil` if the directory's level is supported.
     init?(
         _ superblock: Superblock,
         _ levels: LevelRange = .supported,
@@ -36,7 +35,7 @@ public struct LevelRefusal: Hashable, Sendable, CustomStringConvertible {
         self.conflict = conflict
     }
 
-    /// What is wrong, and what to do.
+    /// The cause, with advice for the operator.
     public var description: String {
         let level = conflict.level
         let writer = writer.isEmpty ? "another release" : "wiber \(self.writer)"

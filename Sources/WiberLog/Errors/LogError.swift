@@ -1,15 +1,15 @@
-/// One thing on disk that is not what it was when it was written.
+/// A part of a file that is corrupt or missing.
 public struct Damage: Error, Hashable, Sendable, CustomStringConvertible {
     /// The file, relative to the data directory.
     public var path: String
-    /// Where in the file, in bytes; `nil` if it is about the whole file.
+    /// The offset in the file in bytes, or `nil` if the damage concerns the whole file.
     public var offset: Int?
-    /// What is wrong.
+    /// A description for the operator.
     public var what: String
-    /// How it can be put right; `nil` if that is not known.
+    /// The action that repairs the damage, or `nil` if none is known.
     public var cure: Cure?
 
-    /// Something damaged.
+    /// Creates a report of damage at `offset`, or in the whole file.
     public init(path: String, offset: Int? = nil, what: String, cure: Cure? = nil) {
         self.path = path
         self.offset = offset
@@ -17,24 +17,24 @@ public struct Damage: Error, Hashable, Sendable, CustomStringConvertible {
         self.cure = cure
     }
 
-    /// Where, and what.
+    /// The location, followed by the description.
     public var description: String {
         guard let offset else { return "\(path): \(what)" }
         return "\(path) at byte \(offset): \(what)"
     }
 }
 
-/// Why a log cannot be opened or read.
+/// A failure to open or read a log.
 public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
     /// A system call failed.
     case disk(DiskError)
-    /// What is on disk is damaged: the node must not vote or answer with it.
+    /// Data on disk is damaged, and the node must not use it to vote or to answer requests.
     case damaged([Damage])
     /// The directory belongs to another node.
     case wrongNode(found: String, expected: String)
-    /// The directory was written by a version that this one does not know.
+    /// The directory has a format version that this release does not support.
     case unknownFormat(UInt64, by: String)
-    /// The directory is of a cluster at a feature level that this binary cannot work at.
+    /// The directory has a feature level that this binary does not support.
     case level(LevelRefusal)
 
     private static let damageAdvice = """
@@ -46,7 +46,7 @@ public enum LogError: Error, Hashable, Sendable, CustomStringConvertible {
         \(RecoveryAdvice.page).
         """
 
-    /// What is wrong, and what to do.
+    /// The cause, with advice for the operator.
     public var description: String {
         switch self {
         case .disk(let error) where error.isNoSpace:

@@ -1,12 +1,12 @@
 import WiberBase
 
-/// Reads one batch and verifies all of it: table, payloads, padding.
+/// Reads one batch, and verifies its table, payloads and padding.
 struct BatchReader {
-    /// Of the batch's file; the next batch there goes on with it.
+    /// The reader of the batch's file, which the next batch in that file reuses.
     private(set) var reader: FileReader
     private let found: WALScan.Found
 
-    /// With the `reader` of a batch before it, no byte of their file is read twice.
+    /// Reuses the `reader` of the previous batch, so that no byte is read twice.
     init(_ disk: any Disk, _ found: WALScan.Found, after reader: FileReader? = nil) {
         if let reader, reader.path == found.file.path {
             self.reader = reader
@@ -16,10 +16,9 @@ struct BatchReader {
         self.found = found
     }
 
-    /// Gives each row to `visit`, in order, once it is verified: an entry that is not intact as a
-    /// hole.
+    /// Verifies each row and passes it to `visit` in order, with a corrupt entry as a hole.
     ///
-    /// - Returns: the damage of entries and padding.
+    /// - Returns: The damage in the entries and the padding.
     /// - Throws: ``LogError/damaged(_:)`` if the table is not intact.
     mutating func read(_ visit: (BatchRow) -> Void) throws(LogError) -> [Damage] {
         let rows = try table()

@@ -1,27 +1,27 @@
 public import WiberBase
 
-/// Reads a group's segments again after a repair; runs on a read thread.
+/// A job for the read thread that reads a group's segments again after a repair.
 ///
-/// A group whose segments are damaged at a start is *impaired*: it is not in use, and what its
-/// write-ahead log holds stays there, until this finds all of it intact.
+/// A group whose segments are damaged at startup is *impaired*. It stays out of service, and its
+/// entries stay in the write-ahead log, until this job finds its segments intact.
 public struct GroupRecovery: Sendable {
     let slot: GroupSlot
     let hard: HardSlot
     let limit: LogIndex?
     let sparseInterval: Int
 
-    /// What was found, intact from the first entry to the last.
+    /// The segments of a group, all of which were found intact.
     public struct Outcome: Sendable {
         let segments: RecoveredSegments
     }
 
-    /// The group.
+    /// The group whose segments are read.
     public var group: GroupID { slot.group }
 
-    /// Reads all that must be there; cuts what the write-ahead log has durably, too.
+    /// Reads the required segments, and truncates the entries that the WAL has durably too.
     ///
-    /// - Throws: ``LogError/damaged(_:)`` with the first damage and its cure, if there is one; or
-    ///   ``LogError/disk(_:)``: the process has to end.
+    /// - Throws: ``LogError/damaged(_:)`` with the first damage and any repair action, or
+    ///   ``LogError/disk(_:)``, after which the process must exit.
     public func run(on disk: any Disk) throws(LogError) -> Outcome {
         let outcome = try read(disk)
         do throws(DiskError) {
@@ -33,7 +33,7 @@ public struct GroupRecovery: Sendable {
         return outcome
     }
 
-    /// The same without the cuts.
+    /// Reads the segments without changing them.
     func read(_ disk: any Disk) throws(LogError) -> Outcome {
         var recovery = SegmentRecovery(
             disk,
@@ -46,10 +46,9 @@ public struct GroupRecovery: Sendable {
         return Outcome(segments: recovery.result)
     }
 
-    /// Puts right what follows from what is intact, and reads again, at a start.
+    /// Reads the segments at startup, and repairs all damage that needs no other replica.
     ///
-    /// - Throws: ``LogError/damaged(_:)`` with the first damage that needs other replicas, or that
-    ///   has no cure.
+    /// - Throws: ``LogError/damaged(_:)`` with the first damage that cannot be repaired locally.
     func readRepairing(
         _ disk: any Disk,
         _ note: (Damage) -> Void
@@ -93,7 +92,7 @@ extension GroupLog {
         limit?.previous ?? hard.segmentEnd
     }
 
-    /// An impaired group: its tail is in memory and pinned, nothing else is known.
+    /// A placeholder for an impaired group, which keeps only its tail in memory and in the WAL.
     static func impaired(_ number: Int, _ recovery: GroupRecovery) -> GroupLog {
         var group = GroupLog(number: number, slot: recovery.slot, hard: recovery.hard)
         var stub = RecoveredSegments()
@@ -107,25 +106,25 @@ extension GroupLog {
 }
 
 extension LogStore {
-    /// Groups that are not in use until their segments and the end of their log are repaired, in
-    /// ascending order.
+    /// The groups that are out of service for a repair or a snapshot, in ascending order.
     public var impairedGroups: [GroupID] {
         groups.filter { $0.isImpaired && $0.removal == nil }.map(\.id).sorted()
     }
 
-    /// Whether a group is not in use until it is repaired.
+    /// Whether a group is out of service because of a repair, a snapshot or its removal.
     public func isImpaired(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].isImpaired } ?? false
     }
 
-    /// How to read an impaired group's segments again; `nil` if they are sound.
+    /// The job that reads a group's damaged segments again, or `nil` if they are intact.
     public func recovery(of group: GroupID) -> GroupRecovery? {
         slots[group].flatMap { groups[$0].recovery }
     }
 
-    /// Takes a group into use whose segments are intact again, unless the end of its log is not.
+    /// Returns a group with repaired segments to service, unless its tail is damaged too.
     ///
-    /// - Returns: What a start would have said about it; `nil` if it still lacks entries.
+    /// - Returns: The state that startup would have reported, or `nil` if entries are still
+    ///   missing.
     public mutating func heal(_ group: GroupID, _ outcome: GroupRecovery.Outcome) -> Recovery.Group?
     {
         guard let slot = slots[group], groups[slot].recovery != nil, groups[slot].install == nil,

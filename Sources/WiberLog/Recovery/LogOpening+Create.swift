@@ -1,8 +1,10 @@
 import WiberBase
 
 extension LogOpening {
-    /// Makes an empty directory; the superblock's name appears last, so that a crash before leaves
-    /// a directory that is still empty.
+    /// Initializes a new data directory.
+    ///
+    /// The superblock gets its name last, so that the directory still counts as empty after a
+    /// crash.
     mutating func create() throws(LogError) -> (LogStore, Recovery) {
         let leftovers = try attempt { () throws(DiskError) in try self.leftovers() }
         guard leftovers.isEmpty else { throw .damaged(leftovers) }
@@ -43,7 +45,7 @@ extension LogOpening {
         steps += Superblock.steps([(0, superblock)], path: temporary)
         let mark = try attempt { () throws(DiskError) in
             for step in steps { try step.run(on: disk) }
-            // An interrupted creation may have left one.
+            // An interrupted creation may have left a durable mark.
             if try disk.size(DurableMark.path) != nil { try disk.remove(DurableMark.path) }
             let mark = try DurableMark(starting: header.sequence, on: disk)
             try disk.rename(temporary, to: Superblock.path)
@@ -63,7 +65,7 @@ extension LogOpening {
         return finish(superblock, wal)
     }
 
-    /// Without a superblock nothing else may be there.
+    /// Reports any data in the directory as damage, because the superblock is missing.
     private func leftovers() throws(DiskError) -> [Damage] {
         var leftovers: [Damage] = []
         for path in [GroupSlot.path, HardSlot.path] {

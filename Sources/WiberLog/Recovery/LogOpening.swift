@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Opens a data directory, step by step; blocks, and runs before anything is answered.
+/// Opens a data directory with blocking calls, before the node answers any request.
 struct LogOpening {
     let disk: any Disk
     let options: LogOptions
@@ -9,10 +9,10 @@ struct LogOpening {
     private var groups: [GroupLog] = []
     private var unneeded: [String] = []
     private var cuts: [(place: Int, cuts: [RecoveredSegments.Cut])] = []
-    /// What each group's log holds after its segments, and what is written of it again.
+    /// Each group's entries after its segments, which startup writes again.
     private var tails: [WALReplay.Tail] = []
     private var committed: [LogIndex] = []
-    /// What is in `topics`, durably; read once a replica was removed.
+    /// The durable contents of `topics`, read only if a replica was removed.
     private var topicNames: Set<String>?
 
     init(_ disk: any Disk, _ options: LogOptions, _ identity: LogIdentity) {
@@ -44,10 +44,10 @@ struct LogOpening {
         let log = try replay(superblock, slots.groups)
         try attempt { () throws(DiskError) in
             for step in slots.repairSteps + log.quarantine { try step.run(on: disk) }
-            // Now that the hard states are durable which say so; the disk may be full.
+            // Delete obsolete files once the hard states are durable, because the disk may be full.
             for path in unneeded { try disk.remove(path) }
-            // A suspect group keeps its segments as far as they were durable once. The process before
-            // may have cut them below that and written them again, to the page cache only
+            // A suspect group keeps its segments up to their last synced entry. The previous
+            // process may have truncated them and written them again without a sync
             // (docs/invariants.md, "Page cache").
             if tails.contains(where: \.isSuspect) { try disk.syncAll() }
         }
@@ -64,14 +64,14 @@ struct LogOpening {
         return finish(superblock, wal)
     }
 
-    // MARK: An existing one
+    // MARK: Existing directories
 
     /// The write-ahead log as it was found.
     private struct FoundLog {
         var files: [WALFile]
         var badFiles: [UInt64]
         var chain: WALScan.Chain
-        /// What was damaged, to be kept for people.
+        /// The steps that copy damaged bytes to quarantine.
         var quarantine: [DiskStep] = []
     }
 
@@ -182,7 +182,7 @@ struct LogOpening {
         return names.contains(directory)
     }
 
-    /// What ``Mutant/damagedIsNew`` does.
+    /// Treats a damaged group as new, for ``Mutant/damagedIsNew``.
     private mutating func openAsNew(_ slot: GroupSlot) {
         tails.append(WALReplay.Tail())
         committed.append(.zero)
@@ -227,7 +227,7 @@ struct LogOpening {
         superblock.incarnation += 1
         superblock.bootID = identity.bootID
         superblock.software = identity.software
-        // In a cluster it has the number that the cluster gave it, whatever a configuration says.
+        // A cluster member keeps its assigned node ID, whatever the configuration says.
         if superblock.clusterID == .zero { superblock.nodeID = identity.nodeID }
         superblock.generation += 1
         let block = superblock
@@ -237,7 +237,8 @@ struct LogOpening {
         } catch .disk(let error) where error.isNoSpace && error.path == newFile {
             superblock = block
             try attempt { () throws(DiskError) in
-                // The first flush can use a part that is large enough.
+                // Keep the partly created file only if it is large enough for the first flush to
+                // use.
                 guard try disk.size(newFile) ?? 0 < options.walFileSize else {
                     return try disk.truncate(newFile, to: options.walFileSize)
                 }
@@ -269,9 +270,9 @@ struct LogOpening {
         return continuation.log(superblock, slots: slots, voided: voided, mark: mark)
     }
 
-    /// Cuts a group's segments.
+    /// Applies a group's cuts.
     ///
-    /// If that needs space, the group waits for it as an impaired one.
+    /// If they need more disk space, the group is impaired until there is enough.
     private mutating func cut(_ place: Int, _ cuts: [RecoveredSegments.Cut]) throws(DiskError) {
         do throws(DiskError) {
             try RecoveredSegments.run(cuts, on: disk)
@@ -294,10 +295,10 @@ struct LogOpening {
         }
     }
 
-    /// Makes every entry that is not in a segment durable in a fresh file.
+    /// Writes and syncs all entries that are not in segments to a fresh WAL file.
     ///
-    /// The page cache is not the disk (docs/invariants.md, "Page cache"). Replay starts there next
-    /// time.
+    /// They may have existed only in the page cache (docs/invariants.md, "Page cache"). The next
+    /// replay starts at that file.
     private mutating func rewrite(
         _ superblock: inout Superblock,
         _ log: FoundLog
@@ -308,7 +309,7 @@ struct LogOpening {
         }
         recovery.rewrittenBytes = tails.flatMap(\.chunks).reduce(0) { $0 + $1.bytes.count }
         let generation = chain.generationMax + 1
-        // Above what is void, also if batches were lost: what is written now counts.
+        // The new batch must follow every void batch, even if some batches were lost.
         let voided = groups.map(\.hard.voided).max() ?? 0
         let header = BatchHeader(
             generation: generation,
@@ -354,7 +355,7 @@ struct LogOpening {
         _ superblock: Superblock
     ) -> (WALFile, [DiskStep]) {
         let needed = WALFile.firstOffset + batch.paddedLength
-        // Room for what comes next, so that the file is not full at once.
+        // Leave space for later batches, so that the file does not start out full.
         let wanted = needed + options.walFileSize / 4
         if let file = files.first(where: { !chain.live.contains($0.number) && $0.size >= wanted }) {
             return (file, [])
@@ -437,11 +438,11 @@ struct LogOpening {
 }
 
 extension LogStore {
-    /// Opens a data directory, or makes one if it is empty; blocks.
+    /// Opens a data directory with blocking calls, and initializes it if it is empty.
     ///
-    /// The caller holds the directory's lock.
+    /// The caller must hold the directory's lock.
     ///
-    /// - Throws: ``LogError``: the node must not start; the description says what to do.
+    /// - Throws: ``LogError`` if the node must not start. Its description advises the operator.
     public static func open(
         _ disk: any Disk,
         options: LogOptions = LogOptions(),

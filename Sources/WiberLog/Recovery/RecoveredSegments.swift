@@ -1,33 +1,31 @@
 import WiberBase
 
-/// What a group's segment files hold below what the write-ahead log holds.
+/// The part of a group's log that precedes its tail in the write-ahead log.
 struct RecoveredSegments: Sendable {
     /// The entry before the first.
     var base = EntryID.zero
     /// The last entry that stays in segments.
     var last = EntryID.zero
-    /// Of the last entry.
     var lastHeader: ChunkHeader?
     var closed: [ClosedSegment] = []
     var active: ActiveSegment?
     var runs: [EntryID] = []
     var configuration: [UInt8] = []
-    /// The highest entry seen in any segment: it was committed once.
+    /// The highest index found in any segment, which must have been committed.
     var committed = LogIndex.zero
-    /// Files that nothing needs, whatever the write-ahead log holds: they can go at once, and give room.
+    /// Obsolete files that can be deleted at once to free space, whatever the WAL contains.
     var unneeded: [String] = []
-    /// Cuts segments to what stays; to be run once the write-ahead log's copy is durable.
+    /// Changes to the segment files, which must wait until the WAL's copy of the tail is durable.
     var cuts: [Cut] = []
 
-    /// Removes what nothing needs.
     func removeUnneeded(on disk: any Disk) throws(DiskError) {
         for path in unneeded { try disk.removeIfThere(path) }
     }
 
-    /// Runs all cuts.
+    /// Runs all cuts, and makes their deletions durable.
     ///
-    /// What is gone stays gone: a file that came back after a power cut would not go with what is
-    /// written next to the one before it.
+    /// A file that reappeared after a power cut would conflict with entries that are later appended
+    /// to the previous file.
     static func run(_ cuts: [Cut], on disk: any Disk) throws(DiskError) {
         var directories: Set<String> = []
         for cut in cuts {
@@ -39,8 +37,7 @@ struct RecoveredSegments: Sendable {
 
     enum Cut: Sendable {
         case remove(path: String)
-        /// Removes a file that may hold what is to be erased, as another one has its place or it was
-        /// never whole.
+        /// Zeroes and deletes a replaced or unfinished file, which may contain erased messages.
         case erase(path: String)
         case truncate(path: String, size: Int)
         case expand(SegmentExpansion)
@@ -49,7 +46,7 @@ struct RecoveredSegments: Sendable {
             switch self {
             case .remove(let path): try disk.removeIfThere(path)
             case .erase(let path):
-                // The other one may have its name in the page cache only
+                // The name of its replacement may exist only in the page cache
                 // (docs/invariants.md, "Page cache").
                 try disk.syncDirectory(DiskStep.directory(of: path))
                 try disk.overwrite(path, 0..<Int.max)
@@ -62,22 +59,22 @@ struct RecoveredSegments: Sendable {
     }
 }
 
-/// Reads a group's segment files at a start.
+/// Reads a group's segment files at startup.
 ///
-/// What the write-ahead log still holds is cut from the segments and flushed again, because the
-/// segments may not be durable there (docs/invariants.md, "Torn writes"); what is below must be
-/// intact.
+/// Entries that the write-ahead log still has are cut from the segments and flushed again, because
+/// the segments may not have been synced (docs/invariants.md, "Torn writes"). All earlier entries
+/// must be intact.
 struct SegmentRecovery {
     let disk: any Disk
     let group: GroupSlot
     let hard: HardSlot
-    /// The first index that the write-ahead log holds; `nil` if it holds none of this group.
+    /// The group's first index in the write-ahead log, or `nil` if it has no entries there.
     let limit: LogIndex?
     let sparseInterval: Int
     private(set) var result = RecoveredSegments()
-    /// Of the last chunk of the file that was read last.
+    /// The checksum of the last chunk in the last closed file that was read.
     private(set) var lastChecksum: UInt32 = 0
-    /// Headers of files that were written anew.
+    /// The headers of compacted files, by path.
     private(set) var rewritten: [String: SegmentHeader] = [:]
 
     init(
@@ -114,7 +111,7 @@ struct SegmentRecovery {
         let files = try list()
         for (place, file) in files.enumerated() {
             let next = place + 1 < files.count ? files[place + 1].base : nil
-            // A log begins with a file. What is before it has left the log, also if that one is lost.
+            // A file before the log's start was trimmed, even if the log's first file is lost.
             if file.base < hard.logStart {
                 result.unneeded.append(file.path)
             } else if isBeyondLimit(file) {
@@ -128,7 +125,7 @@ struct SegmentRecovery {
         try clearOthers()
     }
 
-    /// What is left of logs that this one has replaced, or that were to replace it.
+    /// Marks the files of replaced logs and of unfinished snapshots as obsolete.
     private mutating func clearOthers() throws(LogError) {
         guard group.group != .meta else { return }
         do throws(DiskError) {
@@ -147,14 +144,15 @@ struct SegmentRecovery {
         }
     }
 
-    /// The last entry that must be in a segment; `nil` if only the segments know.
+    /// The last entry that must be in a segment, or `nil` if no other record gives one.
     private var lastNeeded: LogIndex? {
         limit?.previous ?? (hard.segmentEnd > .zero ? hard.segmentEnd : nil)
     }
 
     /// Whether all of a file will be flushed again.
     ///
-    /// The first file of the log stays in any case: its header knows what came before.
+    /// The first file of a trimmed log always stays, because its header identifies the previous
+    /// entry.
     private func isBeyondLimit(_ file: File) -> Bool { isBeyondLimit(file.base) }
 
     private func isBeyondLimit(_ base: LogIndex) -> Bool {
@@ -162,7 +160,7 @@ struct SegmentRecovery {
         return base >= limit && (base > hard.logStart || hard.logStart == LogIndex(1))
     }
 
-    /// The files that count, in order; what is left of others goes.
+    /// Lists the valid files in order, and schedules the erasure of replaced and unfinished ones.
     private mutating func list() throws(LogError) -> [File] {
         var names: [String] = []
         do throws(DiskError) {
@@ -186,7 +184,7 @@ struct SegmentRecovery {
         return files
     }
 
-    /// A file that goes: how far it reached says what was committed.
+    /// Schedules a file's deletion, and notes that its entries were committed.
     private mutating func skip(_ file: File) throws(LogError) {
         result.cuts.append(.remove(path: file.path))
         var reader = try SegmentReader.open(file.path, on: disk)
@@ -199,7 +197,7 @@ struct SegmentRecovery {
         }
     }
 
-    /// Follows chunks as long as they are intact.
+    /// Advances `committed` over consecutive intact chunks.
     private mutating func noteCommitted(
         _ reader: inout SegmentReader,
         from segment: SegmentHeader,
@@ -217,7 +215,9 @@ struct SegmentRecovery {
         }
     }
 
-    /// Reads a file that stays; `next` is the first entry of the one after it, if that stays, too.
+    /// Reads a file that is kept.
+    ///
+    /// `next` is the first index of the next file, if that is kept too.
     private mutating func read(_ file: File, next: LogIndex?) throws(LogError) {
         if let missing = missingFile(before: file) { throw .damaged([missing]) }
         var reader = try SegmentReader.open(file.path, on: disk)
@@ -236,12 +236,12 @@ struct SegmentRecovery {
             throw .damaged([Damage(path: file.path, offset: 0, what: what)])
         }
         result.last = header.previous
-        // All headers that repeat one configuration share it.
+        // Share the storage of equal configurations between headers.
         if header.configuration == result.configuration {
             header.configuration = result.configuration
         }
         result.configuration = header.configuration
-        // The footer is written with the chunk after it: that one must be durable, too.
+        // The footer is written together with the next chunk, so trust it only if that is durable.
         if let trailer = try reader.trailer(), limit.map({ trailer.lastIndex.next < $0 }) ?? true {
             try close(file, header, trailer, &reader)
         } else if let next {
@@ -287,7 +287,7 @@ struct SegmentRecovery {
         }
     }
 
-    /// The last chunk, where the newest file has none.
+    /// Reads the last chunk of the last closed segment, if the active one has none.
     private mutating func readEnd() throws(LogError) {
         guard result.active?.last == nil, let segment = result.closed.last else { return }
         let trailer = segment.trailer
@@ -311,7 +311,7 @@ struct SegmentRecovery {
         _ header: SegmentHeader,
         _ reader: inout SegmentReader
     ) throws(LogError) {
-        // What is compressed ends where it ends: its front is written anew.
+        // A compressed file cannot be truncated, so its first part is rewritten uncompressed.
         var header = header
         let source = directory + "/" + header.name
         let isExpanded = header.isCompressed
@@ -356,10 +356,10 @@ struct SegmentRecovery {
         for run in runs where result.runs.last?.term != run.term { result.runs.append(run) }
     }
 
-    /// Nothing may be missing at the front, or between segments and write-ahead log.
+    /// Verifies that no entry is missing at the start, or between the segments and the WAL.
     private mutating func checkStart() throws(LogError) {
         let next = result.closed.isEmpty ? hard.logStart : result.last.index.next
-        // The first file of a log that was trimmed says what came before, also while it has no entry.
+        // A trimmed log needs its first file's header, even if that file has no entry yet.
         let isStartMissing = result.closed.isEmpty && hard.logStart > LogIndex(1)
         if result.active == nil, isStartMissing || lastNeeded.map({ next <= $0 }) ?? false,
             let missing = missingFile(next, what: "the last file is missing")

@@ -1,23 +1,23 @@
 public import WiberBase
 
-/// Who opens a data directory, and what to write into a new one.
+/// The identity of the node that opens a data directory.
 public struct LogIdentity: Sendable {
-    /// The node's number.
+    /// The node's number, which is used only until the directory is bound to a cluster.
     public var nodeID: NodeID
-    /// The node's name: a directory of another node is refused.
+    /// The node's name, which must match that of an existing directory.
     public var nodeName: String
-    /// The store id of a new directory, drawn at random.
+    /// A random store ID, which is used only for a new directory.
     public var newStoreID: UniqueID
-    /// The machine's boot id.
+    /// The machine's boot ID.
     public var bootID: UniqueID
-    /// The feature levels that it can work at: a directory of another level is refused.
+    /// The feature levels that the node accepts in an existing directory.
     public var levels = LevelRange.supported
     /// The levels that the release supports, before the configuration caps them.
     public var releaseLevels = LevelRange.supported
-    /// The name of its release.
+    /// The name of the node's release.
     public var software = ""
 
-    /// Who opens the directory.
+    /// Creates an identity that accepts all feature levels of this release.
     public init(nodeID: NodeID, nodeName: String, newStoreID: UniqueID, bootID: UniqueID) {
         self.nodeID = nodeID
         self.nodeName = nodeName
@@ -26,27 +26,27 @@ public struct LogIdentity: Sendable {
     }
 }
 
-/// What was found when a data directory was opened; all of it is durable.
+/// The state that opening a data directory has recovered, all of which is durable.
 public struct Recovery: Sendable {
-    /// One group.
+    /// The recovered state of one group.
     public struct Group: Sendable {
-        /// The group.
+        /// The group's ID.
         public var id: GroupID
-        /// The topic's name; empty for meta.
+        /// The topic's name, or empty for the meta group.
         public var name: String
         /// Raft's current term.
         public var term: Term
-        /// Raft's vote in that term; 0: none.
+        /// The vote in that term, or zero if there is none.
         public var votedFor: NodeID
-        /// The entry before the first of the log.
+        /// The entry that precedes the first one in the log.
         public var base: EntryID
-        /// The last entry.
+        /// The last entry, or ``base`` if the log is empty.
         public var last: EntryID
-        /// The terms of the entries after ``base``, in order.
+        /// The first entry of each term after ``base``, in order.
         public var termRuns: [EntryID]
-        /// At least this much is committed: it is, or was, in a segment.
+        /// A lower bound for the commit index, because entries up to it have been in a segment.
         public var segmentEnd: LogIndex
-        /// The newest configuration chunk at or below ``segmentEnd``, if there is one, and all above.
+        /// The newest configuration chunk at or below ``segmentEnd``, if any, and all later ones.
         public var configurations: [Chunk]
 
         /// Set if the hard state is older than the log, because the disk lost writes to `hard`.
@@ -61,27 +61,25 @@ public struct Recovery: Sendable {
         }
     }
 
-    /// All groups ever opened here, by id, but those that are impaired or were
-    /// removed.
+    /// The groups that are in service, ordered by ID.
     public var groups: [Group] = []
-    /// Groups that were removed here.
+    /// The groups whose replica on this node was removed.
     public var removed: [GroupID] = []
-    /// Groups whose segments are damaged so that only other replicas can help: not in use until
-    /// ``LogStore/heal(_:_:)``.
+    /// The groups that stay out of service until they are repaired, usually by other replicas.
     public var impaired: [GroupID] = []
-    /// What is damaged there.
+    /// The damage that impairs those groups.
     public var impairedBy: [Damage] = []
     /// Whether the directory was empty.
     public var isNew = false
     /// Whether the disk had no space for a fresh file, so that the log continues in its old ones.
     public var isContinuedInPlace = false
-    /// The incomplete last batch that was cut, in words; nothing acknowledged was in it.
+    /// A description of the torn last batch that was discarded, which had not been acknowledged.
     public var tornTail: String?
-    /// What was written again because one of two copies was bad or older.
+    /// Descriptions of the repairs that startup has made or scheduled.
     public var repairs: [String] = []
-    /// Entries read from the write-ahead log.
+    /// The number of entries read from the write-ahead log.
     public var replayedEntries = 0
-    /// Bytes of entries that were made durable again in a fresh file
+    /// The bytes of entries that were written again to a fresh file
     /// (docs/invariants.md, "Page cache").
     public var rewrittenBytes = 0
 }

@@ -1,19 +1,20 @@
 import WiberBase
 
-/// Writes the front of a compressed segment anew as a plain file, because the write-ahead log still has
-/// the entries behind it: they are flushed there once more.
+/// Truncates a compressed segment by rewriting its first part as an uncompressed file.
+///
+/// The write-ahead log still has the remaining entries, which are then flushed to the new file.
 struct SegmentExpansion: Sendable {
     /// The compressed file.
     let source: String
-    /// The header of the plain one.
+    /// The header of the uncompressed file.
     let header: SegmentHeader
-    /// Where the plain file ends.
+    /// The size of the uncompressed file.
     let size: Int
 
-    /// How much is copied at once, in bytes.
+    /// The number of bytes that are copied at once.
     private static let pieceLength = 1 << 20
 
-    /// As with any other rewrite: the new file counts once it is durable, then the old one goes.
+    /// Writes and syncs the new file, and only then deletes the old one, as compaction does.
     func run(on disk: any Disk) throws(DiskError) {
         guard let end = source.lastIndex(of: "/") else { return }
         let directory = String(source[..<end])
@@ -49,7 +50,7 @@ struct SegmentExpansion: Sendable {
         } catch .disk(let error) {
             throw error
         } catch {}
-        // It was verified a moment ago.
+        // Recovery has just verified these bytes.
         throw DiskError(operation: "read", path: source, code: 5, reason: "the file has changed")
     }
 }

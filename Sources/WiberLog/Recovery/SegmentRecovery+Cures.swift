@@ -1,14 +1,15 @@
 import WiberBase
 
-/// What a start can do about headers, footers and files that are damaged or missing: each follows
-/// from the file before it, or from the chunks.
+/// Derives repair actions for damaged headers, footers and missing files.
+///
+/// A header follows from the previous file, and a footer from the file's chunks.
 extension SegmentRecovery {
-    /// A file's header; what it must be says the file before.
+    /// Reads a file's header, or throws with a repair action derived from the previous file.
     func header(_ file: File, _ reader: inout SegmentReader) throws(LogError) -> SegmentHeader {
         do throws(LogError) {
             return try reader.header()
         } catch {
-            // Where its table cannot be read, nothing says where the header is.
+            // If the block table is unreadable, the header's location is unknown.
             if case .disk = error, reader.isCompressed { throw error }
             guard var header = expectedHeader(file.base, file.name.baseSequence) else {
                 guard result.closed.isEmpty, file.base == hard.logStart else { throw error }
@@ -23,14 +24,16 @@ extension SegmentRecovery {
         }
     }
 
-    /// A file between the one that was read last and `file`, or before the first.
+    /// The damage if a file is missing before `file`.
     func missingFile(before file: File) -> Damage? {
         let next = result.closed.isEmpty ? hard.logStart : result.last.index.next
         return file.base > next
             ? missingFile(next, what: "a file is missing before \(file.path)") : nil
     }
 
-    /// The file that should begin with an entry, made anew: its chunks are fetched next.
+    /// The damage for a missing file that starts at `base`.
+    ///
+    /// The repair recreates its header, and its chunks are fetched afterwards.
     func missingFile(_ base: LogIndex, what: String) -> Damage? {
         if result.closed.isEmpty, hard.logStart > LogIndex(1) {
             return Damage(path: directory, offset: 0, what: what, cure: start)
@@ -69,8 +72,9 @@ extension SegmentRecovery {
         )
     }
 
-    /// An entry that is damaged in a file that was written anew has no place that another replica's fits
-    /// in: the whole file is made again.
+    /// Turns the repair of an entry in a compacted file into a replacement of the whole file.
+    ///
+    /// Another replica's copy of the entry would not fit the file's offsets.
     func replacingFile(_ error: LogError) -> LogError {
         guard case .damaged(var list) = error, case .entry? = list.first?.cure,
             let header = rewritten[list[0].path]
@@ -86,8 +90,9 @@ extension SegmentRecovery {
         return .file(group.group, path: directory + "/" + header.name, header.encode())
     }
 
-    /// The damage of a closed segment without a good footer: the first bad chunk, or else the
-    /// footer, which its chunks give.
+    /// The damage of a closed segment with a bad footer.
+    ///
+    /// It is the first corrupt chunk if there is one, or else the footer, rebuilt from the chunks.
     func footerDamage(
         _ file: File,
         _ header: SegmentHeader,
@@ -103,7 +108,7 @@ extension SegmentRecovery {
         }
         var damage = Damage(path: file.path, offset: segment.end, what: "the footer is damaged")
         if let (bytes, trailer) = segment.footer() {
-            // A plain file ends with it afterwards; in a compressed one that is too long it has no place.
+            // Repair can truncate an uncompressed file after the footer, but not a compressed one.
             let isFitting = !reader.isCompressed || trailer.fileSize >= reader.size
             let cure = isFitting ? reader.cure(of: group.group, at: segment.end, with: bytes) : nil
             damage.cure = cure ?? replacement(header)

@@ -1,15 +1,16 @@
 import WiberBase
 
-/// Reads superblock, `groups` and `hard`, and says what has to be written again.
+/// Reads the superblock, `groups` and `hard`, and plans the writes that repair them.
 struct SlotRecovery {
     let disk: any Disk
     private(set) var groups: [(slot: GroupSlot, hard: HardSlot)] = []
     private var known: Set<GroupID> = []
-    /// Copies that are older or were never written: a crash explains them.
+    /// Descriptions of outdated or unwritten copies, which a crash explains.
     private(set) var repairs: [String] = []
-    /// Copies that are bad; their twins are good.
+    /// Damaged copies whose other copy is intact.
     private(set) var badCopies: [Damage] = []
-    /// What has to be written before anything is answered (docs/invariants.md, "Hard state").
+    /// The writes that must finish before the node answers any peer
+    /// (docs/invariants.md, "Hard state").
     var repairSteps: [DiskStep] {
         [.sync(path: GroupSlot.path)] + groupSteps + superblockSteps + hardSteps
     }
@@ -20,7 +21,7 @@ struct SlotRecovery {
 
     init(_ disk: any Disk) { self.disk = disk }
 
-    /// The superblock; `nil` if the file does not exist.
+    /// The superblock, or `nil` if the file is missing or both copies are damaged.
     mutating func superblock() throws(LogError) -> Superblock? {
         guard let file = try readAll(Superblock.path) else { return nil }
         switch SlotPair<Superblock>(file, number: 0) {
@@ -43,7 +44,7 @@ struct SlotRecovery {
         }
     }
 
-    /// All groups with their hard states.
+    /// Reads all groups with their hard states.
     mutating func readGroups() throws(LogError) {
         guard let groupFile = try readAll(GroupSlot.path), let hardFile = try readAll(HardSlot.path)
         else { return damages.append(Damage(path: "groups, hard", what: "a file is missing")) }
@@ -73,8 +74,9 @@ struct SlotRecovery {
         checkSurplus(hardFile)
     }
 
-    /// A record that was being written when the process ended, or one that was written with it:
-    /// all hard states come after, so the group has never been used.
+    /// Clears a record whose registration was interrupted.
+    ///
+    /// Hard states are written after all records, so the group has never been used.
     private mutating func forget(_ number: Int) {
         repairs.append("\(GroupSlot.path): unused record \(number) was damaged or incomplete")
         groupSteps += GroupSlot.clear(number, path: GroupSlot.path)
@@ -124,7 +126,7 @@ struct SlotRecovery {
         if let repair { note(repair, what, path: HardSlot.path) }
     }
 
-    /// A hard state is written after its group's record: one without a record has lost it.
+    /// Reports hard states without a group record, which is written first and so must be lost.
     private mutating func checkSurplus(_ hardFile: [UInt8]) {
         let capacity = HardSlot.capacity(ofFile: hardFile.count)
         guard groups.count < capacity, damages.isEmpty else { return }

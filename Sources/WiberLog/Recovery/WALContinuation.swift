@@ -11,7 +11,7 @@ struct WALContinuation {
 
     /// Fails unless the log is complete.
     ///
-    /// A damaged log needs the marks that a fresh file gets.
+    /// A damaged log needs the markers that only a fresh file gets.
     init?(files: [WALFile], chain: WALScan.Chain) {
         let batches = chain.batches
         guard let last = batches.last, batches.count == chain.items.count else { return nil }
@@ -34,7 +34,7 @@ struct WALContinuation {
     /// because a sync that failed earlier leaves its pages marked as clean.
     func syncLastBatch(on disk: any Disk) throws(DiskError) -> DurableMark {
         let end = last.offset + last.header.paddedLength
-        // A torn batch behind it proves that it was synced.
+        // A torn batch after it proves that it was synced.
         let start = last.header.sequence <= chain.durable ? end : last.offset
         for offset in stride(from: start, to: end, by: DiskStep.pieceTarget) {
             let count = min(DiskStep.pieceTarget, end - offset)
@@ -45,7 +45,7 @@ struct WALContinuation {
         return try DurableMark(starting: last.header.sequence, on: disk)
     }
 
-    /// The log that continues behind the last batch.
+    /// The log that continues after the last batch.
     ///
     /// `slots` are the groups that have recovered entries. `voided` is the highest batch sequence
     /// that a hard state declares void.

@@ -1,18 +1,19 @@
 import WiberBase
 
-/// What the write-ahead log holds of each group (docs/invariants.md, "WAL replay"); what is damaged
-/// has a name, or makes a group suspect.
+/// Rebuilds each group's tail from the write-ahead log (docs/invariants.md, "WAL replay").
+///
+/// Damage either leaves a hole with a known index and term, or makes a group suspect.
 struct WALReplay {
-    /// One group's part.
+    /// One group's records in the write-ahead log.
     struct Tail {
-        /// Entries and holes, by index; without a gap unless the group is suspect.
+        /// Entries and holes in index order, consecutive unless the group is suspect.
         var rows: [BatchRow] = []
-        /// Something of the group is lost, and nothing says what.
+        /// Whether the group may have lost unknown entries.
         var isSuspect = false
-        /// So it was not said when the log was written: what was said since of the group does not help.
+        /// Whether this replay found the loss, so that a later `trusted` marker cannot clear it.
         fileprivate var isBroken = false
 
-        /// The first entry that segments need not have; `nil`: they have all.
+        /// The first entry that the segments need not have, or `nil` if they must have all.
         func limit(_ hard: HardSlot) -> LogIndex? {
             isSuspect ? hard.segmentEnd.next : rows.first?.index
         }
@@ -20,7 +21,7 @@ struct WALReplay {
         var isSound: Bool { !isSuspect && !hasHoles }
         var chunks: [Chunk] { rows.compactMap(\.chunk) }
 
-        /// What is wrong, for people; `nil` if nothing is.
+        /// A description of the damage for the operator, or `nil` if the tail is intact.
         func damage(_ group: GroupID) -> Damage? {
             let count = rows.count { $0.hole != nil }
             guard isSuspect || count > 0 else { return nil }
@@ -32,18 +33,18 @@ struct WALReplay {
         }
     }
 
-    /// By group: what batches up to this one say of it is void.
+    /// For each group, the last batch whose records of that group are void.
     private let voided: [GroupID: UInt64]
-    /// By group: where its log begins, if it has lost its front.
+    /// The first index of each log that has been trimmed.
     private let starts: [GroupID: LogIndex]
     private(set) var tails: [GroupID: Tail] = [:]
     /// The last committed entry that the log recorded for each group.
     private(set) var commits: [GroupID: EntryID] = [:]
     private(set) var damages: [Damage] = []
     private(set) var entryCount = 0
-    /// The bytes that were damaged, for quarantine.
+    /// The damaged batches, to be copied to quarantine.
     private(set) var damaged: [WALScan.Found] = []
-    /// Every group has been suspect since a gap.
+    /// Whether a missing batch has made every group suspect.
     private var isAllSuspect = false
 
     init(_ groups: [(slot: GroupSlot, hard: HardSlot)]) {
@@ -116,10 +117,10 @@ struct WALReplay {
 
     private var newTail: Tail { Tail(isSuspect: isAllSuspect, isBroken: isAllSuspect) }
 
-    /// A record at an index discards what its group had from there on.
+    /// Adds a record, which discards the group's earlier records from its index on.
     private mutating func addEntry(_ row: BatchRow, _ tail: inout Tail, _ found: WALScan.Found) {
         entryCount += 1
-        // A snapshot may have left a gap behind what was before it.
+        // Skip records before the log's start, because a snapshot may have left a gap after them.
         if let start = starts[row.group], row.index < start { return }
         while let last = tail.rows.last, last.index >= row.index { tail.rows.removeLast() }
         if let last = tail.rows.last, last.index.next != row.index, !tail.isBroken {
@@ -131,14 +132,14 @@ struct WALReplay {
         tail.rows.append(row)
     }
 
-    /// A group's part above what its segments hold for good.
+    /// A group's tail, as recovery uses it.
     func tail(of group: GroupID, _ hard: HardSlot) -> Tail {
         var tail = tails[group] ?? newTail
         if Mutant.holesCut.isOn, let hole = tail.rows.firstIndex(where: { $0.hole != nil }) {
             tail.rows.removeSubrange(hole...)
         }
         if tail.isSuspect {
-            // Nothing says what the log had of what is in segments, nor what a hole was.
+            // A suspect group relies on its synced segments, and its holes may be outdated.
             tail.rows.removeAll { $0.index <= hard.segmentEnd || $0.chunk == nil }
         }
         return tail

@@ -1,13 +1,13 @@
 import WiberBase
 
-/// Finds the batches of the write-ahead log, and decides which of them count.
+/// Finds the batches of the write-ahead log, and decides which of them are valid.
 ///
-/// Every block of every file is looked at, so that a damaged batch is never taken for the end: the
-/// last batch alone may be cut, and only if neither a header nor the ``DurableMark`` says that it
-/// was durable (docs/invariants.md, "Torn writes"). Anything else that is missing is a *gap*, which
-/// makes every group suspect.
+/// The scan examines every block of every file, so that a damaged batch is never taken for the end.
+/// Only the last batch may be discarded, and only if neither a header nor the ``DurableMark``
+/// records it as durable (docs/invariants.md, "Torn writes"). Any other missing batch is a *gap*,
+/// which makes every group suspect.
 struct WALScan {
-    /// A batch header that is intact, and where it is.
+    /// An intact batch header and its location.
     struct Found {
         var file: WALFile
         var offset: Int
@@ -18,31 +18,30 @@ struct WALScan {
         }
     }
 
-    /// A step of the log.
     enum Item {
         case batch(Found)
-        /// At least one batch is missing here, and nothing says what was in it.
+        /// At least one batch with unknown contents is missing here.
         case gap
     }
 
-    /// What is known before a payload is read.
+    /// The structure of the log, as its batch headers give it.
     struct Chain {
         /// The batches that replay needs, in order.
         var items: [Item] = []
-        /// The same without the gaps.
+        /// The items without the gaps.
         var batches: [Found] {
             items.compactMap { item in
                 if case .batch(let found) = item { return found }
                 return nil
             }
         }
-        /// The last batch in words, if it is incomplete: the write was cut short.
+        /// A description of the last batch, if its write was interrupted.
         var tornTail: String?
-        /// The last batch that a later one, or itself, says was durable.
+        /// The sequence of the last batch that the newest header records as durable.
         var durable: UInt64
-        /// The files that replay needs, now or if what is not durable yet is lost.
+        /// The numbers of the files that replay needs, now or if the last batch is lost.
         var live: Set<UInt64> = []
-        /// The highest numbers anywhere, used or not.
+        /// The highest generation and sequence on disk, including those of discarded batches.
         var generationMax: UInt64
         var sequenceMax: UInt64
     }
@@ -52,10 +51,10 @@ struct WALScan {
     let fileCount: UInt64
     private(set) var files: [WALFile] = []
     private(set) var damages: [Damage] = []
-    /// Files without a sound header: they have to be made again.
+    /// The numbers of files that are missing or have a damaged header, and must be recreated.
     private(set) var badFiles: [UInt64] = []
     private var found: [Found] = []
-    /// Whether the batch that was durable last is known.
+    /// Whether the last durable batch is known.
     private var isEndKnown = true
     private(set) var mark: DurableMark.Stored?
     /// The batch that the durable mark names, or `nil` if the mark is damaged.
@@ -67,7 +66,7 @@ struct WALScan {
         self.fileCount = fileCount
     }
 
-    /// Looks at every block of every file.
+    /// Collects the intact batch headers from every block of every file.
     mutating func run() throws(DiskError) {
         guard fileCount > 0, fileCount < 1 << 20 else {
             damages.append(
@@ -111,7 +110,7 @@ struct WALScan {
         }
     }
 
-    /// The batches that replay needs, with the places where one is missing.
+    /// The batches that replay needs, with the gaps between them.
     mutating func chain() throws(DiskError) -> Chain {
         found.sort { $0.order < $1.order }
         try dropStrays()
@@ -152,10 +151,11 @@ struct WALScan {
         damages.append(Damage(path: top.file.path, offset: end, what: what))
     }
 
-    /// A header that is there twice was written to a wrong place once, where its batch is not.
+    /// Drops the duplicate headers that misdirected writes have left.
     ///
-    /// A short batch may be there as well. The later place counts, unless the next batch stands
-    /// behind the earlier one: the first place in a file would say that nothing was before it.
+    /// A copy without its complete batch loses. If both copies are complete, the later one wins
+    /// unless the next batch directly follows the earlier one. A stray copy at the start of a file
+    /// would otherwise make replay start there.
     private mutating func dropStrays() throws(DiskError) {
         var kept: [Found] = []
         for batch in found {
@@ -177,8 +177,10 @@ struct WALScan {
         }
     }
 
-    /// Where the last batch that counts is: the top one if it is complete or marked as durable;
-    /// else the one before, which was durable when the top one was written.
+    /// The index in `found` of the last valid batch.
+    ///
+    /// That is the newest one if it is complete or marked as durable. Otherwise it is the previous
+    /// one, which was durable when the newest was written.
     private mutating func last(_ top: Found, _ chain: inout Chain) throws(DiskError) -> Int? {
         if top.header.sequence <= marked ?? 0 { return found.count - 1 }
         if try isComplete(top) { return found.count - 1 }
@@ -192,7 +194,7 @@ struct WALScan {
         return found.lastIndex { $0.header.sequence < top.header.sequence }
     }
 
-    /// The batch that another one names as the one before it.
+    /// The index in `found` of the batch whose checksum `batch` names as its predecessor.
     private func predecessor(of batch: Found, before place: Int) -> Int? {
         found[..<place].lastIndex { before in
             before.header.checksum == batch.header.previousChecksum
@@ -200,7 +202,7 @@ struct WALScan {
         }
     }
 
-    /// What ``Mutant/rotCutAsTorn`` does.
+    /// Discards the log from its first corrupt batch on, for ``Mutant/rotCutAsTorn``.
     private mutating func cutAtRot() {
         let oldest = found.last?.header.oldestGeneration ?? 0
         let rotten = found.firstIndex {
@@ -209,7 +211,7 @@ struct WALScan {
         if let rotten { found.removeSubrange(rotten...) }
     }
 
-    /// What looks like the header of the next batch and is not intact.
+    /// Describes a block that looks like a torn header of the next batch, if there is one.
     private func tornHeader(after last: Found) throws(DiskError) -> String? {
         var places = files.map { (file: $0, offset: WALFile.firstOffset) }
         places.append((last.file, last.offset + last.header.paddedLength))
@@ -223,7 +225,7 @@ struct WALScan {
         return nil
     }
 
-    /// Where a batch that is needed has stood; `nil` if nothing looks like its header.
+    /// The location of a missing batch's corrupt header, or `nil` if no block resembles it.
     private func brokenHeader(
         _ sequence: UInt64,
         since generation: UInt64
@@ -249,7 +251,9 @@ struct WALScan {
         "batch \(sequence) in \(file.path) at byte \(offset)"
     }
 
-    /// The last batch may say that files are free; until it is durable, they are not.
+    /// Finds the live files.
+    ///
+    /// A release by the last batch counts only once that batch is durable.
     private func noteLive(_ last: Found, _ chain: inout Chain) {
         let durable = found.first { $0.header.sequence == chain.durable }
         let oldest = min(
@@ -261,10 +265,10 @@ struct WALScan {
         }
     }
 
-    /// Walks back from the last batch to the first that it says replay needs.
+    /// Walks back from the last batch to the first one that replay needs.
     ///
-    /// Where a batch is missing the highest one below goes on: it may have been cut once, and then
-    /// what it holds is damage that was none; that is put right like any other.
+    /// After a gap, the walk continues at the highest earlier sequence. That batch may be a torn
+    /// one that an earlier start discarded. Its apparent damage is then repaired like real damage.
     private mutating func collect(
         through last: Int,
         into chain: inout Chain
@@ -305,7 +309,7 @@ struct WALScan {
         }
     }
 
-    /// Whether table, payloads and padding are all there.
+    /// Whether the batch's table, payloads and padding are all intact.
     private func isComplete(_ found: Found) throws(DiskError) -> Bool {
         do throws(LogError) {
             var reader = BatchReader(disk, found)

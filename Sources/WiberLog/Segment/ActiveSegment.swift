@@ -1,14 +1,14 @@
 import WiberBase
 
-/// The segment that committed chunks are added to, and how it closes.
+/// The segment to which committed chunks are appended.
 ///
-/// Everything follows from the log's own bytes: replicas cut alike, and a replica that writes a
-/// part again after a crash writes the same bytes to the same places
-/// (docs/invariants.md, "Torn writes", "Chunk format").
+/// Its layout depends only on the log's contents, so all replicas split their logs at the same
+/// entries (docs/invariants.md, "Chunk format"). A replica that flushes again after a crash writes
+/// the same bytes at the same offsets (docs/invariants.md, "Torn writes").
 struct ActiveSegment: Equatable, Sendable {
     let header: SegmentHeader
     let path: String
-    /// Where the next chunk goes.
+    /// The offset of the next chunk.
     private(set) var end: Int
     private(set) var tables = SegmentTables()
     private(set) var last: ChunkHeader?
@@ -17,13 +17,15 @@ struct ActiveSegment: Equatable, Sendable {
     private var configurationOffset = 0
     /// Whether one of its chunks is a configuration.
     var hasConfiguration: Bool { configurationOffset > 0 }
-    /// The removals in its chunks.
+    /// The number of message deletions that the chunks record.
     private(set) var removalCount: UInt64 = 0
-    /// Sequences here whose bodies are not: erased ones, and ones that a restore left out.
+    /// The number of sequences without a body, because it was erased or a restore skipped it.
     private(set) var absentCount: UInt64 = 0
-    /// What entries up to this one wanted erased is not here: where the file is written anew.
+    /// The last entry whose erasures the file reflects.
+    ///
+    /// Only compaction sets it.
     var erasedThrough = LogIndex.zero
-    /// The chunks as they were made, in bytes.
+    /// The total original length of the chunks, including erased bodies.
     private var madeLength = 0
 
     init(_ header: SegmentHeader, directory: String) {
@@ -32,19 +34,20 @@ struct ActiveSegment: Equatable, Sendable {
         end = header.length
     }
 
-    /// Whether `chunk` still belongs here.
+    /// Whether `chunk` fits within the size limit, as the first chunk always does.
     func fits(_ chunk: ChunkHeader, limit: Int) -> Bool {
         last == nil || madeLength + Int(chunk.length) <= limit
     }
 
-    /// Whether `chunk` asks to erase a message that may be here: then it begins the next segment, so
-    /// that this one can be written anew.
+    /// Whether `chunk` erases a message that may be in this segment.
+    ///
+    /// The chunk then starts the next segment, so that this one can be compacted.
     func ends(before chunk: Chunk) -> Bool {
         guard chunk.header.isErasing, last != nil else { return false }
         return chunk.removals.contains { $0.isErasing && $0.end > header.baseSequence }
     }
 
-    /// Takes note of a chunk that is written at ``end``.
+    /// Records a chunk that is written at ``end``.
     mutating func add(_ chunk: ChunkHeader, sparseInterval: Int) {
         if last == nil || end - sparseOffset >= sparseInterval {
             sparseOffset = end
@@ -69,7 +72,7 @@ struct ActiveSegment: Equatable, Sendable {
         end += header.spacing.length(chunk)
     }
 
-    /// What closes the segment; `nil` while it has no chunk.
+    /// The footer that closes the segment, or `nil` if the segment has no chunk.
     func footer() -> (bytes: [UInt8], trailer: SegmentTrailer)? {
         guard let last else { return nil }
         var bytes = tables.encode()
@@ -97,11 +100,11 @@ struct ActiveSegment: Equatable, Sendable {
     }
 }
 
-/// A closed segment, as memory knows it.
+/// The in-memory description of a closed segment.
 struct ClosedSegment: Equatable, Sendable {
     let header: SegmentHeader
     let path: String
     let trailer: SegmentTrailer
-    /// The size of the file itself, in bytes: less than what the trailer says if it is compressed.
+    /// The size on disk, which differs from the trailer's `fileSize` if the file is compressed.
     let size: Int
 }

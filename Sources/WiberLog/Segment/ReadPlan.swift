@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Which chunks to read from one segment file; runs on a read thread.
+/// A read of chunks from one segment file, which runs on a read thread.
 public struct ReadPlan: Sendable {
     enum Start: Equatable, Sendable {
         case index(LogIndex)
@@ -9,36 +9,38 @@ public struct ReadPlan: Sendable {
     }
 
     let path: String
-    /// Whose chunks.
+    /// The group that owns the segment.
     public let group: GroupID
     let start: Start
     let byteBudget: Int
-    /// Where to start reading, if memory knows; otherwise the file's own sparse index says.
+    /// The position at which to start, or `nil` to look it up in the file's sparse index.
     let place: ChunkPlace?
-    /// Of a closed segment, as memory knows it.
+    /// The trailer that the store has in memory, if the segment is closed.
     let trailer: SegmentTrailer?
-    /// Where the chunks end.
+    /// The offset at which the chunks end.
     let end: Int
     let sparseInterval: Int
-    /// What a closed segment's header must be: a file that was lost is put right from it.
+    /// The expected header of a closed segment, from which a lost file can be restored.
     var header: SegmentHeader?
-    /// Set if header and footer are to be verified first.
+    /// Set if the header and footer must be verified first.
     var frame: SegmentFrame?
-    /// Whether the file is written anew, so that how it is made does not matter.
+    /// Whether the read feeds a compaction, which can ignore a damaged block table.
     var isForRewrite = false
-    /// Of entries before this one only ids and removals matter: those without ids may come as if their
-    /// bodies were erased, which are neither read nor verified then.
+    /// The first entry whose bodies the caller needs.
+    ///
+    /// Earlier entries without message IDs may be returned as if erased. Their bodies are then
+    /// neither read nor verified.
     public var bodiesFrom = LogIndex.zero
 
-    /// Reads and verifies chunks, up to the byte budget or the end of the file, at least one.
+    /// Reads and verifies at least one chunk, up to the byte budget or the end of the file.
     ///
-    /// The first one holds the index or the sequence that was asked for, or is the first
-    /// after it; by time, it is the first one that does not end earlier, or else the file's last.
+    /// The first chunk contains the requested index or sequence, or is the first one after it. For
+    /// a read by time, it is the first chunk that does not end earlier, or else the file's last.
     ///
-    /// Chunks before a damaged one are returned without it: it comes first the next time.
+    /// The read stops before a damaged chunk, and throws only if that chunk is the first.
     ///
-    /// - Throws: ``LogError``: the segment is damaged, or was removed by a trim meanwhile; where
-    ///   it can be repaired, the damage says how.
+    /// - Throws: ``LogError`` if the segment is damaged or has been trimmed meanwhile. Repairable
+    ///   damage includes its repair action.
     public func run(on disk: any Disk) throws(LogError) -> [Chunk] {
         let path = isUnlisted ? try unlistedFile(on: disk) : path
         var reader = try SegmentReader.open(path, on: disk)
@@ -64,12 +66,11 @@ public struct ReadPlan: Sendable {
         return chunks
     }
 
-    /// Bodies that come with the header anyway are verified, wanted or not.
+    /// Bodies that arrive with the header anyway are verified even if they are not needed.
     private func readsBodies(of header: ChunkHeader) -> Bool {
         header.index >= bodiesFrom || header.hasIDs || header.storedLength <= FileReader.firstWindow
     }
 
-    /// Where to start reading.
     private func firstPlace(_ reader: inout SegmentReader) throws(LogError) -> ChunkPlace {
         if let place { return place }
         guard let trailer else { return ChunkPlace(try reader.header()) }
@@ -85,7 +86,7 @@ public struct ReadPlan: Sendable {
         return ChunkPlace(row, reader.spacing)
     }
 
-    /// Where to start reading after a sparse index; `nil` if that is empty.
+    /// The row of a sparse index at which to start reading, or `nil` if there are no rows.
     static func row(of start: Start, in rows: [SparseRow]) -> SparseRow? {
         var low = 0
         var high = rows.count
@@ -96,9 +97,10 @@ public struct ReadPlan: Sendable {
         return low == 0 ? rows.first : rows[low - 1]
     }
 
-    /// Whether a read may begin here.
+    /// Whether a read may start at this row.
     ///
-    /// Two chunks can begin at one time, if one has no messages.
+    /// Times are compared strictly, because a chunk without messages can share its time with the
+    /// next.
     private static func isEarly(_ row: SparseRow, _ start: Start) -> Bool {
         switch start {
         case .index(let index): row.index <= index

@@ -1,12 +1,12 @@
 import WiberBase
 
-/// A segment file, plain or compressed; either way its places are those of the plain one.
+/// A segment file that may be compressed, addressed by its uncompressed offsets.
 struct SegmentFile {
-    /// One of the two.
+    /// Exactly one of `plain` and `blocks` is set.
     private var plain: FileReader?
     private(set) var blocks: BlockFile?
     let path: String
-    /// The size of the file itself.
+    /// The size of the file on disk.
     let storedSize: Int
 
     init(_ disk: any Disk, _ path: String, size: Int) {
@@ -19,14 +19,14 @@ struct SegmentFile {
         }
     }
 
-    /// The size of the plain file.
+    /// The uncompressed size.
     var size: Int { blocks?.table.length ?? storedSize }
-    /// What the window holds.
+    /// The contents of the read window.
     var buffer: [UInt8] { blocks?.buffer ?? plain?.buffer ?? [] }
 
-    /// Brings bytes into ``buffer`` and says where they are in it.
+    /// Loads `count` bytes at `offset`, and returns their range in ``buffer``.
     ///
-    /// - Returns: A range that is shorter than `count` where the file ends first.
+    /// The range is shorter than `count` if the file ends first.
     mutating func load(at offset: Int, count: Int) throws(LogError) -> Range<Int> {
         if let range = try blocks?.load(at: offset, count: count) { return range }
         do throws(DiskError) {
@@ -38,15 +38,14 @@ struct SegmentFile {
 }
 
 extension SegmentReader {
-    /// Whether the file is compressed.
     var isCompressed: Bool { file.blocks != nil }
 
-    /// Says if the table of a compressed file's blocks is damaged.
+    /// Verifies the block table of a compressed file.
     ///
-    /// What can be read without it can be read nevertheless. `known` is what the file's header must be, if
-    /// memory knows.
+    /// The blocks stay readable without the table. `known` is the expected segment header, if the
+    /// store has it.
     ///
-    /// - Throws: ``LogError/damaged(_:)`` with its cure.
+    /// - Throws: ``LogError/damaged(_:)``, with a repair action if one is known.
     mutating func checkForm(of group: GroupID, _ known: SegmentHeader? = nil) throws(LogError) {
         guard let blocks = file.blocks, let what = blocks.damage else { return }
         let offset = blocks.table.blocksEnd
@@ -59,8 +58,7 @@ extension SegmentReader {
         throw .damaged([damage])
     }
 
-    /// What puts bytes of the plain file right which are damaged in this one; `nil` if it has no place
-    /// that they fit in.
+    /// The action that restores `bytes` at an uncompressed offset, if they can be written in place.
     func cure(of group: GroupID, at offset: Int, with bytes: [UInt8]) -> Cure? {
         guard let blocks = file.blocks else { return .bytes(group, offset: offset, bytes) }
         return blocks.patch(at: offset, bytes).map { .bytes(group, offset: $0.offset, $0.bytes) }

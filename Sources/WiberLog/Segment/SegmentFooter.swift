@@ -38,8 +38,8 @@ struct SparseRow: Equatable, Sendable {
 ///     88    8     lastTime         baseTime of the last chunk
 ///     96    8     configurationOffset  of the last configuration chunk; 0: none here
 ///     104   8     removalCount     of all its chunks
-///     112   8     absentCount      sequences whose bodies are not here
-///     120   8     erasedThrough    what entries up to this one wanted erased is not here; see Erase/
+///     112   8     absentCount      sequences without a body in this file
+///     120   8     erasedThrough    the last entry whose erasures the file reflects
 struct SegmentTrailer: Equatable, Sendable {
     static let magic: UInt32 = 0x3146_5357
     static let size = 128
@@ -62,23 +62,23 @@ struct SegmentTrailer: Equatable, Sendable {
     var absentCount: UInt64 = 0
     var erasedThrough = LogIndex.zero
 
-    /// How many messages have their bodies here.
+    /// The number of messages whose bodies are in the file.
     var keptCount: UInt64 { nextSequence.rawValue &- baseSequence.rawValue &- absentCount }
     var tablesLength: Int {
         Int(sparseCount) * SparseRow.size + Int(runCount) * SegmentTables.runSize
     }
-    /// The size of the whole file, if it is not compressed.
+    /// The uncompressed size of the file.
     var fileSize: Int { Int(chunksEnd) + tablesLength + Self.size }
     var last: EntryID { EntryID(index: lastIndex, term: lastTerm) }
 
-    /// Whether it says the same of the chunks, whichever bodies are in them.
+    /// Whether the trailers are equal apart from the number of absent bodies.
     func isSame(as other: SegmentTrailer) -> Bool {
         var own = self
         own.absentCount = other.absentCount
         return own == other
     }
 
-    /// Whether bytes at the end of a file are a footer.
+    /// Whether `bytes` end with a valid trailer for a file of `fileSize` bytes.
     static func isAtEnd(of bytes: [UInt8], fileSize: Int) -> Bool {
         bytes.suffix(size).withUnsafeBytes { (try? decode($0, fileSize: fileSize)) != nil }
     }
@@ -109,7 +109,7 @@ struct SegmentTrailer: Equatable, Sendable {
         return bytes
     }
 
-    /// Reads a trailer; `fileSize` is the size of the file that it ends.
+    /// Decodes a trailer, and checks it against the uncompressed size of its file.
     static func decode(
         _ bytes: UnsafeRawBufferPointer,
         fileSize: Int

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The start of a segment file; chunks follow without gaps, byte for byte as in the log.
+/// The start of a segment file, after which the chunks follow in their log encoding.
 ///
 ///     byte  size  field
 ///     0     4     magic             "WSG1"
@@ -11,12 +11,12 @@ import WiberBase
 ///     24    8     baseIndex         of the first chunk
 ///     32    8     baseSequence      of the first chunk
 ///     40    8     previousTerm      of the chunk before the first
-///     48    4     rewrite           how often the file was written anew, without what is gone
-///     52    4     form              0: as it is; 1: the file is compressed, see ``Block``
+///     48    4     rewrite           how often the file was compacted
+///     52    4     form              0: uncompressed; 1: compressed, see ``Block``
 ///     56    8     zeros
 ///     64    …     configuration     the group's last configuration chunk before this segment
 ///
-/// The configuration is repeated so that the removal of old segments never loses it.
+/// The configuration is repeated so that the deletion of old segments never loses it.
 struct SegmentHeader: Equatable, Sendable {
     static let magic: UInt32 = 0x3147_5357
     static let fixedLength = 64
@@ -36,7 +36,6 @@ struct SegmentHeader: Equatable, Sendable {
     var previous: EntryID { EntryID(index: baseIndex.previous, term: previousTerm) }
     /// The file's name.
     var name: String { SegmentName(self).text }
-    /// How far apart chunks stand here.
     var spacing: ChunkSpacing { rewrite == 0 ? .asMade : .asStored }
 
     func encode() -> [UInt8] {

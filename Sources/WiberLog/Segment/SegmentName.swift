@@ -1,14 +1,14 @@
 import WiberBase
 
-/// What the name of a segment file says: the first entry, the first sequence, how often the file was
-/// written anew, and whether it is compressed (`….1.seg`, `….2z.seg`).
+/// The name of a segment file: its first index and sequence, its compaction count, and whether it
+/// is compressed (`….1.seg`, `….2z.seg`).
 ///
-/// A file that is written anew gets another name, so that a read that was planned for the old one
-/// never reads the new one. Of files with the same first entry the one with the highest number counts.
+/// A compacted file gets a new name, so a read that was planned for the old file never sees the new
+/// one. Among files with the same first index, the one with the highest count is valid.
 struct SegmentName: Equatable, Sendable {
-    /// What is being written has this behind its name: it counts for nothing.
+    /// The suffix of a file that is still being written, and is not part of the log.
     static let unfinished = ".new"
-    /// A file that another one took the place of, since it was damaged.
+    /// The suffix of a damaged file that has been replaced.
     static let damaged = ".bad"
 
     var baseIndex: LogIndex
@@ -23,7 +23,7 @@ struct SegmentName: Equatable, Sendable {
         isCompressed = header.isCompressed
     }
 
-    /// Reads a name; `nil` if it is none that ``text`` makes.
+    /// Parses a name in the form that ``text`` produces.
     init?(_ name: some StringProtocol) {
         var rest = Substring(name).utf8
         guard let index = Self.takePadded(&rest), index > 0, Self.take("-", &rest),
@@ -39,7 +39,7 @@ struct SegmentName: Equatable, Sendable {
         guard rest.elementsEqual("seg".utf8) else { return nil }
     }
 
-    /// The name of the file at a path.
+    /// Parses the last component of a path.
     init?(path: String) {
         let slash = path.utf8.lastIndex(of: UInt8(ascii: "/"))
         self.init(path[(slash.map(path.utf8.index(after:)) ?? path.startIndex)...])
@@ -51,10 +51,10 @@ struct SegmentName: Equatable, Sendable {
         return base + (rewrite == 0 ? ".seg" : ".\(rewrite)\(form).seg")
     }
 
-    /// Whether a file is a segment, or what is left of one.
+    /// Whether a file is a segment, including an unfinished or replaced one.
     static func isOurs(_ name: String) -> Bool { SegmentName(name) != nil || isLeftOver(name) }
 
-    /// Whether a file is what is left of a segment.
+    /// Whether a file is an unfinished or replaced segment.
     static func isLeftOver(_ name: String) -> Bool {
         for suffix in [unfinished, damaged] where name.hasSuffix(suffix) {
             return SegmentName(name.dropLast(suffix.count)) != nil
@@ -69,7 +69,7 @@ struct SegmentName: Equatable, Sendable {
         return String(repeating: "0", count: digits - text.count) + text
     }
 
-    // MARK: Reading
+    // MARK: Parsing
 
     private static func take(_ byte: Unicode.Scalar, _ rest: inout Substring.UTF8View) -> Bool {
         guard rest.first == UInt8(ascii: byte) else { return false }
@@ -85,7 +85,7 @@ struct SegmentName: Equatable, Sendable {
         return UInt64(byte - UInt8(ascii: "0"))
     }
 
-    /// A number as ``padded(_:)`` writes it.
+    /// Consumes a number in the form that ``padded(_:)`` produces.
     private static func takePadded(_ rest: inout Substring.UTF8View) -> UInt64? {
         var value: UInt64 = 0
         for _ in 0..<digits {
@@ -98,7 +98,7 @@ struct SegmentName: Equatable, Sendable {
         return value
     }
 
-    /// A number that does not begin with zero; `nil`, with nothing taken, if there is none.
+    /// Consumes a number without leading zeros, or nothing if there is none.
     private static func takeNumber(_ rest: inout Substring.UTF8View) -> UInt32? {
         var (left, value) = (rest, UInt64(0))
         while let digit = takeDigit(&left) {
@@ -111,11 +111,11 @@ struct SegmentName: Equatable, Sendable {
     }
 }
 
-/// How far apart the chunks of a segment stand.
+/// The space that each chunk occupies in a segment.
 ///
-/// In a segment as the flush wrote it, each has the room that it had when it was made: files are the
-/// same on all replicas, also where one got a chunk without bodies that were erased. In one that was
-/// written anew, each has the room of its bytes.
+/// In a flushed segment, each chunk occupies its original length. Offsets are therefore equal on
+/// all replicas, even on one that received a chunk without its erased bodies. In a compacted
+/// segment, each chunk occupies only its stored bytes.
 enum ChunkSpacing: Hashable, Sendable {
     case asMade
     case asStored

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Plans which bytes of one group go where in its segment files.
+/// Plans the writes that append one group's chunks to its segment files.
 struct SegmentPlan {
     private let group: GroupLog
     private let options: LogOptions
@@ -35,13 +35,13 @@ struct SegmentPlan {
         segment.add(chunk.header, sparseInterval: options.sparseInterval)
         active = segment
         bytes += chunk.bytes.count
-        // What follows an erased body stands where it would without.
+        // Erased bodies keep their space, so the next chunk needs a separate write.
         if chunk.header.erasedCount > 0 { writeRun(segment) }
         previous = chunk.id
         if chunk.header.kind == .configuration { configuration = chunk.bytes }
     }
 
-    /// What changes once the steps have run; `nil` if nothing was added.
+    /// The group's segments after the steps have run, or `nil` if nothing was added.
     mutating func finish(slot: Int) -> FlushJob.Part? {
         guard let active, bytes > 0 else { return nil }
         writeRun(active)

@@ -5,9 +5,9 @@ struct SegmentReader {
     private(set) var file: SegmentFile
     let path: String
     let spacing: ChunkSpacing
-    /// The size of the file, as it is if it is not compressed.
+    /// The uncompressed size of the file.
     var size: Int { file.size }
-    /// The size of the file itself.
+    /// The size of the file on disk.
     var storedSize: Int { file.storedSize }
 
     init(_ disk: any Disk, _ path: String, size: Int) {
@@ -27,9 +27,9 @@ struct SegmentReader {
         }
     }
 
-    /// The trailer, or `nil` if the file does not end with a good one.
+    /// The trailer, or `nil` if the file does not end with an intact one.
     ///
-    /// - Throws: ``LogError/disk(_:)``, also where it is not known how long the file is.
+    /// - Throws: ``LogError/disk(_:)`` after an I/O error in a compressed file.
     mutating func trailer() throws(LogError) -> SegmentTrailer? {
         if let failure = file.blocks?.failure { throw .disk(failure) }
         guard size >= SegmentTrailer.size else { return nil }
@@ -38,7 +38,7 @@ struct SegmentReader {
         do throws(LogError) {
             range = try load(at: offset, count: SegmentTrailer.size)
         } catch {
-            // The chunks of a plain file give it again; of a compressed one nothing can be said.
+            // Only the trailer of an uncompressed file can be rebuilt after an I/O error.
             if case .disk = error, isCompressed { throw error }
             return nil
         }
@@ -71,7 +71,7 @@ struct SegmentReader {
         }
     }
 
-    /// Verifies the chunk at `offset` and copies it out, unless the window has nothing else.
+    /// Verifies and returns the chunk at `offset`, without a copy if it fills the window.
     mutating func chunk(at offset: Int) throws(LogError) -> Chunk {
         let range = try loadChunk(at: offset)
         let window = file.buffer
@@ -80,9 +80,9 @@ struct SegmentReader {
         }
     }
 
-    /// Verifies the chunk that should stand at `place`, bodies too if `isWhole`.
+    /// Verifies that the expected chunk is at `position`, with its bodies if `withBodies` is set.
     ///
-    /// - Throws: ``LogError/damaged(_:)`` whose cure names the entry.
+    /// - Throws: ``LogError/damaged(_:)`` with a repair action that names the entry.
     mutating func verify(
         _ place: ChunkPlace,
         of group: GroupID,
@@ -107,12 +107,12 @@ struct SegmentReader {
         }
     }
 
-    /// Verifies all of the chunk that should stand at `place` and copies it out.
+    /// Verifies and returns the expected chunk at `position`.
     mutating func chunk(_ place: ChunkPlace, of group: GroupID) throws(LogError) -> Chunk {
         try chunk(place, try verify(place, of: group, isWhole: false), withBodies: true)
     }
 
-    /// Copies out the chunk at `place`, whose header is verified; its bodies are verified or left out.
+    /// Returns a chunk whose header is already verified, and verifies or omits its bodies.
     mutating func chunk(
         _ place: ChunkPlace,
         _ header: ChunkHeader,
@@ -129,18 +129,18 @@ struct SegmentReader {
         }
     }
 
-    /// When the chunk at `offset` ends, whose header has just been verified.
+    /// The time of the last message in a chunk whose header is already verified.
     mutating func lastTime(at offset: Int, _ header: ChunkHeader) throws(LogError) -> Timestamp {
         let range = try load(at: offset, count: header.checkedLength)
         return try verified(at: offset, range) { Chunk.lastTime(in: $0, header) }
     }
 
-    /// The length that the chunk at `offset` claims; `nil` if not even that can be read.
+    /// The unverified length of the chunk at `offset`, or `nil` if its header does not decode.
     mutating func claimedLength(at offset: Int) -> Int? {
         (try? claimedHeader(at: offset)).map { Int($0.storedLength) }
     }
 
-    /// A header whose fields are in their ranges, and that no checksum has vouched for yet.
+    /// A header whose fields are in range, but whose checksum has not been verified.
     private mutating func claimedHeader(at offset: Int) throws(LogError) -> ChunkHeader {
         let fixed = try load(at: offset, count: ChunkHeader.size)
         return try verified(at: offset, fixed) { bytes throws(CodecError) in

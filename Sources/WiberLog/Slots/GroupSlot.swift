@@ -1,20 +1,20 @@
 import WiberBase
 
-/// A group that was opened here once, in `groups`; records are numbered in the order of opening.
+/// The record in `groups` of a group that this node has opened, numbered in the order of opening.
 ///
 ///     byte  size  field
 ///     0     16    see ``SlotRecord``; magic "WGR1"
 ///     16    8     group
-///     24    8     number   its own place in the file, so that a misplaced write is seen
+///     24    8     number   the record's own index, which reveals a misdirected write
 ///     32    4+n   name     of the topic: length u32, bytes; empty for meta
-///     …     8     since    the meta entry that brought the group here last, or took it away; 0: that
-///                          which made it
+///     …     8     since    the last meta entry that added or removed this replica;
+///                          0 for the entry that created the topic
 ///     …           zeros up to 512
 ///
-/// The second copy is written only once the group's hard state is durable: a group whose second
-/// copy exists and whose hard state does not is damaged, never new
-/// (docs/invariants.md, "Replica identity"). Both are written again when the group leaves or comes
-/// back.
+/// The second copy is written only after the group's hard state is durable. A group with a second
+/// copy but no hard state is therefore damaged, and never new
+/// (docs/invariants.md, "Replica identity"). Both copies are written again when the replica is
+/// removed or added back.
 struct GroupSlot: SlotRecord {
     static let magic: UInt32 = 0x3152_4757
     static let slotSize = 512
@@ -26,16 +26,17 @@ struct GroupSlot: SlotRecord {
     var name: String
     var since = LogIndex.zero
 
-    /// Whether `name` is the name of a topic, or empty for meta: safe as a part of a path.
+    /// Whether `name` is a valid topic name, or empty for the meta group, and so is safe in a path.
     static func isValidName(_ name: String, of group: GroupID) -> Bool {
         group == .meta ? name.isEmpty : TopicConfiguration.isValidName(name.utf8)
     }
 
     private static let nameInPathMax = 200
 
-    /// Where the group's segments are: another place once its log was replaced as a whole.
+    /// The directory of the group's segments, which changes with each installed snapshot.
     ///
-    /// The number says whose they are; the name is for people, and cut to what a file system takes.
+    /// The group ID identifies the directory. The name only helps operators, and is truncated to
+    /// fit file system limits.
     func directory(_ epoch: UInt16) -> String {
         if group == .meta { return "meta" }
         let directory = "topics/\(group)-\(name.prefix(Self.nameInPathMax))"

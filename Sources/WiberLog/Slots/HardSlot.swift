@@ -1,18 +1,18 @@
 import WiberBase
 
-/// What a group must never forget, in `hard`; its number in the file is that in `groups`.
+/// A group's term, vote and log bounds, stored in `hard` at the same index as in `groups`.
 ///
 ///     byte  size  field
 ///     0     16    see ``SlotRecord``; magic "WHS1"
 ///     16    8     group
 ///     24    8     term          Raft's current term
 ///     32    8     votedFor      a node, or 0
-///     40    8     logStart      the lowest index that must be there
+///     40    8     logStart      the first index of the log
 ///     48    8     segmentEnd    segments are durable up to this index
-///     56    6     voided        what batches of the write-ahead log up to this one say of the group is
-///                               void: its log was replaced as a whole
-///     62    2     epoch         of the replacement: which directory has the segments; all ones for a
-///                               replica that was removed, of which term and vote alone remain
+///     56    6     voided        the last WAL batch whose records of this group are void,
+///                               because its log was replaced or removed
+///     62    2     epoch         selects the segment directory; all ones for a removed replica,
+///                               which keeps only its term and vote
 struct HardSlot: SlotRecord {
     static let magic: UInt32 = 0x3153_4857
     static let slotSize = 64
@@ -30,10 +30,10 @@ struct HardSlot: SlotRecord {
     private static let voidedBits: UInt64 = 48
     private static let removedEpoch = UInt16.max
 
-    /// Whether the group has no log here any more.
+    /// Whether the replica has been removed from this node.
     var isRemoved: Bool { epoch == Self.removedEpoch }
 
-    /// The same without a log; batches up to `batch` may still speak of it.
+    /// The slot of the removed replica, whose WAL records through `batch` become void.
     func removed(voidedThrough batch: UInt64) -> HardSlot {
         var hard = HardSlot(group: group)
         hard.generation = generation

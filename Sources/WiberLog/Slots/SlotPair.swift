@@ -2,22 +2,25 @@ import WiberBase
 
 /// Why one copy of a record has to be written again.
 enum SlotRepair: Equatable {
-    /// It is good and older: the process ended between the two writes.
+    /// The copy is intact but older, because the process ended between the two writes.
     case older
-    /// It is bad: a write was cut short, or it rotted.
+    /// The copy is torn or corrupt.
     case damaged
 }
 
-/// What the two copies of a record say together.
+/// The combined state of a record's two copies.
 enum SlotPair<Record: SlotRecord>: Equatable {
     /// Neither copy was ever written.
     case absent
-    /// One copy is bad and the other was never written: the record never existed. Its very first
-    /// write was cut short, or nothing was there and rotted.
+    /// One copy is bad and the other was never written, so the record never existed.
+    ///
+    /// Either its first write was torn, or an unused slot is corrupt.
     case torn
-    /// The first copy is good, the second was never written.
+    /// The first copy is intact, and the second was never written.
     case firstOnly(Record)
-    /// Usable; the other copy has to be written again unless `repair` is `nil`.
+    /// The record is usable.
+    ///
+    /// The other copy must be written again unless `repair` is `nil`.
     case good(Record, repair: SlotRepair?)
     /// Neither copy can be used, though both were written.
     case damaged
@@ -28,8 +31,9 @@ enum SlotPair<Record: SlotRecord>: Equatable {
         case good(Record)
     }
 
-    /// Reads both copies of record `number` from the bytes of the whole file; a copy that belongs
-    /// elsewhere, where a write went astray, is a bad one.
+    /// Reads both copies of record `number` from the contents of the file.
+    ///
+    /// A copy that fails `belongs` comes from a misdirected write, and counts as bad.
     init(_ file: [UInt8], number: Int, where belongs: (Record) -> Bool = { _ in true }) {
         let first = Self.copy(file, Record.offset(of: number, .first), belongs)
         let second = Self.copy(file, Record.offset(of: number, .second), belongs)
@@ -78,11 +82,12 @@ extension SlotRecord {
         return steps
     }
 
-    /// Writes both copies again at a start, whatever they say.
+    /// Rewrites both copies at startup, whatever their state.
     ///
-    /// What was read may be in the page cache only, or, after a failed sync, differ from the disk. So
-    /// the file is synced as it is; then the copy that was not read is written, and the one that
-    /// was read last: at any moment one of them is good on disk, and no older than what was read.
+    /// The bytes that were read may exist only in the page cache, or differ from the disk after a
+    /// failed sync. The file is therefore synced first. The copy that was not used is written next,
+    /// and the used one last. At every moment, one copy on disk is intact and no older than the
+    /// record that was read.
     static func rewriteSteps(
         _ records: [(number: Int, record: Self)],
         in file: [UInt8],
@@ -104,14 +109,14 @@ extension SlotRecord {
         return steps
     }
 
-    /// Writes both copies, one after the other: at any moment one of them is good on disk.
+    /// Writes and syncs the copies one after the other, so that one is always intact on disk.
     static func steps(_ records: [(number: Int, record: Self)], path: String) -> [DiskStep] {
         let first = steps(records, .first, path: path)
         return (Mutant.hardStateSyncedOnce.isOn ? first.dropLast() : first)
             + steps(records, .second, path: path)
     }
 
-    /// Makes a record one that was never written.
+    /// Zeroes both copies, as if the record had never been written.
     static func clear(_ number: Int, path: String) -> [DiskStep] {
         let zeros = [UInt8](repeating: 0, count: slotSize)
         return SlotCopy.allCases.map { copy in

@@ -1,9 +1,9 @@
 import WiberBase
 
-/// A small record that is kept twice, in two pages, so that one bad write never loses it
+/// A small record that is stored twice, in two pages, so that one bad write never loses it
 /// (docs/invariants.md, "Hard state").
 ///
-/// Every slot begins alike; integers are little-endian.
+/// All slots share this layout, with little-endian integers.
 ///
 ///     byte  size  field
 ///     0     4     magic
@@ -11,11 +11,11 @@ import WiberBase
 ///     8     8     generation  counts the changes of this record, from 1
 ///     16    …     fields, then zeros up to slotSize
 ///
-/// In the file, records stand in pairs of 4 KiB pages: page 2k holds the first copies of
-/// `4096 / slotSize` records, page 2k + 1 their second copies.
+/// The file consists of pairs of 4 KiB pages. Page 2k holds the first copies of `4096 / slotSize`
+/// records, and page 2k + 1 their second copies.
 protocol SlotRecord: Equatable, Sendable {
     static var magic: UInt32 { get }
-    /// The size of one copy, in bytes: a divisor of 4096.
+    /// The size of one copy in bytes, which must divide 4096.
     static var slotSize: Int { get }
     var generation: UInt64 { get set }
     func encodeFields(into bytes: inout [UInt8])
@@ -25,7 +25,6 @@ protocol SlotRecord: Equatable, Sendable {
     ) throws(CodecError) -> Self
 }
 
-/// Which of the two copies.
 enum SlotCopy: Int, CaseIterable {
     case first = 0
     case second = 1
@@ -34,19 +33,19 @@ enum SlotCopy: Int, CaseIterable {
 extension SlotRecord {
     static var pageSize: Int { 4_096 }
 
-    /// Where a copy of record `number` starts, in bytes.
+    /// The file offset of a copy of record `number`.
     static func offset(of number: Int, _ copy: SlotCopy) -> Int {
         let perPage = pageSize / slotSize
         return (number / perPage * 2 + copy.rawValue) * pageSize + number % perPage * slotSize
     }
 
-    /// How many records a file of `size` bytes has at most.
+    /// The maximum number of records in a file of `size` bytes.
     static func capacity(ofFile size: Int) -> Int {
         let pages = (size + pageSize - 1) / pageSize
         return (pages + 1) / 2 * (pageSize / slotSize)
     }
 
-    /// The whole slot.
+    /// Encodes the slot with its checksum and padding.
     func encode() -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(Self.slotSize)
@@ -60,7 +59,7 @@ extension SlotRecord {
         return bytes
     }
 
-    /// Reads a slot and verifies all of it.
+    /// Verifies and decodes a slot.
     static func decode(_ slot: UnsafeRawBufferPointer) throws(CodecError) -> Self {
         var reader = ByteReader(slot)
         let found = try reader.integer(UInt32.self)

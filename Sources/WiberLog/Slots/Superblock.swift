@@ -1,45 +1,47 @@
 public import WiberBase
 
-/// What a data directory knows about itself, in `super`.
+/// The identity of a data directory, stored in the file `super`.
 ///
 ///     byte  size  field
 ///     0     16    see ``SlotRecord``; magic "WSB1"
 ///     16    8     format         the version of the whole directory
 ///     24    16    clusterID      zero until the node is part of a cluster
-///     40    16    storeID        drawn when the directory was made
+///     40    16    storeID        chosen at random when the directory was created
 ///     56    16    bootID         of the machine when the directory was last opened
 ///     72    8     nodeID
 ///     80    8     incarnation    how often the directory was opened
 ///     88    8     walFileCount   write-ahead log files 1 ... n exist
 ///     96    4+n   nodeName       length u32, bytes
-///     …     2     level          the highest feature level that was in force here
-///     …     4+n   software       the release that opened it last; length u32, bytes
+///     …     2     level          the highest feature level seen here
+///     …     4+n   software       the release that last opened it; length u32, bytes
 ///     …           zeros up to 4096
 ///
-/// Up to here it stays as it is in all formats, so that any release can say which one is needed.
+/// Every future format must keep these fields, so that any release can name the release that is
+/// needed.
 public struct Superblock: Equatable, Sendable {
-    /// The only version that this code writes and reads.
+    /// The only format version that this release reads and writes.
     public static let formatVersion: UInt64 = 4
     static let path = "super"
 
-    /// Counts the changes of this block.
+    /// The version of this record, which each change increments.
     public internal(set) var generation: UInt64 = 1
-    /// The cluster, zero while unformed (docs/invariants.md, "Cluster formation").
+    /// The cluster's ID, or zero until the cluster has formed
+    /// (docs/invariants.md, "Cluster formation").
     public internal(set) var clusterID = UniqueID.zero
-    /// What names this directory's contents: a wiped one has another.
+    /// A random ID of this directory's contents, which changes if the directory is wiped.
     public internal(set) var storeID: UniqueID
-    /// The boot of the machine that opened the directory last.
+    /// The machine's boot ID when the directory was last opened.
     public internal(set) var bootID: UniqueID
-    /// The node's number.
+    /// The node's number in the cluster.
     public internal(set) var nodeID: NodeID
     /// The node's name in the configuration.
     public internal(set) var nodeName: String
-    /// How often the directory was opened, this time included.
+    /// The number of times that the directory was opened, including this one.
     public internal(set) var incarnation: UInt64 = 0
     var walFileCount: UInt64 = 0
-    /// The highest feature level that was in force here: durable ahead of all that needs it.
+    /// The highest feature level seen here, which is durable before any data that needs it.
     public internal(set) var level = FeatureLevel.base
-    /// The release that opened the directory last; empty if it was one that did not say.
+    /// The release that last opened the directory, or empty if it is unknown.
     public internal(set) var software = ""
 }
 
@@ -72,7 +74,7 @@ extension Superblock: SlotRecord {
         return try decodeLayout(&reader, generation: generation)
     }
 
-    /// The release that wrote a block of a format that this one does not know.
+    /// The release that wrote a superblock of an unknown format.
     static func writer(ofUnknown slot: UnsafeRawBufferPointer) -> String {
         var reader = ByteReader(slot, at: 24)
         let software = (try? decodeLayout(&reader, generation: 0))?.software ?? ""
@@ -100,8 +102,9 @@ extension Superblock: SlotRecord {
         return block
     }
 
-    /// What every checksum in the write-ahead log starts from, so that bytes which a client
-    /// published can never look like a batch of this log.
+    /// The initial value of the checksums in write-ahead log headers.
+    ///
+    /// It keeps a client from publishing bytes that look like a batch of this log.
     var salt: UInt32 {
         var bytes: [UInt8] = []
         bytes.appendInteger(storeID.high)

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 
-@Suite("A data directory says at which feature level it was written")
+@Suite("The feature level of a data directory")
 struct LevelTests {
     private static func identity(_ levels: LevelRange, _ software: String) -> LogIdentity {
         var identity = LogDriver.identity
@@ -33,7 +33,7 @@ struct LevelTests {
         }
     }
 
-    @Test func `a raised level is durable, and a release that knows less does not start`() throws {
+    @Test func `a raised level is durable, and a node with a lower maximum does not start`() throws {
         let disk = MemoryDisk()
         var (store, _) = try LogStore.open(disk, identity: new)
         store.raise(to: .base)
@@ -68,7 +68,7 @@ struct LevelTests {
         ((try? LogCheck.run(disk).findings) ?? []).map { "\($0)" }
     }
 
-    @Test func `a release below the directory's level is named, whatever the level is`() throws {
+    @Test func `a level above all supported ones is refused, and the error names its release`() throws {
         let disk = MemoryDisk()
         var (store, _) = try LogStore.open(disk, identity: new)
         store.raise(to: FeatureLevel(rawValue: 7))
@@ -81,14 +81,14 @@ struct LevelTests {
         #expect(findings(disk).first?.contains("feature level 7") == true)
     }
 
-    @Test func `a release that knows no level so low is refused too`() throws {
+    @Test func `a level below all supported ones is refused`() throws {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: old)
         let next = Self.identity(LevelRange(.test, .test), "0.9")
         #expect(refusal(disk, next).contains("run a release that supports level 1"))
     }
 
-    @Test func `a format that is not known names the release that wrote it`() throws {
+    @Test func `the error for an unknown format names the release that wrote it`() throws {
         let disk = MemoryDisk()
         _ = try LogStore.open(disk, identity: Self.identity(.supported, "7.0"))
         var bytes = disk.bytes(Superblock.path)
@@ -103,8 +103,8 @@ struct LevelTests {
         #expect(refusal(disk, new).contains("Use the release that wrote it (wiber 7.0)"))
     }
 
-    /// The level must be on disk before anything that needs it, also if the process dies in between.
-    @Test func `the level is durable ahead of the entries of its job`() throws {
+    /// The level must be on disk before any data that needs it, even across a crash.
+    @Test func `the level is durable before the entries of its job`() throws {
         for operation in 1...12 {
             let disk = MemoryDisk()
             var (store, _) = try LogStore.open(disk, identity: new)

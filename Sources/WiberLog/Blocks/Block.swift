@@ -35,8 +35,8 @@ struct Block: Equatable, Sendable {
         start: Int,
         mayCompress: Bool
     ) -> [UInt8] {
-        let room = bytes.count - bytes.count / 8
-        let frame = mayCompress ? Zstd.compress(bytes, room: room) : nil
+        let capacity = bytes.count - bytes.count / 8
+        let frame = mayCompress ? Zstd.compress(bytes, room: capacity) : nil
         let storedLength = frame?.count ?? bytes.count
         var block: [UInt8] = []
         block.reserveCapacity(headerLength + storedLength)

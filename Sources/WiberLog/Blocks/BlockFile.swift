@@ -57,7 +57,7 @@ struct BlockFile {
     /// - Returns: `nil` unless the bytes are exactly one block that is stored uncompressed.
     func patch(at offset: Int, _ bytes: [UInt8]) -> (offset: Int, bytes: [UInt8])? {
         guard offset >= 0, offset < table.length else { return nil }
-        let block = table.blocks[table.place(of: offset)]
+        let block = table.blocks[table.blockIndex(of: offset)]
         guard block.start == offset, block.length == bytes.count, block.storedLength == bytes.count
         else { return nil }
         let encoded = bytes.withUnsafeBytes {
@@ -72,17 +72,17 @@ struct BlockFile {
     ///
     /// The window holds only complete blocks, even after an error.
     private mutating func fill(from offset: Int, to end: Int) throws(LogError) {
-        var next = table.place(of: offset)
+        var next = table.blockIndex(of: offset)
         let base = table.blocks[next].start
         if base >= start, base < start + buffer.count {
             let held = start + buffer.count
-            next = held < table.length ? table.place(of: held) : table.blocks.count
+            next = held < table.length ? table.blockIndex(of: held) : table.blocks.count
             buffer.removeFirst(base - start)
         } else {
             buffer = []
         }
         start = base
-        let needed = table.place(of: end - 1)
+        let needed = table.blockIndex(of: end - 1)
         var last = needed
         while last + 1 < table.blocks.count, table.blocks[last].end - base < Self.window {
             last += 1
@@ -95,13 +95,13 @@ struct BlockFile {
             last = max(next, needed)
             bytes = try read(at: first, count: table.blocks[last].next - first)
         }
-        for place in next...last {
+        for index in next...last {
             do throws(CodecError) {
-                try append(table.blocks[place], bytes ?? [], from: first)
+                try append(table.blocks[index], bytes ?? [], from: first)
             } catch {
-                guard place <= needed else { return }
+                guard index <= needed else { return }
                 let what = "a compressed block is damaged (\(error))"
-                let offset = table.blocks[place].offset
+                let offset = table.blocks[index].offset
                 throw .damaged([Damage(path: path, offset: offset, what: what)])
             }
         }
@@ -144,9 +144,9 @@ struct BlockFile {
             bytes throws(CodecError) in
             try BlockTable.claimedLength(bytes, fileSize: fileSize)
         }
-        var whole = tail.suffix(claimed)
-        if claimed > tail.count { whole = try read(at: fileSize - claimed, count: claimed)[...] }
-        return try decoded(whole) { bytes throws(CodecError) in
+        var encoded = tail.suffix(claimed)
+        if claimed > tail.count { encoded = try read(at: fileSize - claimed, count: claimed)[...] }
+        return try decoded(encoded) { bytes throws(CodecError) in
             try BlockTable.decode(bytes, fileSize: fileSize)
         }
     }

@@ -45,7 +45,7 @@ struct BlockTable: Equatable, Sendable {
     /// The index of the block that contains an offset of the uncompressed file.
     ///
     /// - Precondition: `offset` is less than ``length``.
-    func place(of offset: Int) -> Int {
+    func blockIndex(of offset: Int) -> Int {
         var low = 0
         var high = blocks.count
         while low < high {

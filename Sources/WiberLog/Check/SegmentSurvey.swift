@@ -20,9 +20,9 @@ struct SegmentSurvey {
 
     func run() throws(LogError) -> [Damage] {
         var reader = try SegmentReader.open(path, on: disk)
-        var place: ChunkPlace
+        var position: ChunkPosition
         do throws(LogError) {
-            place = ChunkPlace(try reader.header())
+            position = ChunkPosition(try reader.header())
         } catch .damaged {
             return []  // Recovery has already reported it.
         }
@@ -30,13 +30,13 @@ struct SegmentSurvey {
         let rows = try sparse(trailer, &reader)
         let end = trailer.map { Int($0.chunksEnd) } ?? reader.size
         var damages: [Damage] = []
-        while place.offset < end, limit.map({ place.index < $0 }) ?? true {
+        while position.offset < end, limit.map({ position.index < $0 }) ?? true {
             do throws(LogError) {
-                place = place.after(try reader.verify(place, of: group, isWhole: true))
+                position = position.after(try reader.verify(position, of: group, withBodies: true))
             } catch .damaged(let list) {
                 damages += list
-                guard let next = try after(place, rows, &reader) else { break }
-                place = next
+                guard let next = try after(position, rows, &reader) else { break }
+                position = next
             }
         }
         return damages
@@ -55,21 +55,21 @@ struct SegmentSurvey {
     }
 
     private func after(
-        _ place: ChunkPlace,
+        _ position: ChunkPosition,
         _ rows: [SparseRow],
         _ reader: inout SegmentReader
-    ) throws(LogError) -> ChunkPlace? {
-        if let length = reader.claimedLength(at: place.offset) {
-            let next = ChunkPlace(
-                offset: place.offset + length,
-                index: place.index.next,
-                spacing: place.spacing
+    ) throws(LogError) -> ChunkPosition? {
+        if let length = reader.claimedLength(at: position.offset) {
+            let next = ChunkPosition(
+                offset: position.offset + length,
+                index: position.index.next,
+                spacing: position.spacing
             )
             do throws(LogError) {
-                _ = try reader.verify(next, of: group, isWhole: false)
+                _ = try reader.verify(next, of: group, withBodies: false)
                 return next
             } catch .damaged {}  // The length is corrupt, or the next chunk is damaged too.
         }
-        return rows.first { $0.index > place.index }.map { ChunkPlace($0, place.spacing) }
+        return rows.first { $0.index > position.index }.map { ChunkPosition($0, position.spacing) }
     }
 }

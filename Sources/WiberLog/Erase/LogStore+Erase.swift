@@ -37,11 +37,11 @@ extension LogStore {
     ) -> [SegmentSummary] {
         guard let slot = slots[group], !groups[slot].isImpaired, start < end else { return [] }
         let closed = groups[slot].closed
-        var place = partition(closed) { $0.trailer.nextSequence <= start }
+        var segmentIndex = partition(closed) { $0.trailer.nextSequence <= start }
         var found: [SegmentSummary] = []
-        while place < closed.count, closed[place].trailer.baseSequence < end {
-            found.append(SegmentSummary(closed[place]))
-            place += 1
+        while segmentIndex < closed.count, closed[segmentIndex].trailer.baseSequence < end {
+            found.append(SegmentSummary(closed[segmentIndex]))
+            segmentIndex += 1
         }
         return found
     }
@@ -121,12 +121,12 @@ extension LogStore {
         guard let step else { return }
         counters.overwrittenBytes += UInt64(step.byteCount)
         if step.isLast { leaving.remove([step.path]) }
-        guard let place = overwrites.firstIndex(where: { $0.path == step.path }) else { return }
+        guard let index = overwrites.firstIndex(where: { $0.path == step.path }) else { return }
         guard step.isLast else {
-            let range = overwrites[place].range
-            overwrites[place].range = range.lowerBound + step.byteCount..<range.upperBound
+            let range = overwrites[index].range
+            overwrites[index].range = range.lowerBound + step.byteCount..<range.upperBound
             return
         }
-        if let file = overwrites.remove(at: place).file { wal.addClean(file) }
+        if let file = overwrites.remove(at: index).file { wal.addClean(file) }
     }
 }

@@ -10,13 +10,13 @@ struct Install: Sendable {
     /// The effect on the old log.
     enum Kind {
         /// The entire log is discarded, because it ends before the snapshot or conflicts with it.
-        case whole
+        case all
         /// The segments are discarded, and the group stays suspect as the WAL records.
         case suspect
         /// The damaged segments are discarded, and the entries in the WAL are kept.
         case segments
         /// The damaged segments are kept from the new first entry on, and no segment is written.
-        case front
+        case start
     }
 
     let snapshot: LogSnapshot
@@ -29,7 +29,7 @@ struct Install: Sendable {
     init(_ snapshot: LogSnapshot, _ kind: Kind, after epoch: UInt16) {
         self.snapshot = snapshot
         self.kind = kind
-        self.epoch = kind == .front ? epoch : epoch == 1 ? 2 : 1
+        self.epoch = kind == .start ? epoch : epoch == 1 ? 2 : 1
     }
 
     /// The steps that write and sync the new segment.
@@ -48,7 +48,8 @@ struct Install: Sendable {
             .syncDirectory(path: slot.directory(0)),
             .syncDirectory(path: "topics"),
         ]
-        return Mutant.snapshotNotSynced.isOn ? Array(steps.prefix(6)) : steps
+        if Mutant.snapshotNotSynced.isOn { return Array(steps.prefix(6)) }
+        return steps
     }
 }
 
@@ -65,7 +66,7 @@ extension GroupLog {
         let snapshot = install.snapshot
         var hard = hard
         hard.logStart = snapshot.entry.index
-        guard install.kind != .front else { return withStart(hard, install) }
+        guard install.kind != .start else { return withStart(hard, install) }
         if snapshot.entry.term > hard.term {
             // No entry may have a higher term than the hard state.
             hard.term = snapshot.entry.term
@@ -74,7 +75,7 @@ extension GroupLog {
         hard.epoch = install.epoch
         hard.segmentEnd = snapshot.entry.index
         let tail = install.kind == .segments ? tail(behind: snapshot.first) : nil
-        let isVoid = install.kind == .whole || install.kind == .segments && tail == nil
+        let isVoid = install.kind == .all || install.kind == .segments && tail == nil
         if isVoid { hard.voided = batch }
         var log = GroupLog(number: number, slot: slot, hard: hard)
         log.isDue = isDue
@@ -111,8 +112,8 @@ extension GroupLog {
         }
         guard let next = entry(at: index.next) else { return [] }
         guard next.chunk.header.previousChecksum == first.header.checksum else { return nil }
-        let place = Int(index.next.rawValue - firstInMemory.rawValue)
-        return (place..<entries.count).map { entries[$0] }
+        let position = Int(index.next.rawValue - firstInMemory.rawValue)
+        return (position..<entries.count).map { entries[$0] }
     }
 }
 

@@ -23,7 +23,7 @@ extension LogStore {
         if rewrite?.slot == slot { cancelRewrite() }
         forgetOverwrites(slot)
         groups[slot].install = Install(snapshot, kind, after: groups[slot].hard.epoch)
-        if kind == .front { written.append(slot) } else { installs.append(slot) }
+        if kind == .start { written.append(slot) } else { installs.append(slot) }
         return true
     }
 
@@ -33,13 +33,14 @@ extension LogStore {
             return nil
         }
         if log.recovery != nil {
-            return first <= log.base.index ? .front : .segments
+            return first <= log.base.index ? .start : .segments
         }
         if let wound = log.wound {
             let isBehind = snapshot.previous.index > log.last.index
             return wound.isSuspect && wound.rows.isEmpty && isBehind ? .suspect : nil
         }
-        return first > log.commit || Mutant.snapshotTakenAnyway.isOn ? .whole : nil
+        if Mutant.snapshotTakenAnyway.isOn { return .all }
+        return first > log.commit ? .all : nil
     }
 
     /// Takes the writes of pending snapshots for the flush thread.
@@ -58,7 +59,7 @@ extension LogStore {
         for slot in switched {
             guard var install = groups[slot].install else { continue }
             let old = groups[slot]
-            if install.kind != .front {
+            if install.kind != .start {
                 install.removals = old.closed.map(\.path) + (old.active.map { [$0.path] } ?? [])
                 dirtyFiles.subtract(install.removals)
                 leaving.add(old.closed)
@@ -74,8 +75,8 @@ extension LogStore {
 
     func completions(ofInstalls slots: [Int]) -> [LogCompletion] {
         slots.map { slot in
-            let isWhole = groups[slot].install?.kind == .whole
-            return .installed(groups[slot].id, through: isWhole ? groups[slot].last : nil)
+            let replacesAll = groups[slot].install?.kind == .all
+            return .installed(groups[slot].id, through: replacesAll ? groups[slot].last : nil)
         }
     }
 

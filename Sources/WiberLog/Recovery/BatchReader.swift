@@ -80,10 +80,9 @@ struct BatchReader {
         reader.buffer.withUnsafeBytes { bytes in
             do throws(CodecError) {
                 let bytes = UnsafeRawBufferPointer(rebasing: bytes[payload])
-                let isIntact = CRC32C.checksum(bytes) == row.checksum
-                guard isIntact || Mutant.payloadNotVerified.isOn else {
-                    throw .checksumMismatch(field: "payload")
-                }
+                var isIntact = CRC32C.checksum(bytes) == row.checksum
+                if Mutant.payloadNotVerified.isOn { isIntact = true }
+                guard isIntact else { throw .checksumMismatch(field: "payload") }
                 let chunk = try Chunk.decode(bytes)
                 guard chunk.header.group == row.group, chunk.header.index == row.index,
                     chunk.header.term == row.term, chunk.header.storedLength == row.length

@@ -153,8 +153,8 @@ extension LogStore {
             return nil
         }
         var tail: [Chunk] = []
-        for place in 0..<stub.entries.count {
-            let entry = stub.entries[place]
+        for position in 0..<stub.entries.count {
+            let entry = stub.entries[position]
             healed.append(entry.chunk, generation: entry.generation)
             tail.append(entry.chunk)
         }

@@ -49,7 +49,8 @@ extension LogOpening {
             if try disk.size(DurableMark.path) != nil { try disk.remove(DurableMark.path) }
             let mark = try DurableMark(starting: header.sequence, on: disk)
             try disk.rename(temporary, to: Superblock.path)
-            if !Mutant.renameNotSynced.isOn { try disk.syncDirectory("") }
+            if Mutant.renameNotSynced.isOn { return mark }
+            try disk.syncDirectory("")
             return mark
         }
         let wal = WriteAheadLog(

@@ -6,12 +6,12 @@ struct LogOpening {
     let options: LogOptions
     let identity: LogIdentity
     var recovery = Recovery()
-    private var groups: [GroupLog] = []
+    var groups: [GroupLog] = []
     private var unneeded: [String] = []
-    private var cuts: [(place: Int, cuts: [RecoveredSegments.Cut])] = []
+    private var cuts: [(index: Int, cuts: [RecoveredSegments.Cut])] = []
     /// Each group's entries after its segments, which startup writes again.
-    private var tails: [WALReplay.Tail] = []
-    private var committed: [LogIndex] = []
+    var tails: [WALReplay.Tail] = []
+    var committed: [LogIndex] = []
     /// The durable contents of `topics`, read only if a replica was removed.
     private var topicNames: Set<String>?
 
@@ -53,7 +53,7 @@ struct LogOpening {
         }
         var wal = try makeDurable(&superblock, log)
         try attempt { () throws(DiskError) in
-            for (place, list) in cuts { try cut(place, list) }
+            for (index, list) in cuts { try cut(index, list) }
             for number in log.badFiles {
                 let file = WALFile(number: number, size: options.walFileSize)
                 for step in file.creationSteps(salt: superblock.salt) { try step.run(on: disk) }
@@ -114,8 +114,8 @@ struct LogOpening {
             )
         }
         guard damages.isEmpty else { throw .damaged(damages) }
-        for place in groups.indices {
-            groups[place].recordedCommit = replay.commits[groups[place].id] ?? .zero
+        for index in groups.indices {
+            groups[index].recordedCommit = replay.commits[groups[index].id] ?? .zero
         }
         var found = FoundLog(files: scan.files, badFiles: scan.badFiles, chain: chain)
         found.quarantine = scan.damages.compactMap { damage in
@@ -182,13 +182,6 @@ struct LogOpening {
         return names.contains(directory)
     }
 
-    /// Treats a damaged group as new, for ``Mutant/damagedIsNew``.
-    private mutating func openAsNew(_ slot: GroupSlot) {
-        tails.append(WALReplay.Tail())
-        committed.append(.zero)
-        groups.append(GroupLog(number: groups.count, slot: slot, hard: HardSlot(group: slot.group)))
-    }
-
     private mutating func add(
         _ slot: GroupSlot,
         _ hard: HardSlot,
@@ -199,8 +192,10 @@ struct LogOpening {
         group.restore(segments)
         let last = tail.rows.last?.index ?? group.last.index
         let needed = max(segments.committed, hard.segmentEnd)
-        let isCutForgiven = Mutant.segmentRotCut.isOn || Mutant.rotCutAsTorn.isOn
-        if last < needed, !tail.isSuspect, !isCutForgiven {
+        var isTooShort = last < needed
+        if Mutant.segmentRotCut.isOn { isTooShort = false }
+        if Mutant.rotCutAsTorn.isOn { isTooShort = false }
+        if isTooShort, !tail.isSuspect {
             let what =
                 "the log of group \(slot.group) ends at entry \(last), but entry \(needed)"
                 + " had been written to a segment"
@@ -233,7 +228,7 @@ struct LogOpening {
         let block = superblock
         let newFile = WALFile.path(of: block.walFileCount + 1)
         do throws(LogError) {
-            return try rewrite(&superblock, log)
+            return try startFreshFile(&superblock, log)
         } catch .disk(let error) where error.isNoSpace && error.path == newFile {
             superblock = block
             try attempt { () throws(DiskError) in
@@ -273,23 +268,23 @@ struct LogOpening {
     /// Applies a group's cuts.
     ///
     /// If they need more disk space, the group is impaired until there is enough.
-    private mutating func cut(_ place: Int, _ cuts: [RecoveredSegments.Cut]) throws(DiskError) {
+    private mutating func cut(_ index: Int, _ cuts: [RecoveredSegments.Cut]) throws(DiskError) {
         do throws(DiskError) {
             try RecoveredSegments.run(cuts, on: disk)
         } catch {
-            let old = groups[place]
+            let old = groups[index]
             guard error.isNoSpace, old.wound == nil else { throw error }
             let plan = GroupRecovery(
                 slot: old.slot,
                 hard: old.hard,
-                limit: tails[place].limit(old.hard),
+                limit: tails[index].limit(old.hard),
                 sparseInterval: options.sparseInterval
             )
-            groups[place] = .impaired(place, plan)
-            groups[place].notedGeneration = old.notedGeneration
-            groups[place].recordedCommit = old.recordedCommit
-            for chunk in tails[place].chunks {
-                groups[place].append(chunk, generation: old.notedGeneration)
+            groups[index] = .impaired(index, plan)
+            groups[index].notedGeneration = old.notedGeneration
+            groups[index].recordedCommit = old.recordedCommit
+            for chunk in tails[index].chunks {
+                groups[index].append(chunk, generation: old.notedGeneration)
             }
             recovery.impaired.append(old.id)
         }
@@ -299,13 +294,13 @@ struct LogOpening {
     ///
     /// They may have existed only in the page cache (docs/invariants.md, "Page cache"). The next
     /// replay starts at that file.
-    private mutating func rewrite(
+    private mutating func startFreshFile(
         _ superblock: inout Superblock,
         _ log: FoundLog
     ) throws(LogError) -> WriteAheadLog {
         let chain = log.chain
-        let rows = tails.indices.map { place in
-            groups[place].wound?.marks(groups[place].id) ?? tails[place].rows
+        let rows = tails.indices.map { index in
+            groups[index].wound?.marks(groups[index].id) ?? tails[index].rows
         }
         recovery.rewrittenBytes = tails.flatMap(\.chunks).reduce(0) { $0 + $1.bytes.count }
         let generation = chain.generationMax + 1
@@ -328,7 +323,7 @@ struct LogOpening {
         let mark = try attempt { () throws(DiskError) in
             for step in steps { try step.run(on: disk) }
             try DiskStep.batch(path: file.path, offset: WALFile.firstOffset, batch).run(on: disk)
-            if !Mutant.cacheTrusted.isOn { try disk.sync(file.path) }
+            try sync(file)
             try disk.syncDirectory(WALFile.directory)
             for step in Superblock.steps([(0, block)], path: Superblock.path) {
                 try step.run(on: disk)
@@ -346,6 +341,11 @@ struct LogOpening {
             slots: groups.indices.filter { !rows[$0].isEmpty },
             mark: mark
         )
+    }
+
+    private func sync(_ file: WALFile) throws(DiskError) {
+        if Mutant.cacheTrusted.isOn { return }
+        try disk.sync(file.path)
     }
 
     private func fresh(
@@ -366,17 +366,17 @@ struct LogOpening {
     }
 
     private mutating func append(_ generation: UInt64) {
-        for place in groups.indices {
-            groups[place].notedGeneration = generation
-            guard groups[place].wound == nil else {
-                groups[place].wound?.generation = generation
+        for index in groups.indices {
+            groups[index].notedGeneration = generation
+            guard groups[index].wound == nil else {
+                groups[index].wound?.generation = generation
                 continue
             }
-            for chunk in tails[place].chunks {
-                groups[place].append(chunk, generation: generation)
+            for chunk in tails[index].chunks {
+                groups[index].append(chunk, generation: generation)
             }
-            if tails[place].rows.isEmpty { groups[place].notedGeneration = 0 }
-            groups[place].advance(commit: committed[place])
+            if tails[index].rows.isEmpty { groups[index].notedGeneration = 0 }
+            groups[index].advance(commit: committed[index])
         }
     }
 
@@ -385,13 +385,13 @@ struct LogOpening {
         _ wal: WriteAheadLog
     ) -> (LogStore, Recovery) {
         var store = LogStore(superblock: superblock, options: options, wal: wal)
-        for place in groups.indices {
-            let group = groups[place]
-            store.slots[group.id] = place
+        for index in groups.indices {
+            let group = groups[index]
+            store.slots[group.id] = index
             guard group.wound == nil else { continue }
             store.unflushedBytes += group.unflushedBytes
             guard group.recovery == nil, group.removal == nil else { continue }
-            recovery.groups.append(Self.describe(group, tails[place].chunks))
+            recovery.groups.append(Self.describe(group, tails[index].chunks))
         }
         store.groups = groups
         store.hasMetFullDisk = recovery.isContinuedInPlace && wal.free.isEmpty

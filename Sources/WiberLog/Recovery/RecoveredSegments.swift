@@ -109,8 +109,8 @@ struct SegmentRecovery {
 
     private mutating func readAll() throws(LogError) {
         let files = try list()
-        for (place, file) in files.enumerated() {
-            let next = place + 1 < files.count ? files[place + 1].base : nil
+        for (fileIndex, file) in files.enumerated() {
+            let next = fileIndex + 1 < files.count ? files[fileIndex + 1].base : nil
             // A file before the log's start was trimmed, even if the log's first file is lost.
             if file.base < hard.logStart {
                 result.unneeded.append(file.path)
@@ -293,12 +293,12 @@ struct SegmentRecovery {
         let trailer = segment.trailer
         var reader = try SegmentReader.open(segment.path, on: disk)
         guard let row = try reader.tables(trailer).sparse.last else { return }
-        var place = ChunkPlace(row, reader.spacing)
-        place.through = trailer.lastIndex
-        while place.offset < Int(trailer.chunksEnd) {
-            let chunk = try reader.chunk(place, of: group.group)
+        var position = ChunkPosition(row, reader.spacing)
+        position.through = trailer.lastIndex
+        while position.offset < Int(trailer.chunksEnd) {
+            let chunk = try reader.chunk(position, of: group.group)
             if chunk.header.index == trailer.lastIndex { result.lastHeader = chunk.header }
-            place = place.after(chunk.header)
+            position = position.after(chunk.header)
         }
         guard result.lastHeader?.id == trailer.last else {
             throw .damaged([
@@ -320,21 +320,23 @@ struct SegmentRecovery {
             header.rewrite = max(header.rewrite, header.rewrite &+ 1)
         }
         var active = ActiveSegment(header, directory: directory)
-        var place = ChunkPlace(header, through: lastNeeded)
-        while active.end < reader.size || lastNeeded.map({ place.index <= $0 }) ?? false,
-            limit.map({ place.index < $0 || Mutant.segmentsNotCut.isOn }) ?? true
+        var position = ChunkPosition(header, through: lastNeeded)
+        var cutIndex = limit
+        if Mutant.segmentsNotCut.isOn { cutIndex = nil }
+        while active.end < reader.size || lastNeeded.map({ position.index <= $0 }) ?? false,
+            cutIndex.map({ position.index < $0 }) ?? true
         {
             if Mutant.segmentRotCut.isOn,
-                (try? reader.verify(place, of: group.group, isWhole: true)) == nil
+                (try? reader.verify(position, of: group.group, withBodies: true)) == nil
             {
                 break
             }
-            let chunk = try reader.verify(place, of: group.group, isWhole: true)
+            let chunk = try reader.verify(position, of: group.group, withBodies: true)
             if chunk.kind == .configuration {
                 result.configuration = try reader.chunk(at: active.end).bytes
             }
             active.add(chunk, sparseInterval: sparseInterval)
-            place = place.after(chunk)
+            position = position.after(chunk)
         }
         if let last = active.last {
             result.last = last.id
@@ -343,7 +345,7 @@ struct SegmentRecovery {
         addRuns(active.tables.runs)
         result.committed = max(result.committed, result.last.index)
         result.active = active
-        noteCommitted(&reader, from: header, at: active.end, next: place.index)
+        noteCommitted(&reader, from: header, at: active.end, next: position.index)
         if isExpanded {
             let expansion = SegmentExpansion(source: source, header: header, size: active.end)
             result.cuts.append(.expand(expansion))
@@ -385,6 +387,7 @@ struct SegmentRecovery {
                 + " \(result.last.index)"
             damages.append(Damage(path: directory, what: what))
         }
-        guard damages.isEmpty || Mutant.segmentRotCut.isOn else { throw .damaged(damages) }
+        if Mutant.segmentRotCut.isOn { return }
+        guard damages.isEmpty else { throw .damaged(damages) }
     }
 }

@@ -100,11 +100,11 @@ extension SegmentRecovery {
         _ reader: inout SegmentReader
     ) throws(LogError) -> LogError {
         var segment = ActiveSegment(header, directory: directory)
-        var place = ChunkPlace(header, through: last)
-        while place.index <= last {
-            let chunk = try reader.verify(place, of: group.group, isWhole: true)
+        var position = ChunkPosition(header, through: last)
+        while position.index <= last {
+            let chunk = try reader.verify(position, of: group.group, withBodies: true)
             segment.add(chunk, sparseInterval: sparseInterval)
-            place = place.after(chunk)
+            position = position.after(chunk)
         }
         var damage = Damage(path: file.path, offset: segment.end, what: "the footer is damaged")
         if let (bytes, trailer) = segment.footer() {

@@ -27,11 +27,11 @@ struct SlotRecovery {
         switch SlotPair<Superblock>(file, number: 0) {
         case .good(let block, let repair):
             if let repair { note(repair, "the superblock", path: Superblock.path) }
-            superblockSteps = Superblock.rewriteSteps([(0, block)], in: file, path: Superblock.path)
+            superblockSteps = Superblock.refreshSteps([(0, block)], in: file, path: Superblock.path)
             return block
         case .firstOnly(let block):
             note(.damaged, "the superblock", path: Superblock.path)
-            superblockSteps = Superblock.rewriteSteps([(0, block)], in: file, path: Superblock.path)
+            superblockSteps = Superblock.refreshSteps([(0, block)], in: file, path: Superblock.path)
             return block
         case .absent, .torn, .damaged:
             for copy in SlotCopy.allCases {
@@ -70,7 +70,7 @@ struct SlotRecovery {
             }
         }
         let states = groups.enumerated().map { (number: $0.offset, record: $0.element.hard) }
-        hardSteps = HardSlot.rewriteSteps(states, in: hardFile, path: HardSlot.path)
+        hardSteps = HardSlot.refreshSteps(states, in: hardFile, path: HardSlot.path)
         checkSurplus(hardFile)
     }
 

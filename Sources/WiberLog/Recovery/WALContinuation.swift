@@ -41,7 +41,10 @@ struct WALContinuation {
             let bytes = try disk.read(last.file.path, at: offset, count: count)
             try disk.write(last.file.path, at: offset, bytes)
         }
-        if !Mutant.cacheTrusted.isOn { try disk.sync(last.file.path) }
+        if Mutant.cacheTrusted.isOn {
+            return try DurableMark(starting: last.header.sequence, on: disk)
+        }
+        try disk.sync(last.file.path)
         return try DurableMark(starting: last.header.sequence, on: disk)
     }
 

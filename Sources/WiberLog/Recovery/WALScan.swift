@@ -53,7 +53,7 @@ struct WALScan {
     private(set) var damages: [Damage] = []
     /// The numbers of files that are missing or have a damaged header, and must be recreated.
     private(set) var badFiles: [UInt64] = []
-    private var found: [Found] = []
+    var found: [Found] = []
     /// Whether the last durable batch is known.
     private var isEndKnown = true
     private(set) var mark: DurableMark.Stored?
@@ -142,7 +142,8 @@ struct WALScan {
             let what = "the record of how far the log was synced is missing or damaged"
             return damages.append(Damage(path: DurableMark.path, what: what))
         }
-        guard top.header.sequence < marked, !Mutant.durableMarkIgnored.isOn else { return }
+        if Mutant.durableMarkIgnored.isOn { return }
+        guard top.header.sequence < marked else { return }
         isEndKnown = false
         let what =
             "the disk has lost synced writes: the log ends at batch \(top.header.sequence), but"
@@ -195,28 +196,19 @@ struct WALScan {
     }
 
     /// The index in `found` of the batch whose checksum `batch` names as its predecessor.
-    private func predecessor(of batch: Found, before place: Int) -> Int? {
-        found[..<place].lastIndex { before in
+    private func predecessor(of batch: Found, before index: Int) -> Int? {
+        found[..<index].lastIndex { before in
             before.header.checksum == batch.header.previousChecksum
                 && before.header.sequence < batch.header.sequence
         }
     }
 
-    /// Discards the log from its first corrupt batch on, for ``Mutant/rotCutAsTorn``.
-    private mutating func cutAtRot() {
-        let oldest = found.last?.header.oldestGeneration ?? 0
-        let rotten = found.firstIndex {
-            $0.header.generation >= oldest && (try? isComplete($0)) == false
-        }
-        if let rotten { found.removeSubrange(rotten...) }
-    }
-
     /// Describes a block that looks like a torn header of the next batch, if there is one.
     private func tornHeader(after last: Found) throws(DiskError) -> String? {
-        var places = files.map { (file: $0, offset: WALFile.firstOffset) }
-        places.append((last.file, last.offset + last.header.paddedLength))
+        var candidates = files.map { (file: $0, offset: WALFile.firstOffset) }
+        candidates.append((last.file, last.offset + last.header.paddedLength))
         let next = last.header.sequence &+ 1
-        for (file, offset) in places where offset < file.size {
+        for (file, offset) in candidates where offset < file.size {
             let block = try disk.read(file.path, at: offset, count: BatchHeader.size)
             if isBroken(block, next, last.header.generation) {
                 return Self.describe(next, file, offset)
@@ -276,17 +268,17 @@ struct WALScan {
         let oldest = found[last].header.oldestGeneration
         var items: [Item] = []
         var next: Int? = last
-        while let place = next {
-            let batch = found[place]
+        while let index = next {
+            let batch = found[index]
             items.append(.batch(batch))
             guard batch.header.generation > oldest || batch.offset > WALFile.firstOffset else {
                 break
             }
-            next = predecessor(of: batch, before: place)
-            if let place = next, found[place].header.generation >= oldest { continue }
+            next = predecessor(of: batch, before: index)
+            if let index = next, found[index].header.generation >= oldest { continue }
             try noteMissing(before: batch, since: oldest)
             items.append(.gap)
-            next = found[..<place].lastIndex { before in
+            next = found[..<index].lastIndex { before in
                 before.header.sequence < batch.header.sequence
                     && before.header.generation >= oldest
             }
@@ -310,7 +302,7 @@ struct WALScan {
     }
 
     /// Whether the batch's table, payloads and padding are all intact.
-    private func isComplete(_ found: Found) throws(DiskError) -> Bool {
+    func isComplete(_ found: Found) throws(DiskError) -> Bool {
         do throws(LogError) {
             var reader = BatchReader(disk, found)
             return try reader.read { _ in }.isEmpty

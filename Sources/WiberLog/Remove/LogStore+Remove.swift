@@ -15,9 +15,11 @@ extension LogStore {
     ///     later entry has been applied (docs/invariants.md, "Explicit deletion").
     /// - Returns: `false` if the caller must retry, because a snapshot is being installed.
     public mutating func remove(_ group: GroupID, since: LogIndex) -> Bool {
-        guard group != .meta, let slot = slots[group], groups[slot].removal == nil,
-            groups[slot].slot.since <= since || Mutant.oldDecisionCarriedOut.isOn
+        guard group != .meta, let slot = slots[group], groups[slot].removal == nil
         else { return true }
+        var isLatest = groups[slot].slot.since <= since
+        if Mutant.oldDecisionCarriedOut.isOn { isLatest = true }
+        guard isLatest else { return true }
         if installs.contains(slot) {
             installs.removeAll { $0 == slot }  // The snapshot is not written yet.
             groups[slot].install = nil
@@ -63,12 +65,12 @@ extension LogStore {
         groups[slot].hard.epoch = 0
         groups[slot].slot.since = since
         removedCount -= 1
-        rewrite(slot)
+        scheduleRecord(slot)
         return true
     }
 
     /// Schedules a group's record, whose two copies are written before and after its hard slot.
-    private mutating func rewrite(_ slot: Int) {
+    private mutating func scheduleRecord(_ slot: Int) {
         groups[slot].slot.generation += 1
         if !registrations.contains(slot) { registrations.append(slot) }
     }
@@ -95,7 +97,7 @@ extension LogStore {
             unflushedBytes -= old.unflushedBytes
             retainedBytes -= old.retainedBytes
             removedCount += 1
-            rewrite(slot)
+            scheduleRecord(slot)
         }
         return ended.map { .removed(groups[$0].id) }
     }

@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// The position and expected identity of a chunk in a segment file.
-public struct ChunkPlace: Hashable, Sendable {
+public struct ChunkPosition: Hashable, Sendable {
     /// The offset in the file, in bytes.
     public var offset: Int
     /// The index of the entry that belongs at this offset.
@@ -42,8 +42,8 @@ public struct ChunkPlace: Hashable, Sendable {
     }
 
     /// The position that follows the chunk at this one.
-    func after(_ header: ChunkHeader) -> ChunkPlace {
-        ChunkPlace(
+    func after(_ header: ChunkHeader) -> ChunkPosition {
+        ChunkPosition(
             offset: offset + spacing.length(header),
             index: index.next,
             previousChecksum: header.checksum,
@@ -60,7 +60,7 @@ public struct ChunkPlace: Hashable, Sendable {
 /// same offset.
 public enum Cure: Hashable, Sendable {
     /// Fetch the entry at this position from another replica.
-    case entry(GroupID, ChunkPlace)
+    case entry(GroupID, ChunkPosition)
     /// Write these bytes, which were derived from the intact data, at the offset.
     case bytes(GroupID, offset: Int, [UInt8])
     /// Start a new file with these bytes, and fetch its entries from other replicas.

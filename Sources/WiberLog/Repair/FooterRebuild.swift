@@ -23,18 +23,18 @@ struct FooterRebuild {
         let end = Int(trailer.chunksEnd)
         var segment = ActiveSegment(header, directory: "")
         segment.erasedThrough = trailer.erasedThrough  // The chunks do not record this.
-        var place = ChunkPlace(header)
-        while place.offset < end {
-            let chunk = try reader.verify(place, of: trailer.group, isWhole: true)
+        var position = ChunkPosition(header)
+        while position.offset < end {
+            let chunk = try reader.verify(position, of: trailer.group, withBodies: true)
             segment.add(chunk, sparseInterval: sparseInterval)
-            place = place.after(chunk)
+            position = position.after(chunk)
         }
         var damage = Damage(path: reader.path, offset: end, what: "the segment tables are damaged")
         if let (bytes, rebuilt) = segment.footer(), rebuilt.isSame(as: trailer) {
             damage.cure = reader.cure(of: trailer.group, at: end, with: bytes)
         }
         if damage.cure == nil, reader.isCompressed {
-            damage.cure = .entry(trailer.group, ChunkPlace(header))  // Rewrite the whole file.
+            damage.cure = .entry(trailer.group, ChunkPosition(header))  // Rewrite the whole file.
         }
         return .damaged([damage])
     }

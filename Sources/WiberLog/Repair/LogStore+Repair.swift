@@ -77,19 +77,19 @@ extension LogStore {
     public mutating func repair(
         _ group: GroupID,
         _ path: String,
-        at place: ChunkPlace,
+        at position: ChunkPosition,
         with chunks: [Chunk],
         token: UInt64
     ) -> Bool {
         guard let slot = slots[group], let end = end(of: path, group),
             repairs.count < Self.repairsMax, !Self.isRewritten(path)
         else { return false }
-        var next = place
+        var next = position
         var bytes: [UInt8] = []
         for chunk in chunks where next.offset <= end - Int(chunk.header.length) {
             let header = chunk.header
             guard header.group == group, header.index == next.index,
-                isKnown(header, slot, place),
+                isKnown(header, slot, position),
                 next.previousChecksum == nil || next.previousChecksum == header.previousChecksum
             else { break }
             bytes += chunk.bytes
@@ -99,7 +99,13 @@ extension LogStore {
         }
         guard !bytes.isEmpty else { return false }
         repairs.append(
-            PendingRepair(token: token, slot: slot, path: path, offset: place.offset, bytes: bytes)
+            PendingRepair(
+                token: token,
+                slot: slot,
+                path: path,
+                offset: position.offset,
+                bytes: bytes
+            )
         )
         return true
     }
@@ -107,11 +113,11 @@ extension LogStore {
     /// Whether the entry belongs in the log.
     ///
     /// A group in recovery knows only its committed range.
-    private func isKnown(_ header: ChunkHeader, _ slot: Int, _ place: ChunkPlace) -> Bool {
+    private func isKnown(_ header: ChunkHeader, _ slot: Int, _ position: ChunkPosition) -> Bool {
         guard groups[slot].recovery != nil else {
             return groups[slot].term(at: header.index) == header.term
         }
-        guard let through = place.through else { return false }
+        guard let through = position.through else { return false }
         return header.index <= min(through, groups[slot].base.index)
     }
 

@@ -52,10 +52,10 @@ extension LogStore {
         let log = groups[slot]
         if let active = log.active, active.path == plan.path {
             if index == active.header.baseIndex { plan.frame = SegmentFrame(header: active.header) }
-        } else if let place = log.closed.firstIndex(where: { $0.path == plan.path }),
-            log.closed[place].trailer.baseIndex == index
+        } else if let segmentIndex = log.closed.firstIndex(where: { $0.path == plan.path }),
+            log.closed[segmentIndex].trailer.baseIndex == index
         {
-            plan.frame = SegmentFrame(header: log.closed[place].header)
+            plan.frame = SegmentFrame(header: log.closed[segmentIndex].header)
         }
         return plan
     }

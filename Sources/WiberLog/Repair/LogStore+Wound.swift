@@ -44,12 +44,14 @@ extension LogStore {
     public mutating func fill(_ group: GroupID, _ chunk: Chunk) -> Bool {
         guard let slot = slots[group], let wound = groups[slot].wound, !wound.isSuspect,
             chunk.header.group == group,
-            let place = wound.place(of: chunk.header.index),
-            let hole = wound.rows[place].hole,
-            hole.term == chunk.header.term && isSame(chunk, hole) || Mutant.holeFilledAsIs.isOn
+            let position = wound.position(of: chunk.header.index),
+            let hole = wound.rows[position].hole
         else { return false }
-        groups[slot].wound?.rows[place] = .entry(chunk)
-        if groups[slot].recovery == nil { healIfWhole(slot) }
+        var isOriginal = hole.term == chunk.header.term && isSame(chunk, hole)
+        if Mutant.holeFilledAsIs.isOn { isOriginal = true }
+        guard isOriginal else { return false }
+        groups[slot].wound?.rows[position] = .entry(chunk)
+        if groups[slot].recovery == nil { healIfComplete(slot) }
         return true
     }
 
@@ -66,12 +68,12 @@ extension LogStore {
             groups[slot].wound?.isSuspect = true
             marks.append((slot, .suspect))
         } else {
-            healIfWhole(slot)
+            healIfComplete(slot)
         }
     }
 
     /// Schedules the tail to be written again from its first hole on, once all holes are filled.
-    mutating func healIfWhole(_ slot: Int) {
+    mutating func healIfComplete(_ slot: Int) {
         guard let wound = groups[slot].wound, !wound.isSuspect,
             wound.rows.allSatisfy({ $0.chunk != nil }), !healing.contains(slot)
         else { return }

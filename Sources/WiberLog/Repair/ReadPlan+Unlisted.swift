@@ -5,7 +5,7 @@ import WiberBase
 /// The file names determine which segment to read, starting at its first chunk.
 extension ReadPlan {
     /// Whether ``path`` is a directory.
-    var isUnlisted: Bool { place == nil && trailer == nil }
+    var isUnlisted: Bool { position == nil && trailer == nil }
 
     /// The file that should contain the first requested entry.
     func unlistedFile(on disk: any Disk) throws(LogError) -> String {
@@ -38,7 +38,7 @@ extension LogStore {
             group: log.id,
             start: .index(index),
             byteBudget: byteBudget,
-            place: nil,
+            position: nil,
             trailer: nil,
             end: .max,
             sparseInterval: options.sparseInterval

@@ -30,7 +30,7 @@ struct Wound: Sendable {
     }
 
     /// The position of an entry in ``rows``.
-    func place(of index: LogIndex) -> Int? {
+    func position(of index: LogIndex) -> Int? {
         var low = 0
         var high = rows.count
         while low < high {
@@ -40,7 +40,7 @@ struct Wound: Sendable {
         return low < rows.count && rows[low].index == index ? low : nil
     }
 
-    func row(at index: LogIndex) -> BatchRow? { place(of: index).map { rows[$0] } }
+    func row(at index: LogIndex) -> BatchRow? { position(of: index).map { rows[$0] } }
 
     /// The rows that record this state in a batch.
     func marks(_ group: GroupID) -> [BatchRow] {

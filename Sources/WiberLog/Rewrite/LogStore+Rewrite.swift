@@ -14,19 +14,24 @@ extension LogStore {
     public func closedSegment(_ group: GroupID, after index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group], !groups[slot].isImpaired else { return nil }
         let closed = groups[slot].closed
-        let place = partition(closed) { $0.trailer.baseIndex <= index }
-        guard place < closed.count, closed[place].trailer.lastIndex < groups[slot].synced else {
+        let segmentIndex = partition(closed) { $0.trailer.baseIndex <= index }
+        guard segmentIndex < closed.count,
+            closed[segmentIndex].trailer.lastIndex < groups[slot].synced
+        else {
             return nil
         }
-        return SegmentSummary(closed[place])
+        return SegmentSummary(closed[segmentIndex])
     }
 
     /// The closed segment that contains `index`, if it is synced and the group is in service.
     public func closedSegment(_ group: GroupID, holding index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group] else { return nil }
-        let place = partition(groups[slot].closed) { $0.trailer.lastIndex < index }
-        guard place < groups[slot].closed.count else { return nil }
-        return closedSegment(group, after: groups[slot].closed[place].trailer.baseIndex.previous)
+        let segmentIndex = partition(groups[slot].closed) { $0.trailer.lastIndex < index }
+        guard segmentIndex < groups[slot].closed.count else { return nil }
+        return closedSegment(
+            group,
+            after: groups[slot].closed[segmentIndex].trailer.baseIndex.previous
+        )
     }
 
     /// Whether a compaction is in progress.
@@ -128,17 +133,17 @@ extension LogStore {
         case .index(let index):
             renewed = self.plan(plan.group, from: index, byteBudget: plan.byteBudget)
         case .sequence(let sequence):
-            let place = index(plan.group, of: sequence, byteBudget: plan.byteBudget)
-            if case .segment(let found) = place { renewed = found }
+            let location = index(plan.group, of: sequence, byteBudget: plan.byteBudget)
+            if case .segment(let found) = location { renewed = found }
         case .time(let time):
-            let place = index(plan.group, at: time, byteBudget: plan.byteBudget)
-            if case .segment(let found) = place { renewed = found }
+            let location = index(plan.group, at: time, byteBudget: plan.byteBudget)
+            if case .segment(let found) = location { renewed = found }
         }
         renewed?.isForRewrite = plan.isForRewrite
         if plan.frame != nil,
-            let place = log.closed.firstIndex(where: { $0.path == renewed?.path })
+            let segmentIndex = log.closed.firstIndex(where: { $0.path == renewed?.path })
         {
-            renewed?.frame = SegmentFrame(header: log.closed[place].header)
+            renewed?.frame = SegmentFrame(header: log.closed[segmentIndex].header)
         }
         return renewed
     }
@@ -175,12 +180,14 @@ extension LogStore {
         guard let closed = step.closed else { return }
         rewrite = nil
         guard !groups[step.slot].isImpaired,
-            let place = groups[step.slot].closed.firstIndex(where: { $0.path == step.source.path })
+            let segmentIndex = groups[step.slot].closed.firstIndex(where: {
+                $0.path == step.source.path
+            })
         else {
             leaving.add([closed])
             return removals.append(closed.path)
         }
-        groups[step.slot].closed[place] = closed
+        groups[step.slot].closed[segmentIndex] = closed
         leaving.add([step.source])
         dirtyFiles.remove(step.source.path)
         if groups[step.slot].eraseThrough > .zero { overwriting.insert(step.source.path) }

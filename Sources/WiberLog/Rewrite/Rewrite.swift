@@ -74,7 +74,8 @@ struct Rewrite: Sendable {
         let offset = blocks?.end ?? segment.end
         let bytes = blocks?.finish(footer) ?? footer
         steps.append(.write(path: path, offset: offset, bytes: bytes))
-        if !Mutant.rewriteNotSynced.isOn { steps.append(.sync(path: path)) }
+        steps.append(.sync(path: path))
+        if Mutant.rewriteNotSynced.isOn { steps.removeLast() }
         steps.append(.rename(path: path, to: segment.path))
         steps.append(.syncDirectory(path: directory))
         closed = ClosedSegment(

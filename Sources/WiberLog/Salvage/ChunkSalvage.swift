@@ -65,8 +65,8 @@ struct ChunkSalvage {
     {
         guard var bytes = (try? Chunk.decodeWithoutBodies(raw))?.bytes else { return nil }
         var offset = header.bodiesOffset
-        for place in 0..<Int(header.count) {
-            let row = ChunkHeader.size + place * ChunkHeader.rowSize
+        for index in 0..<Int(header.count) {
+            let row = ChunkHeader.size + index * ChunkHeader.rowSize
             let length = raw.loadUnaligned(fromByteOffset: row, as: UInt32.self).littleEndian
             let checksum = raw.loadUnaligned(fromByteOffset: row + 8, as: UInt32.self).littleEndian
             if length & ChunkHeader.erasedRow != 0 { continue }
@@ -85,11 +85,11 @@ struct ChunkSalvage {
     private mutating func nextMagic(from start: Int) throws(LogError) -> Int {
         for offset in stride(from: start, to: file.size, by: Self.step) {
             let bytes = try read(at: offset, count: Self.step + 3)
-            for place in 0..<max(0, bytes.count - 3)
-            where bytes[place] == UInt8(ascii: "W") && bytes[place + 1] == UInt8(ascii: "C")
-                && bytes[place + 3] == UInt8(ascii: "1")
+            for position in 0..<max(0, bytes.count - 3)
+            where bytes[position] == UInt8(ascii: "W") && bytes[position + 1] == UInt8(ascii: "C")
+                && bytes[position + 3] == UInt8(ascii: "1")
             {
-                return offset + place
+                return offset + position
             }
         }
         return file.size

@@ -14,7 +14,7 @@ public struct ReadPlan: Sendable {
     let start: Start
     let byteBudget: Int
     /// The position at which to start, or `nil` to look it up in the file's sparse index.
-    let place: ChunkPlace?
+    let position: ChunkPosition?
     /// The trailer that the store has in memory, if the segment is closed.
     let trailer: SegmentTrailer?
     /// The offset at which the chunks end.
@@ -46,19 +46,19 @@ public struct ReadPlan: Sendable {
         var reader = try SegmentReader.open(path, on: disk)
         if !isForRewrite { try reader.checkForm(of: group, header) }
         try frame?.check(&reader, of: group, trailer, sparseInterval: sparseInterval)
-        var place = try firstPlace(&reader)
+        var position = try firstPosition(&reader)
         var chunks: [Chunk] = []
         var bytes = 0
         let end = min(end, isUnlisted ? reader.size : end)
         do throws(LogError) {
-            while place.offset < end, chunks.isEmpty || bytes < byteBudget {
-                let header = try reader.verify(place, of: group, isWhole: false)
-                defer { place = place.after(header) }
-                if chunks.isEmpty, try isBefore(header, at: place, &reader) { continue }
+            while position.offset < end, chunks.isEmpty || bytes < byteBudget {
+                let header = try reader.verify(position, of: group, withBodies: false)
+                defer { position = position.after(header) }
+                if chunks.isEmpty, try isBefore(header, at: position, &reader) { continue }
                 let withBodies = readsBodies(of: header)
                 bytes += withBodies ? Int(header.storedLength) : header.checkedLength
                 guard chunks.isEmpty || bytes <= byteBudget else { break }
-                chunks.append(try reader.chunk(place, header, withBodies: withBodies))
+                chunks.append(try reader.chunk(position, header, withBodies: withBodies))
             }
         } catch {
             if chunks.isEmpty { throw error }
@@ -71,9 +71,9 @@ public struct ReadPlan: Sendable {
         header.index >= bodiesFrom || header.hasIDs || header.storedLength <= FileReader.firstWindow
     }
 
-    private func firstPlace(_ reader: inout SegmentReader) throws(LogError) -> ChunkPlace {
-        if let place { return place }
-        guard let trailer else { return ChunkPlace(try reader.header()) }
+    private func firstPosition(_ reader: inout SegmentReader) throws(LogError) -> ChunkPosition {
+        if let position { return position }
+        guard let trailer else { return ChunkPosition(try reader.header()) }
         var rows: [SparseRow] = []
         do throws(LogError) {
             rows = try reader.tables(trailer).sparse
@@ -83,7 +83,7 @@ public struct ReadPlan: Sendable {
         guard let row = Self.row(of: start, in: rows) else {
             throw .damaged([Damage(path: path, what: "the sparse index is empty")])
         }
-        return ChunkPlace(row, reader.spacing)
+        return ChunkPosition(row, reader.spacing)
     }
 
     /// The row of a sparse index at which to start reading, or `nil` if there are no rows.
@@ -111,14 +111,15 @@ public struct ReadPlan: Sendable {
 
     private func isBefore(
         _ header: ChunkHeader,
-        at place: ChunkPlace,
+        at position: ChunkPosition,
         _ reader: inout SegmentReader
     ) throws(LogError) -> Bool {
         switch start {
         case .index(let index): header.index < index
         case .sequence(let sequence): header.nextSequence <= sequence
         case .time(let time):
-            try reader.lastTime(at: place.offset, header) < time && place.after(header).offset < end
+            try reader.lastTime(at: position.offset, header) < time
+                && position.after(header).offset < end
         }
     }
 }

@@ -53,7 +53,7 @@ extension SegmentReader {
         if try trailer() != nil, file.storedSize <= blocks.table.fileSize {
             damage.cure = .bytes(group, offset: offset, blocks.table.encode())
         } else if let header = (try? header()) ?? known {
-            damage.cure = .entry(group, ChunkPlace(header))
+            damage.cure = .entry(group, ChunkPosition(header))
         }
         throw .damaged([damage])
     }

@@ -21,8 +21,8 @@ struct SegmentReader {
         let length = try verified(at: 0, fixed) { bytes throws(CodecError) in
             try SegmentHeader.claimedLength(bytes)
         }
-        let whole = try load(at: 0, count: length)
-        return try verified(at: 0, whole) { bytes throws(CodecError) in
+        let range = try load(at: 0, count: length)
+        return try verified(at: 0, range) { bytes throws(CodecError) in
             try SegmentHeader.decode(bytes)
         }
     }
@@ -84,48 +84,54 @@ struct SegmentReader {
     ///
     /// - Throws: ``LogError/damaged(_:)`` with a repair action that names the entry.
     mutating func verify(
-        _ place: ChunkPlace,
+        _ position: ChunkPosition,
         of group: GroupID,
-        isWhole: Bool
+        withBodies: Bool
     ) throws(LogError) -> ChunkHeader {
         do throws(LogError) {
             let header =
-                isWhole
-                ? try verifyChunk(at: place.offset) : try verifyIdentity(at: place.offset)
-            guard header.group == group, header.index == place.index else {
+                withBodies
+                ? try verifyChunk(at: position.offset) : try verifyIdentity(at: position.offset)
+            guard header.group == group, header.index == position.index else {
                 let what = "unexpected chunk \(header.id) of group \(header.group)"
-                throw .damaged([Damage(path: path, offset: place.offset, what: what)])
+                throw .damaged([Damage(path: path, offset: position.offset, what: what)])
             }
-            guard place.previousChecksum == nil || header.previousChecksum == place.previousChecksum
+            guard
+                position.previousChecksum == nil
+                    || header.previousChecksum == position.previousChecksum
             else {
                 let what = "chunk \(header.id) does not follow the previous chunk"
-                throw .damaged([Damage(path: path, offset: place.offset, what: what)])
+                throw .damaged([Damage(path: path, offset: position.offset, what: what)])
             }
             return header
         } catch {
-            throw error.cured(by: .entry(group, place), path: path, offset: place.offset)
+            throw error.cured(by: .entry(group, position), path: path, offset: position.offset)
         }
     }
 
     /// Verifies and returns the expected chunk at `position`.
-    mutating func chunk(_ place: ChunkPlace, of group: GroupID) throws(LogError) -> Chunk {
-        try chunk(place, try verify(place, of: group, isWhole: false), withBodies: true)
+    mutating func chunk(_ position: ChunkPosition, of group: GroupID) throws(LogError) -> Chunk {
+        try chunk(position, try verify(position, of: group, withBodies: false), withBodies: true)
     }
 
     /// Returns a chunk whose header is already verified, and verifies or omits its bodies.
     mutating func chunk(
-        _ place: ChunkPlace,
+        _ position: ChunkPosition,
         _ header: ChunkHeader,
         withBodies: Bool
     ) throws(LogError) -> Chunk {
         do throws(LogError) {
-            if withBodies { return try chunk(at: place.offset) }
-            let range = try load(at: place.offset, count: header.checkedLength)
-            return try verified(at: place.offset, range) { bytes throws(CodecError) in
+            if withBodies { return try chunk(at: position.offset) }
+            let range = try load(at: position.offset, count: header.checkedLength)
+            return try verified(at: position.offset, range) { bytes throws(CodecError) in
                 try Chunk.decodeWithoutBodies(bytes)
             }
         } catch {
-            throw error.cured(by: .entry(header.group, place), path: path, offset: place.offset)
+            throw error.cured(
+                by: .entry(header.group, position),
+                path: path,
+                offset: position.offset
+            )
         }
     }
 

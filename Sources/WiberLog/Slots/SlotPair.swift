@@ -88,7 +88,7 @@ extension SlotRecord {
     /// failed sync. The file is therefore synced first. The copy that was not used is written next,
     /// and the used one last. At every moment, one copy on disk is intact and no older than the
     /// record that was read.
-    static func rewriteSteps(
+    static func refreshSteps(
         _ records: [(number: Int, record: Self)],
         in file: [UInt8],
         path: String
@@ -111,9 +111,9 @@ extension SlotRecord {
 
     /// Writes and syncs the copies one after the other, so that one is always intact on disk.
     static func steps(_ records: [(number: Int, record: Self)], path: String) -> [DiskStep] {
-        let first = steps(records, .first, path: path)
-        return (Mutant.hardStateSyncedOnce.isOn ? first.dropLast() : first)
-            + steps(records, .second, path: path)
+        var first = steps(records, .first, path: path)
+        if Mutant.hardStateSyncedOnce.isOn { first = first.dropLast() }
+        return first + steps(records, .second, path: path)
     }
 
     /// Zeroes both copies, as if the record had never been written.

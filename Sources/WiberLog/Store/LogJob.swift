@@ -61,11 +61,11 @@ public struct LogJob: Sendable {
     ///   (docs/invariants.md, "Write errors").
     public func run(on disk: any Disk) throws(DiskError) {
         for step in steps {
-            do throws(DiskError) {
-                try step.run(on: disk)
-            } catch  where Mutant.diskErrorIgnored.isOn {
+            if Mutant.diskErrorIgnored.isOn {
+                try? step.run(on: disk)
                 continue
             }
+            try step.run(on: disk)
         }
     }
 }

@@ -146,11 +146,11 @@ extension LogStore {
             }
             var index = groups[slot].flushed.next
             while index <= groups[slot].durable, let entry = groups[slot].entry(at: index) {
-                let isNewer = entry.generation > wal.oldestGeneration
-                if !isNewer || !Mutant.tailCopiedInPart.isOn {
-                    add(.entry(entry.chunk), slot, &parts)
-                }
                 index = index.next
+                if Mutant.tailCopiedInPart.isOn, entry.generation > wal.oldestGeneration {
+                    continue
+                }
+                add(.entry(entry.chunk), slot, &parts)
             }
         }
     }
@@ -294,10 +294,11 @@ extension LogStore {
         let opened = registrations.map { (number: $0, record: groups[$0].slot) }
         registrations = []
         parts.steps += GroupSlot.steps(opened, .first, path: GroupSlot.path)
-        parts.steps +=
-            Mutant.hardStateOnce.isOn
-            ? HardSlot.steps(records, .first, path: HardSlot.path)
-            : HardSlot.steps(records, path: HardSlot.path)
+        var writes = HardSlot.steps(records, path: HardSlot.path)
+        if Mutant.hardStateOnce.isOn {
+            writes = HardSlot.steps(records, .first, path: HardSlot.path)
+        }
+        parts.steps += writes
         parts.steps += GroupSlot.steps(opened, .second, path: GroupSlot.path)
     }
 

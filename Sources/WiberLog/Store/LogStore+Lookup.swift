@@ -1,7 +1,7 @@
 public import WiberBase
 
 /// The location of a message in a group's log.
-public enum SequencePlace: Sendable {
+public enum MessageLocation: Sendable {
     /// In memory, in the chunk at this index.
     case memory(LogIndex)
     /// In a segment that this plan reads.
@@ -49,11 +49,11 @@ extension LogStore {
             return max(index, active.header.baseIndex)
         }
         let (entries, first) = (groups[slot].entries, groups[slot].firstInMemory)
-        var place = index > first ? Int(clamping: index.rawValue - first.rawValue) : 0
-        while place < entries.count {
-            let header = entries[place].chunk.header
+        var position = index > first ? Int(clamping: index.rawValue - first.rawValue) : 0
+        while position < entries.count {
+            let header = entries[position].chunk.header
             if header.removalCount > 0 { return header.index }
-            place += 1
+            position += 1
         }
         return nil
     }
@@ -87,8 +87,8 @@ extension LogStore {
             return index <= log.base.index ? unlistedPlan(log, from: index, byteBudget) : nil
         }
         guard index > log.base.index, index <= log.flushed else { return nil }
-        let place = partition(log.closed) { $0.trailer.lastIndex < index }
-        return plan(log, segment: place, .index(index), byteBudget)
+        let segmentIndex = partition(log.closed) { $0.trailer.lastIndex < index }
+        return plan(log, segment: segmentIndex, .index(index), byteBudget)
     }
 
     /// The last index and approximate size in bytes of the closed segments from `index` on.
@@ -113,7 +113,7 @@ extension LogStore {
         _ group: GroupID,
         of sequence: Sequence,
         byteBudget: Int = 1 << 20
-    ) -> SequencePlace {
+    ) -> MessageLocation {
         guard let slot = slots[group] else { return .beyondEnd }
         let log = groups[slot]
         guard let last = log.lastHeader, sequence < last.nextSequence else { return .beyondEnd }
@@ -125,11 +125,12 @@ extension LogStore {
             let inMemory = log.entries.first?.chunk.header.baseSequence
             return .belowStart(first: base ?? inMemory ?? last.nextSequence)
         }
-        let place = partition(log.closed) { $0.trailer.nextSequence <= sequence }
+        let segmentIndex = partition(log.closed) { $0.trailer.nextSequence <= sequence }
         // A restore may have left a gap between the segments and the first entry in memory.
         let isInGap =
-            place == log.closed.count && log.active?.last?.nextSequence ?? .zero <= sequence
-        guard !isInGap, let plan = plan(log, segment: place, .sequence(sequence), byteBudget) else {
+            segmentIndex == log.closed.count && log.active?.last?.nextSequence ?? .zero <= sequence
+        guard !isInGap, let plan = plan(log, segment: segmentIndex, .sequence(sequence), byteBudget)
+        else {
             return log.entries.isEmpty ? .beyondEnd : .memory(log.firstInMemory)
         }
         return .segment(plan)
@@ -140,7 +141,7 @@ extension LogStore {
         _ group: GroupID,
         at time: Timestamp,
         byteBudget: Int = 1 << 20
-    ) -> SequencePlace {
+    ) -> MessageLocation {
         guard let slot = slots[group] else { return .beyondEnd }
         let log = groups[slot]
         guard log.lastHeader != nil else { return .beyondEnd }
@@ -152,8 +153,8 @@ extension LogStore {
         }
         let after = partition(log.closed) { $0.trailer.firstTime < time }
         let last = log.active?.tables.sparse.first.map { $0.time < time } ?? false
-        let place = last ? log.closed.count : max(0, after - 1)
-        guard let plan = plan(log, segment: place, .time(time), byteBudget) else {
+        let segmentIndex = last ? log.closed.count : max(0, after - 1)
+        guard let plan = plan(log, segment: segmentIndex, .time(time), byteBudget) else {
             return log.entries.isEmpty ? .beyondEnd : .memory(log.firstInMemory)
         }
         return .segment(plan)
@@ -193,18 +194,18 @@ extension LogStore {
 
     private func plan(
         _ log: GroupLog,
-        segment place: Int,
+        segment segmentIndex: Int,
         _ start: ReadPlan.Start,
         _ byteBudget: Int
     ) -> ReadPlan? {
-        if place < log.closed.count {
-            let segment = log.closed[place]
+        if segmentIndex < log.closed.count {
+            let segment = log.closed[segmentIndex]
             return ReadPlan(
                 path: segment.path,
                 group: log.id,
                 start: start,
                 byteBudget: byteBudget,
-                place: nil,
+                position: nil,
                 trailer: segment.trailer,
                 end: Int(segment.trailer.chunksEnd),
                 sparseInterval: options.sparseInterval,
@@ -218,7 +219,8 @@ extension LogStore {
             group: log.id,
             start: start,
             byteBudget: byteBudget,
-            place: row.map { ChunkPlace($0, active.header.spacing) } ?? ChunkPlace(active.header),
+            position: row.map { ChunkPosition($0, active.header.spacing) }
+                ?? ChunkPosition(active.header),
             trailer: nil,
             end: active.end,
             sparseInterval: options.sparseInterval

@@ -21,27 +21,29 @@ enum QueueOrder {
         taken: UInt64
     ) -> (count: Int, bytes: Int) {
         var blocked: Set<Int> = []
-        var front: [Int] = []
-        for place in 0..<queue.count where front.count < countMax {
-            let entry = queue[place]
+        var overtaking: [Int] = []
+        for index in 0..<queue.count where overtaking.count < countMax {
+            let entry = queue[index]
             if entry.chunk.header.count > 0 { blocked.insert(entry.slot) }
-            if !blocked.contains(entry.slot) { front.append(place) }
+            if !blocked.contains(entry.slot) { overtaking.append(index) }
         }
-        let bytes = front.reduce(0) { $0 + queue[$1].chunk.bytes.count }
-        guard let last = front.last, last >= front.count else { return (front.count, bytes) }
-        let moved = Set(front)
-        let order = front + (0..<queue.count).filter { !moved.contains($0) }
+        let bytes = overtaking.reduce(0) { $0 + queue[$1].chunk.bytes.count }
+        guard let last = overtaking.last, last >= overtaking.count else {
+            return (overtaking.count, bytes)
+        }
+        let moved = Set(overtaking)
+        let order = overtaking + (0..<queue.count).filter { !moved.contains($0) }
         var reordered = RingBuffer<LogStore.Pending>()
         var positions = hardStates.mapValues { min($0, taken) }
-        for place in order {
-            let entry = queue[place]
+        for index in order {
+            let entry = queue[index]
             reordered.append(entry)
-            if let position = hardStates[entry.slot], taken + UInt64(place) < position {
+            if let position = hardStates[entry.slot], taken + UInt64(index) < position {
                 positions[entry.slot] = taken + UInt64(reordered.count)
             }
         }
         queue = reordered
         hardStates = positions
-        return (front.count, bytes)
+        return (overtaking.count, bytes)
     }
 }

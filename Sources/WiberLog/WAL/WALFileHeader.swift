@@ -93,7 +93,8 @@ struct WALFile: Equatable, Sendable {
             .sync(path: path),
             .syncDirectory(path: Self.directory),
         ]
-        return Mutant.nameNotSynced.isOn ? steps.dropLast() : steps
+        if Mutant.nameNotSynced.isOn { return steps.dropLast() }
+        return steps
     }
 
     /// Rounds a byte count up to a multiple of the block size.

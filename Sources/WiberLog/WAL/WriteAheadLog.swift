@@ -90,8 +90,10 @@ struct WriteAheadLog: Sendable {
     mutating func takeFree(for length: Int) -> WALFile? {
         let needed = WALFile.firstOffset + WALFile.padded(length)
         let clean = free.firstIndex { $0.size >= needed && !isStale($0) }
-        guard let place = clean ?? free.firstIndex(where: { $0.size >= needed }) else { return nil }
-        return free.remove(at: place)
+        guard let freeIndex = clean ?? free.firstIndex(where: { $0.size >= needed }) else {
+            return nil
+        }
+        return free.remove(at: freeIndex)
     }
 
     // MARK: Erasing
@@ -114,8 +116,8 @@ struct WriteAheadLog: Sendable {
 
     /// Takes a free file that must be zeroed.
     mutating func takeStale() -> WALFile? {
-        guard let place = free.firstIndex(where: isStale) else { return nil }
-        let file = free.remove(at: place)
+        guard let freeIndex = free.firstIndex(where: isStale) else { return nil }
+        let file = free.remove(at: freeIndex)
         overwriting.append(file)
         return file
     }
@@ -169,9 +171,9 @@ struct WriteAheadLog: Sendable {
     ) -> [BatchRow] {
         let payload = rows.reduce(0) { $0 + ($1.chunk?.bytes.count ?? 0) }
         let length = Batch.length(records: rows.count, payload: payload)
-        let room = (WALFile.padded(length) - length) / RecordHeader.size
+        let capacity = (WALFile.padded(length) - length) / RecordHeader.size
         var commits: [BatchRow] = []
-        while commits.count < room, let slot = unrecordedCommits.popFirst() {
+        while commits.count < capacity, let slot = unrecordedCommits.popFirst() {
             groups[slot].isCommitUnrecorded = false
             let index = groups[slot].commit
             guard index > groups[slot].synced, let term = groups[slot].term(at: index) else {

@@ -131,9 +131,9 @@ final class ConnectionHandler: ChannelInboundHandler {
         isClosing = true
         channel.flush()
         let most = origin == .client ? Self.lastReadTime : Self.lingerTime
-        let patience = unwritableSince.map { $0 + Self.lastReadTime - .now() } ?? most
-        guard patience > .zero else { return channel.close(promise: nil) }
-        let limit = channel.eventLoop.scheduleTask(in: patience) { channel.close(promise: nil) }
+        let timeout = unwritableSince.map { $0 + Self.lastReadTime - .now() } ?? most
+        guard timeout > .zero else { return channel.close(promise: nil) }
+        let limit = channel.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
         channel.writeAndFlush(channel.allocator.buffer(capacity: 0)).assumeIsolated()
             .whenComplete { result in
                 limit.cancel()

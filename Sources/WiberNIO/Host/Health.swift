@@ -17,7 +17,7 @@ public enum HealthCheck: Sendable {
 /// Answers health checks in bounded time, whatever state the shard is in.
 public struct Health: Sendable {
     /// How long a check waits for the shard, in seconds.
-    private static let patience = 2
+    private static let timeoutSeconds = 2
 
     private let host: ShardHost
 
@@ -34,13 +34,13 @@ public struct Health: Sendable {
         let delay = host.watchdog.loopDelay
         guard check != .live else { return delay >= Watchdog.hungTicks ? stuck : nil }
         // Requests must not pile up behind a stuck loop.
-        guard delay <= Self.patience else { return stuck }
+        guard delay <= Self.timeoutSeconds else { return stuck }
         let (answers, answer) = AsyncStream.makeStream(of: String?.self)
         // Not through `inspect`, where the check would queue behind expensive monitoring pages.
         host.loop.execute {
             answer.yield(check == .ready ? host.core.readiness() : host.core.reasonForLeaving)
         }
-        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.patience)) {
+        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.timeoutSeconds)) {
             answer.yield(stuck)
         }
         for await problem in answers { return problem }

@@ -96,10 +96,10 @@ final class NameResolver: @unchecked Sendable {
         let code = getaddrinfo(host, nil, &hints, &list)
         defer { if let list { freeaddrinfo(list) } }
         var found: [SocketAddress] = []
-        var place = list
-        while let info = place?.pointee {
+        var cursor = list
+        while let info = cursor?.pointee {
             if let address = address(info) { found.append(address) }
-            place = info.ai_next
+            cursor = info.ai_next
         }
         guard code == 0, !found.isEmpty else {
             let why = code == 0 ? "" : ": " + String(cString: gai_strerror(code))

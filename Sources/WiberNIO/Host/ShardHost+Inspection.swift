@@ -13,27 +13,28 @@ extension ShardHost {
     ) async throws -> Result {
         try await loop.flatSubmit {
             let promise = self.loop.makePromise(of: Result.self)
-            let look = { promise.succeed(body(self.core)) }
+            let inspection = { promise.succeed(body(self.core)) }
             if self.isEnding {
-                look()
+                inspection()
             } else {
-                self.looks.append(look)
-                if self.looks.count == 1 { self.scheduleLook() }
+                self.inspections.append(inspection)
+                if self.inspections.count == 1 { self.scheduleInspection() }
             }
             return promise.futureResult
         }.get()
     }
 
-    private func scheduleLook() {
-        let pause = nextLook.since(SystemClock.now).nanoseconds
+    private func scheduleInspection() {
+        let pause = nextInspection.since(SystemClock.now).nanoseconds
         loop.scheduleTask(in: .nanoseconds(Int64(clamping: pause))) {
-            guard let look = self.looks.first else { return }
+            guard let inspection = self.inspections.first else { return }
             let start = SystemClock.now
-            look()
-            self.looks.removeFirst()
+            inspection()
+            self.inspections.removeFirst()
             let end = SystemClock.now
-            self.nextLook = end + max(Instant.Span(nanoseconds: Self.breath), end.since(start))
-            if !self.looks.isEmpty { self.scheduleLook() }
+            self.nextInspection =
+                end + max(Instant.Span(nanoseconds: Self.delayMin), end.since(start))
+            if !self.inspections.isEmpty { self.scheduleInspection() }
         }
     }
 }

@@ -48,13 +48,13 @@ public final class ShardHost: @unchecked Sendable {
     /// The time between two readings of the kernel's clock error.
     static let clockErrorInterval = TimeAmount.seconds(1)
     /// The write sizes that justify their own system call, and are small enough for `scratch`.
-    private static let muchToWrite = 8 << 10...1 << 20
+    private static let largeWriteSizes = 8 << 10...1 << 20
     /// The most input bytes that the shard processes before it may have to send its output.
     static let pieceBytes = 64 << 10
     /// The shortest delay of a timer, which lets NIO poll its sockets, in nanoseconds.
-    static let breath: UInt64 = 50_000
+    static let delayMin: UInt64 = 50_000
     /// The time that clients have at shutdown to read their last replies.
-    static let farewellTime = TimeAmount.milliseconds(250)
+    static let drainTime = TimeAmount.milliseconds(250)
 
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let loop: any EventLoop
@@ -95,9 +95,9 @@ public final class ShardHost: @unchecked Sendable {
     /// Whether the host is closing its last connections, and runs no more turns or timers.
     private(set) var isEnding = false
     /// Inspections that wait to run.
-    var looks: [() -> Void] = []
+    var inspections: [() -> Void] = []
     /// The earliest start of the next inspection.
-    var nextLook = Instant.zero
+    var nextInspection = Instant.zero
     private var timer: (at: Instant, task: Scheduled<Void>)?
 
     /// Takes ownership of a shard, which does not run before ``start(client:peer:)``.
@@ -167,10 +167,10 @@ public final class ShardHost: @unchecked Sendable {
     ///
     /// Clients get a moment to read their last replies. The call waits for running jobs.
     public func close() async {
-        let channels = try? await loop.submit { self.beginFarewell() }.get()
+        let channels = try? await loop.submit { self.beginClosing() }.get()
         let closings = (channels ?? []).map(\.closeFuture)
         let all = EventLoopFuture.andAllComplete(closings, on: loop)
-        let timeout = loop.scheduleTask(in: Self.farewellTime) {
+        let timeout = loop.scheduleTask(in: Self.drainTime) {
             for channel in channels ?? [] { channel.close(promise: nil) }
         }
         try? await all.get()
@@ -182,13 +182,13 @@ public final class ShardHost: @unchecked Sendable {
         try? await group.shutdownGracefully()
     }
 
-    private func beginFarewell() -> [any Channel] {
+    private func beginClosing() -> [any Channel] {
         isEnding = true
         watchdog.stop()
         abandonCommands()
         timer?.task.cancel()
-        for look in looks { look() }
-        looks = []
+        for inspection in inspections { inspection() }
+        inspections = []
         for listener in listeners + clientListeners { listener.close(promise: nil) }
         let handlers = Array(connections.values)
         for handler in handlers { handler.close() }
@@ -259,7 +259,7 @@ public final class ShardHost: @unchecked Sendable {
         if let timer, timer.at <= deadline { return }
         timer?.task.cancel()
         // NIO polls its sockets only when no task is due, so even an expired deadline must wait.
-        let wait = max(Self.breath, deadline.since(SystemClock.now).nanoseconds)
+        let wait = max(Self.delayMin, deadline.since(SystemClock.now).nanoseconds)
         let task = loop.scheduleTask(in: .nanoseconds(Int64(clamping: wait))) {
             self.timer = nil
             self.handle(.tick)
@@ -296,7 +296,7 @@ public final class ShardHost: @unchecked Sendable {
     /// Small writes are flushed together at the end of the turn.
     private func write(_ bytes: [UInt8], to connection: ConnectionID) {
         guard let handler = connections[connection] else { return }
-        if Self.muchToWrite.contains(bytes.count) {
+        if Self.largeWriteSizes.contains(bytes.count) {
             return handler.writeAndFlush(bytes, by: &scratch)
         }
         handler.write(ByteBuffer(bytes: bytes))

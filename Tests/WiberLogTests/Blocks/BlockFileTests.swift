@@ -140,7 +140,9 @@ struct BlockFileTests {
         #expect(cured >= table * 8)
     }
 
-    @Test func `a truncated file is reported as damaged, and its intact blocks are readable`() throws {
+    @Test func `a truncated file is reported as damaged, and its intact blocks are readable`()
+        throws
+    {
         let sample = try Sample(chunks: 5, blockLength: 400)
         for count in 0..<sample.stored.count {
             try sample.put(Array(sample.stored.prefix(count)))

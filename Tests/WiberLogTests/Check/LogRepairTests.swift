@@ -37,11 +37,13 @@ struct LogRepairTests {
     private func chunks(_ disk: MemoryDisk, _ path: String) throws -> [Int] {
         var reader = try SegmentReader.open(path, on: disk)
         let trailer = try #require(try reader.trailer())
-        var place = ChunkPlace(try reader.header())
+        var position = ChunkPosition(try reader.header())
         var offsets: [Int] = []
-        while place.offset < Int(trailer.chunksEnd) {
-            offsets.append(place.offset)
-            place = place.after(try reader.verify(place, of: trailer.group, isWhole: true))
+        while position.offset < Int(trailer.chunksEnd) {
+            offsets.append(position.offset)
+            position = position.after(
+                try reader.verify(position, of: trailer.group, withBodies: true)
+            )
         }
         return offsets
     }

@@ -66,11 +66,11 @@ struct Contents: Equatable {
     func agrees(with other: Contents) -> Bool {
         var filled = self
         for (id, group) in groups {
-            for place in group.entries.indices where group.entries[place] == nil {
-                guard let entries = other.groups[id]?.entries, place < entries.count else {
+            for position in group.entries.indices where group.entries[position] == nil {
+                guard let entries = other.groups[id]?.entries, position < entries.count else {
                     return false
                 }
-                filled.groups[id]?.entries[place] = entries[place]
+                filled.groups[id]?.entries[position] = entries[position]
             }
         }
         return filled == other

@@ -28,12 +28,12 @@ enum Outcome: Hashable {
     case wrong(String)
 }
 
-extension Story {
+extension Fixture {
     /// Opens the directory with one file changed, and reads everything back.
     func outcome(_ path: String, _ bytes: [UInt8]) -> Outcome {
         var files = files
         files[path] = bytes
-        let disk = ShelfDisk(files)
+        let disk = CopyOnWriteDisk(files)
         do throws(LogError) {
             let (store, recovery) = try open(disk)
             return judge(store, recovery, disk, path)
@@ -45,7 +45,7 @@ extension Story {
     private func judge(
         _ store: LogStore,
         _ recovery: Recovery,
-        _ disk: ShelfDisk,
+        _ disk: CopyOnWriteDisk,
         _ path: String
     ) -> Outcome {
         var unnamed: [LogError] = []
@@ -55,10 +55,10 @@ extension Story {
             if !Self.isNamed(path, error) { unnamed.append(error) }
         }
         guard unnamed.isEmpty else { return .wrong("not named: \(unnamed)") }
-        let isWhole = found.agrees(with: whole.contents.without(recovery.impaired))
-        let isCut = !isWhole && found.agrees(with: before.contents)
-        guard isWhole || isCut else { return .wrong("other contents") }
-        let start = isWhole ? whole : before
+        let isIntact = found.agrees(with: intact.contents.without(recovery.impaired))
+        let isCut = !isIntact && found.agrees(with: before.contents)
+        guard isIntact || isCut else { return .wrong("other contents") }
+        let start = isIntact ? intact : before
         for group in recovery.groups {
             guard let known = start.committed[group.id], group.segmentEnd <= known else {
                 return .wrong("group \(group.id) is committed up to \(group.segmentEnd)")
@@ -91,14 +91,14 @@ extension Story {
     private func judgeWaiting(
         _ store: LogStore,
         _ recovery: Recovery,
-        _ disk: ShelfDisk,
+        _ disk: CopyOnWriteDisk,
         _ path: String
     ) -> Outcome {
         guard Self.isNamed(path, .damaged(recovery.impairedBy)) else {
             return .wrong("not named: \(recovery.impairedBy)")
         }
         for group in store.groups where recovery.impaired.contains(group.id) {
-            let known = whole.contents.groups[group.id]
+            let known = intact.contents.groups[group.id]
             guard group.hard.term == known?.term, group.hard.votedFor == known?.votedFor else {
                 return .wrong("the hard state of group \(group.id) is forgotten")
             }
@@ -110,7 +110,7 @@ extension Story {
     }
 
     /// Whether the files outside the write-ahead log match those after an undamaged start.
-    private func keeps(_ start: Start, _ disk: ShelfDisk, but path: String) -> Bool {
+    private func keeps(_ start: Start, _ disk: CopyOnWriteDisk, but path: String) -> Bool {
         let files = disk.all.filter { !$0.key.hasPrefix("quarantine/") }
         return files.keys.count == start.files.keys.count
             && start.files.allSatisfy { other, bytes in

@@ -12,10 +12,10 @@ struct SegmentDamageTests {
     private static let allowed: Set<Outcome> = [.waiting, .unreadable, .repaired, .unchanged]
 
     @Test func `a flipped bit is detected, and never read as valid data`() throws {
-        let story = try Story(.sealed, .short)
-        var sweep = Sweep(story)
-        for path in Self.segments(story) {
-            let kept = story.whole.files[path]?.count ?? 0
+        let fixture = try Fixture(.sealed, .short)
+        var sweep = Sweep(fixture)
+        for path in Self.segments(fixture) {
+            let kept = fixture.intact.files[path]?.count ?? 0
             sweep.flip(path) { byte in
                 byte < kept ? Self.allowed.subtracting([.unchanged]) : Self.allowed
             }
@@ -28,10 +28,10 @@ struct SegmentDamageTests {
     }
 
     @Test func `a truncated segment is detected at every length`() throws {
-        let story = try Story(.sealed, .short)
-        var sweep = Sweep(story)
-        for path in Self.segments(story) {
-            let kept = story.whole.files[path]?.count ?? 0
+        let fixture = try Fixture(.sealed, .short)
+        var sweep = Sweep(fixture)
+        for path in Self.segments(fixture) {
+            let kept = fixture.intact.files[path]?.count ?? 0
             sweep.truncate(path) { count in
                 count < kept ? Self.allowed.subtracting([.unchanged]) : Self.allowed
             }
@@ -41,7 +41,7 @@ struct SegmentDamageTests {
         sweep.show("segments, cut")
     }
 
-    private static func segments(_ story: Story) -> [String] {
-        story.files.keys.filter { $0.hasSuffix(".seg") }.sorted()
+    private static func segments(_ fixture: Fixture) -> [String] {
+        fixture.files.keys.filter { $0.hasSuffix(".seg") }.sorted()
     }
 }

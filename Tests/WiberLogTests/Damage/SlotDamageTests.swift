@@ -8,8 +8,8 @@ import WiberBase
 struct SlotDamageTests {
     @Test(arguments: ["super", "groups", "hard"])
     func `a flipped bit in one copy or in an unused slot is repaired`(path: String) throws {
-        let story = try Story(.open, .short)
-        var sweep = Sweep(story)
+        let fixture = try Fixture(.open, .short)
+        var sweep = Sweep(fixture)
         sweep.flip(path) { _ in [.repaired] }
         #expect(sweep.failures == [])
         #expect(sweep.counts[.repaired] ?? 0 > 0)
@@ -20,8 +20,8 @@ struct SlotDamageTests {
     func `a truncated file is refused, or repaired from its first page`(
         path: String
     ) throws {
-        let story = try Story(.open, .short)
-        var sweep = Sweep(story)
+        let fixture = try Fixture(.open, .short)
+        var sweep = Sweep(fixture)
         sweep.truncate(path) { count in
             count < HardSlot.pageSize ? [.refused, .repaired] : [.repaired, .unchanged]
         }

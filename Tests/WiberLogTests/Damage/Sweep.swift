@@ -10,15 +10,15 @@ struct Sweep {
     /// In a sampled run, the distance between the zero bytes and the lengths that are tested.
     private static let stride = 64
 
-    let story: Story
+    let fixture: Fixture
     /// Whether a sampled run tests only one bit of each byte, and every eighth length.
     private let isThin: Bool
     private(set) var counts: [Outcome: Int] = [:]
     /// Descriptions of the first few outcomes that were not allowed.
     private(set) var failures: [String] = []
 
-    init(_ story: Story, isThin: Bool = false) {
-        self.story = story
+    init(_ fixture: Fixture, isThin: Bool = false) {
+        self.fixture = fixture
         self.isThin = isThin && !Self.isFull
     }
 
@@ -31,14 +31,14 @@ struct Sweep {
         sample: Bool = !isFull,
         allowed: (Int) -> Set<Outcome>
     ) {
-        guard var bytes = story.files[path] else { return failures.append("\(path) is missing") }
+        guard var bytes = fixture.files[path] else { return failures.append("\(path) is missing") }
         for byte in range {
             let isSampled = sample && bytes[byte] == 0
             let allowed = allowed(byte)
             let bits = isThin ? byte % 8..<byte % 8 + 1 : 0..<8
             for bit in isSampled ? Self.bits(byte) : bits {
                 bytes[byte] ^= 1 << UInt8(bit)
-                note(story.outcome(path, bytes), allowed, "\(path): bit \(bit) of byte \(byte)")
+                note(fixture.outcome(path, bytes), allowed, "\(path): bit \(bit) of byte \(byte)")
                 bytes[byte] ^= 1 << UInt8(bit)
             }
         }
@@ -46,32 +46,34 @@ struct Sweep {
 
     /// Flips each bit of a file.
     mutating func flip(_ path: String, allowed: (Int) -> Set<Outcome>) {
-        flip(path, in: 0..<(story.files[path]?.count ?? 0), allowed: allowed)
+        flip(path, in: 0..<(fixture.files[path]?.count ?? 0), allowed: allowed)
     }
 
     /// Simulates misdirected writes by copying each nonzero sector over each other sector.
     mutating func misplace(_ path: String, allowed: (Int) -> Set<Outcome>) {
-        guard let whole = story.files[path] else { return failures.append("\(path) is missing") }
-        let starts = Swift.stride(from: 0, to: whole.count, by: 512)
-        let sectors = starts.map { $0..<min($0 + 512, whole.count) }
-        for from in sectors where whole[from].contains(where: { $0 != 0 }) {
-            for to in sectors where to.count == from.count && whole[to] != whole[from] {
-                var bytes = whole
-                bytes.replaceSubrange(to, with: whole[from])
+        guard let original = fixture.files[path] else {
+            return failures.append("\(path) is missing")
+        }
+        let starts = Swift.stride(from: 0, to: original.count, by: 512)
+        let sectors = starts.map { $0..<min($0 + 512, original.count) }
+        for from in sectors where original[from].contains(where: { $0 != 0 }) {
+            for to in sectors where to.count == from.count && original[to] != original[from] {
+                var bytes = original
+                bytes.replaceSubrange(to, with: original[from])
                 let what = "\(path): bytes \(from) at \(to.lowerBound)"
-                note(story.outcome(path, bytes), allowed(to.lowerBound), what)
+                note(fixture.outcome(path, bytes), allowed(to.lowerBound), what)
             }
         }
     }
 
     /// Truncates a file to each length.
     mutating func truncate(_ path: String, allowed: (Int) -> Set<Outcome>) {
-        guard let bytes = story.files[path] else { return failures.append("\(path) is missing") }
+        guard let bytes = fixture.files[path] else { return failures.append("\(path) is missing") }
         for count in bytes.indices
         where Self.isFull || count % Self.stride == 0
             || bytes[count] != 0 && (!isThin || count % 8 == 0)
         {
-            let outcome = story.outcome(path, Array(bytes[..<count]))
+            let outcome = fixture.outcome(path, Array(bytes[..<count]))
             note(outcome, allowed(count), "\(path): cut at \(count)")
         }
     }

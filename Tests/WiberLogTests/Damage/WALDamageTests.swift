@@ -6,16 +6,16 @@ import WiberBase
 /// See docs/invariants.md, "Page cache", "Torn writes".
 @Suite("Bit flips and truncations in the write-ahead log")
 struct WALDamageTests {
-    private static let size = Sweep.isFull ? Story.Size.full : .short
+    private static let size = Sweep.isFull ? Fixture.Size.full : .short
 
-    private static func size(hasReplicas: Bool) -> Story.Size {
+    private static func size(hasReplicas: Bool) -> Fixture.Size {
         var size = size
         size.hasReplicas = hasReplicas
         return size
     }
 
     /// The region of a WAL file that a byte belongs to.
-    private enum Place: Hashable {
+    private enum Region: Hashable {
         case header
         /// A batch that was durable, and that replay needs.
         case batch
@@ -26,9 +26,9 @@ struct WALDamageTests {
         /// A file that was created ahead of time, and that startup creates again.
         case spare
 
-        init(_ path: String, _ byte: Int, _ story: Story) {
-            let batches = story.batches
-            if !story.logFiles.contains(path) {
+        init(_ path: String, _ byte: Int, _ fixture: Fixture) {
+            let batches = fixture.batches
+            if !fixture.logFiles.contains(path) {
                 self = .spare
             } else if byte < WALFile.firstOffset {
                 self = .header
@@ -53,16 +53,18 @@ struct WALDamageTests {
     }
 
     @Test func `the fixture contains every structure that can be damaged`() throws {
-        for end in Story.End.allCases {
-            let story = try Story(end, Self.size)
-            #expect(story.whole.recovery.repairs == [] && story.whole.recovery.tornTail == nil)
-            #expect(Set(story.batches.map(\.path)).count > 1)
-            let used = story.batches.reduce(0) { $0 + $1.range.count }
+        for end in Fixture.End.allCases {
+            let fixture = try Fixture(end, Self.size)
+            #expect(
+                fixture.intact.recovery.repairs == [] && fixture.intact.recovery.tornTail == nil
+            )
+            #expect(Set(fixture.batches.map(\.path)).count > 1)
+            let used = fixture.batches.reduce(0) { $0 + $1.range.count }
             #expect(!Sweep.isFull || used >= 64 << 10, "\(used)")
-            #expect((story.whole.contents == story.before.contents) == (end == .sealed))
-            #expect(story.whole.contents.groups.count == 3)
-            #expect(story.whole.contents.groups[GroupID(9)]?.termRuns.count ?? 0 > 1)
-            #expect(story.whole.files.keys.filter { $0.hasSuffix(".seg") }.count > 1)
+            #expect((fixture.intact.contents == fixture.before.contents) == (end == .sealed))
+            #expect(fixture.intact.contents.groups.count == 3)
+            #expect(fixture.intact.contents.groups[GroupID(9)]?.termRuns.count ?? 0 > 1)
+            #expect(fixture.intact.files.keys.filter { $0.hasSuffix(".seg") }.count > 1)
         }
     }
 
@@ -70,15 +72,16 @@ struct WALDamageTests {
     func `a flipped bit is refused or awaits repair, but discards an unsealed last batch`(
         hasReplicas: Bool
     ) throws {
-        let story = try Story(.open, Self.size(hasReplicas: hasReplicas))
-        var sweep = Sweep(story, isThin: hasReplicas)
-        for path in story.files.keys.sorted() where path.hasPrefix("wal/") {
-            for block in stride(from: 0, to: story.files[path]?.count ?? 0, by: WALFile.blockSize) {
-                let place = Place(path, block, story)
+        let fixture = try Fixture(.open, Self.size(hasReplicas: hasReplicas))
+        var sweep = Sweep(fixture, isThin: hasReplicas)
+        for path in fixture.files.keys.sorted() where path.hasPrefix("wal/") {
+            for block in stride(from: 0, to: fixture.files[path]?.count ?? 0, by: WALFile.blockSize)
+            {
+                let region = Region(path, block, fixture)
                 let range = block..<block + WALFile.blockSize
-                let isSampled = !Sweep.isFull || place == .rest || place == .spare
+                let isSampled = !Sweep.isFull || region == .rest || region == .spare
                 sweep.flip(path, in: range, sample: isSampled) { _ in
-                    place.allowed(hasReplicas: hasReplicas)
+                    region.allowed(hasReplicas: hasReplicas)
                 }
             }
         }
@@ -90,30 +93,30 @@ struct WALDamageTests {
     }
 
     @Test func `a flipped bit loses nothing in a seal, and is refused before the seal`() throws {
-        let story = try Story(.sealed, Self.size)
-        var sweep = Sweep(story)
-        let seal = try #require(story.batches.last)
+        let fixture = try Fixture(.sealed, Self.size)
+        var sweep = Sweep(fixture)
+        let seal = try #require(fixture.batches.last)
         sweep.flip(seal.path, in: seal.range) { _ in [.notedTail] }
         #expect(sweep.failures == [])
-        let before = try #require(story.batches.dropLast().last)
+        let before = try #require(fixture.batches.dropLast().last)
         let header = before.range.lowerBound..<before.range.lowerBound + BatchHeader.size
         sweep.flip(before.path, in: header) { _ in [.refused] }
         #expect(sweep.failures == [])
         sweep.show("WAL, sealed, flips")
     }
 
-    @Test(arguments: Story.End.allCases, [false, true])
+    @Test(arguments: Fixture.End.allCases, [false, true])
     func `a misdirected sector is never taken for a batch, and loses none silently`(
-        end: Story.End,
+        end: Fixture.End,
         hasReplicas: Bool
     ) throws {
-        let story = try Story(end, Self.size(hasReplicas: hasReplicas))
-        var sweep = Sweep(story)
-        for path in story.files.keys.sorted() where path.hasPrefix("wal/") {
+        let fixture = try Fixture(end, Self.size(hasReplicas: hasReplicas))
+        var sweep = Sweep(fixture)
+        for path in fixture.files.keys.sorted() where path.hasPrefix("wal/") {
             sweep.misplace(path) { byte in
-                let place = Place(path, byte, story)
-                var allowed = place.allowed(hasReplicas: hasReplicas).union([.unchanged])
-                if place == .last {
+                let region = Region(path, byte, fixture)
+                var allowed = region.allowed(hasReplicas: hasReplicas).union([.unchanged])
+                if region == .last {
                     allowed = end == .sealed ? [.unchanged, .notedTail] : [.cut, .cutWithoutTrace]
                 }
                 return allowed
@@ -127,11 +130,11 @@ struct WALDamageTests {
     func `a truncated WAL file is refused at every length, or its groups await repair`(
         hasReplicas: Bool
     ) throws {
-        let story = try Story(.open, Self.size(hasReplicas: hasReplicas))
-        var sweep = Sweep(story, isThin: hasReplicas)
-        for path in story.files.keys.sorted() where path.hasPrefix("wal/") {
+        let fixture = try Fixture(.open, Self.size(hasReplicas: hasReplicas))
+        var sweep = Sweep(fixture, isThin: hasReplicas)
+        for path in fixture.files.keys.sorted() where path.hasPrefix("wal/") {
             let found: Outcome = hasReplicas ? .waiting : .refused
-            sweep.truncate(path) { _ in story.logFiles.contains(path) ? [found] : [.unchanged] }
+            sweep.truncate(path) { _ in fixture.logFiles.contains(path) ? [found] : [.unchanged] }
         }
         #expect(sweep.failures == [])
         sweep.show("WAL, cut" + (hasReplicas ? ", with replicas" : ""))

@@ -9,7 +9,7 @@ struct EraseTests {
     private static let group = GroupID(7)
 
     /// A log for two recognizable messages, one to erase and one to keep.
-    private struct Story {
+    private struct Fixture {
         var driver: LogDriver
         var last: ChunkHeader?
         static let secret = [UInt8](repeating: 0xa7, count: 64)
@@ -105,30 +105,30 @@ struct EraseTests {
     @Test func `an erasure closes the active segment only if the message is in it`()
         throws
     {
-        var story = try Story()
-        try story.add([Story.secret, Story.other])
-        try story.add([], removing: [Self.removal(1)])
-        try story.flush(LogIndex(2))
-        let log = story.driver.store.groups[try #require(story.driver.store.slots[Self.group])]
+        var fixture = try Fixture()
+        try fixture.add([Fixture.secret, Fixture.other])
+        try fixture.add([], removing: [Self.removal(1)])
+        try fixture.flush(LogIndex(2))
+        let log = fixture.driver.store.groups[try #require(fixture.driver.store.slots[Self.group])]
         #expect(log.closed.map(\.trailer.lastIndex) == [LogIndex(1)])
         #expect(log.active?.header.baseIndex == LogIndex(2))
-        try story.add([], removing: [Self.removal(2)])
-        try story.flush(LogIndex(3))
-        let next = story.driver.store.groups[try #require(story.driver.store.slots[Self.group])]
+        try fixture.add([], removing: [Self.removal(2)])
+        try fixture.flush(LogIndex(3))
+        let next = fixture.driver.store.groups[try #require(fixture.driver.store.slots[Self.group])]
         #expect(next.closed.count == 1, "the message is in a closed segment already")
     }
 
     @Test func `an erased body is in no file, and its neighbor is kept`() throws {
-        var story = try Story()
-        try story.add([Story.secret, Story.other])
-        #expect(!story.holders(of: Story.secret).isEmpty)
-        try story.add([], removing: [Self.removal(1)])
-        try story.erase(1, entry: LogIndex(2))
-        #expect(!story.driver.store.isOverwritingLog && !story.driver.store.hasOverwrites)
-        #expect(story.holders(of: Story.secret) == [])
-        #expect(story.holders(of: Story.other).contains { $0.hasSuffix(".1.seg") })
-        #expect(story.driver.store.counters.overwrittenBytes > 0)
-        let disk = story.driver.disk.afterPowerCut(seed: 5)
+        var fixture = try Fixture()
+        try fixture.add([Fixture.secret, Fixture.other])
+        #expect(!fixture.holders(of: Fixture.secret).isEmpty)
+        try fixture.add([], removing: [Self.removal(1)])
+        try fixture.erase(1, entry: LogIndex(2))
+        #expect(!fixture.driver.store.isOverwritingLog && !fixture.driver.store.hasOverwrites)
+        #expect(fixture.holders(of: Fixture.secret) == [])
+        #expect(fixture.holders(of: Fixture.other).contains { $0.hasSuffix(".1.seg") })
+        #expect(fixture.driver.store.counters.overwrittenBytes > 0)
+        let disk = fixture.driver.disk.afterPowerCut(seed: 5)
         let (store, _) = try LogStore.open(
             disk,
             options: LogDriver.options,
@@ -140,20 +140,20 @@ struct EraseTests {
     }
 
     @Test func `the old file is overwritten with zeros before it is deleted`() throws {
-        var story = try Story()
-        try story.add([Story.secret, Story.other])
-        try story.add([], removing: [Self.removal(1)])
-        try story.flush(LogIndex(2))
-        let path = try #require(story.driver.disk.paths.first { $0.hasSuffix(".seg") })
-        story.driver.store.overwriting.insert(path)
-        story.driver.store.leaving.add(path, story.driver.disk.bytes(path).count)
-        story.driver.store.remove([path])
-        story.driver.store.allowOverwriting(100)
-        try story.driver.runFlush()
-        let part = story.driver.disk.bytes(path)
+        var fixture = try Fixture()
+        try fixture.add([Fixture.secret, Fixture.other])
+        try fixture.add([], removing: [Self.removal(1)])
+        try fixture.flush(LogIndex(2))
+        let path = try #require(fixture.driver.disk.paths.first { $0.hasSuffix(".seg") })
+        fixture.driver.store.overwriting.insert(path)
+        fixture.driver.store.leaving.add(path, fixture.driver.disk.bytes(path).count)
+        fixture.driver.store.remove([path])
+        fixture.driver.store.allowOverwriting(100)
+        try fixture.driver.runFlush()
+        let part = fixture.driver.disk.bytes(path)
         #expect(part[..<100].allSatisfy { $0 == 0 } && part.contains { $0 != 0 })
-        story.driver.store.allowOverwriting(1 << 20)
-        let next = story.driver.store.nextFlush()
+        fixture.driver.store.allowOverwriting(1 << 20)
+        let next = fixture.driver.store.nextFlush()
         let job = try #require(next)
         let kinds = job.steps.map { step -> String in
             switch step {
@@ -164,33 +164,33 @@ struct EraseTests {
             }
         }
         #expect(kinds == ["overwrite", "sync", "remove"])
-        try job.run(on: story.driver.disk)
-        story.driver.store.complete(job)
-        #expect(!story.driver.disk.paths.contains(path) && !story.driver.store.hasOverwrites)
+        try job.run(on: fixture.driver.disk)
+        fixture.driver.store.complete(job)
+        #expect(!fixture.driver.disk.paths.contains(path) && !fixture.driver.store.hasOverwrites)
     }
 
     @Test func `nothing is overwritten without an allowance`() throws {
-        var story = try Story()
-        try story.add([Story.secret])
-        try story.add([], removing: [Self.removal(1)])
-        story.driver.store.overwriteLog()
-        try story.driver.settle()
-        #expect(story.driver.store.isOverwritingLog)
-        #expect(story.driver.store.counters.overwrittenBytes == 0)
+        var fixture = try Fixture()
+        try fixture.add([Fixture.secret])
+        try fixture.add([], removing: [Self.removal(1)])
+        fixture.driver.store.overwriteLog()
+        try fixture.driver.settle()
+        #expect(fixture.driver.store.isOverwritingLog)
+        #expect(fixture.driver.store.counters.overwrittenBytes == 0)
     }
 
     @Test func `another group's uncommitted tail does not prevent overwriting the WAL`()
         throws
     {
-        var story = try Story()
-        try story.add([Story.secret])
-        story.driver.append(GroupID(9), count: 5)
-        try story.driver.settle()
-        try story.add([], removing: [Self.removal(1)])
-        try story.erase(1, entry: LogIndex(2))
-        #expect(story.holders(of: Story.secret) == [])
+        var fixture = try Fixture()
+        try fixture.add([Fixture.secret])
+        fixture.driver.append(GroupID(9), count: 5)
+        try fixture.driver.settle()
+        try fixture.add([], removing: [Self.removal(1)])
+        try fixture.erase(1, entry: LogIndex(2))
+        #expect(fixture.holders(of: Fixture.secret) == [])
         let (store, _) = try LogStore.open(
-            story.driver.disk.afterPowerCut(seed: 4),
+            fixture.driver.disk.afterPowerCut(seed: 4),
             options: LogDriver.options,
             identity: LogDriver.identity
         )
@@ -198,18 +198,18 @@ struct EraseTests {
     }
 
     @Test func `overwriting the WAL many times needs only a few files`() throws {
-        var story = try Story()
+        var fixture = try Fixture()
         for round in 0..<30 {
-            try story.add([Story.other])
-            story.driver.store.overwriteLog()
+            try fixture.add([Fixture.other])
+            fixture.driver.store.overwriteLog()
             for _ in 0..<10 {
-                story.driver.store.allowOverwriting(1 << 20)
-                try story.driver.settle()
+                fixture.driver.store.allowOverwriting(1 << 20)
+                try fixture.driver.settle()
             }
-            #expect(!story.driver.store.isOverwritingLog, "round \(round)")
+            #expect(!fixture.driver.store.isOverwritingLog, "round \(round)")
         }
-        #expect(story.driver.disk.paths.filter { $0.hasPrefix("wal/") }.count <= 4)
-        let next = story.driver.disk.afterPowerCut(seed: 9)
+        #expect(fixture.driver.disk.paths.filter { $0.hasPrefix("wal/") }.count <= 4)
+        let next = fixture.driver.disk.afterPowerCut(seed: 9)
         let (store, _) = try LogStore.open(
             next,
             options: LogDriver.options,
@@ -221,12 +221,12 @@ struct EraseTests {
     @Test(arguments: 1..<41)
     func `a crash at any step of an erasure loses nothing`(_ step: Int) throws {
         let disk = MemoryDisk()
-        var story = try Story(disk)
-        try story.add([Story.secret, Story.other])
-        try story.add([], removing: [Self.removal(1)])
-        try story.flush(LogIndex(2))
+        var fixture = try Fixture(disk)
+        try fixture.add([Fixture.secret, Fixture.other])
+        try fixture.add([], removing: [Self.removal(1)])
+        try fixture.flush(LogIndex(2))
         disk.fail(at: disk.operations + step, .crash, seed: UInt64(step))
-        try? story.erase(1, entry: LogIndex(2))
+        try? fixture.erase(1, entry: LogIndex(2))
         for after in [disk.afterProcessCrash(), disk.afterPowerCut(seed: UInt64(step))] {
             let (store, _) = try LogStore.open(
                 after,
@@ -245,7 +245,7 @@ struct EraseTests {
                     return true
                 }
             }
-            #expect(texts.contains(Story.other))
+            #expect(texts.contains(Fixture.other))
         }
     }
 }

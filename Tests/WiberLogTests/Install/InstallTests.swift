@@ -82,8 +82,7 @@ struct InstallTests {
         #expect(report.isSound)
     }
 
-    @Test func `successive snapshots alternate between two directories`() throws
-    {
+    @Test func `successive snapshots alternate between two directories`() throws {
         var driver = try driver()
         let log = Self.others(90, term: Term(5))
         for (first, directory) in [(40, "1"), (60, "2"), (80, "1")] {

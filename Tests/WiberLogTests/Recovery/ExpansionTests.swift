@@ -99,10 +99,10 @@ struct ExpansionTests {
             seed += 1
             driver = try compressed(seed: seed)
         }
-        let whole = driver.disk.afterProcessCrash()
-        let before = whole.operations
-        _ = try driver.reopen(whole)
-        for operation in 1...(whole.operations - before) {
+        let uninterrupted = driver.disk.afterProcessCrash()
+        let before = uninterrupted.operations
+        _ = try driver.reopen(uninterrupted)
+        for operation in 1...(uninterrupted.operations - before) {
             for isPowerCut in [false, true] {
                 let what = "operation \(operation), \(isPowerCut ? "power cut" : "kill")"
                 let disk = driver.disk.afterProcessCrash()

@@ -172,12 +172,12 @@ struct LostFileTests {
                 switch damage.cure {
                 case .bytes(_, let offset, let bytes):
                     store.repair(Self.group, damage.path, offset: offset, with: bytes, token: token)
-                case .entry(_, let place):
+                case .entry(_, let position):
                     store.repair(
                         Self.group,
                         damage.path,
-                        at: place,
-                        with: Array(log[Int(place.index.rawValue - 1)...].prefix(50)),
+                        at: position,
+                        with: Array(log[Int(position.index.rawValue - 1)...].prefix(50)),
                         token: token
                     )
                 case .file, .start, nil: false

@@ -33,10 +33,10 @@ struct RewriteCrashTests {
     }
 
     @Test func `one of the two files is intact, whatever a start found in the page cache`() throws {
-        var whole = try begun()
-        let before = whole.disk.operations
-        try finish(&whole)
-        let count = whole.disk.operations - before
+        var uninterrupted = try begun()
+        let before = uninterrupted.disk.operations
+        try finish(&uninterrupted)
+        let count = uninterrupted.disk.operations - before
         #expect(count > 5)
         for operation in 1...count {
             var driver = try begun()

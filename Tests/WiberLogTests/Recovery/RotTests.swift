@@ -70,10 +70,10 @@ struct RotTests {
     /// Selects one bit of every 23rd nonzero byte, and of a few zero bytes.
     ///
     /// The format tests flip every bit.
-    static func places(_ bytes: [UInt8]) -> [Int] {
+    static func sampledBits(_ bytes: [UInt8]) -> [Int] {
         let used = bytes.indices.filter { bytes[$0] != 0 || $0 % 1_021 == 0 }
-        return used.enumerated().filter { $0.offset % 23 == 0 }.map { place, byte in
-            byte * 8 + (place / 23) % 8
+        return used.enumerated().filter { $0.offset % 23 == 0 }.map { count, byte in
+            byte * 8 + (count / 23) % 8
         }
     }
 
@@ -84,7 +84,7 @@ struct RotTests {
         var refusals = 0
         for path in driver.disk.paths {
             let bytes = driver.disk.bytes(path)
-            for bit in Self.places(bytes) {
+            for bit in Self.sampledBits(bytes) {
                 let disk = driver.disk.afterProcessCrash()
                 var flipped = bytes
                 flipped[bit / 8] ^= 1 << UInt8(bit % 8)
@@ -104,9 +104,9 @@ struct RotTests {
     private func bytes(_ cure: Cure, _ log: [Chunk]) -> (offset: Int, bytes: [UInt8]) {
         switch cure {
         case .bytes(_, let offset, let bytes): return (offset, bytes)
-        case .entry(_, let place):
-            let entry = log.first { $0.id.index == place.index }
-            return (place.offset, entry?.bytes ?? [])
+        case .entry(_, let position):
+            let entry = log.first { $0.id.index == position.index }
+            return (position.offset, entry?.bytes ?? [])
         case .file(_, _, let bytes): return (0, bytes)
         case .start: return (0, [])  // The log was never trimmed.
         }
@@ -186,7 +186,8 @@ struct RotTests {
         #expect(try LogCheck.run(disk).damages == [])
     }
 
-    @Test func `a damaged last batch is discarded only if it is neither sealed nor marked`() throws {
+    @Test func `a damaged last batch is discarded only if it is neither sealed nor marked`() throws
+    {
         var driver = try Self.make()
         let oldMark = driver.disk.bytes(DurableMark.path)
         driver.append(.meta, count: 1)

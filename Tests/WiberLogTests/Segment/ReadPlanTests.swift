@@ -41,21 +41,21 @@ struct ReadPlanTests {
 
     @Test func `a lookup by time between two chunks reads only the later chunk's bodies`() throws {
         let before = driver.disk.bytesRead
-        let place = driver.store.index(Self.group, at: log[1].lastTime.next, byteBudget: 1)
-        #expect(try driver.resolve(place)?.bytes == log[2].bytes)
+        let location = driver.store.index(Self.group, at: log[1].lastTime.next, byteBudget: 1)
+        #expect(try driver.resolve(location)?.bytes == log[2].bytes)
         #expect(driver.disk.bytesRead - before < 220_000)
     }
 
     @Test func `a chunk is found by the time of its last message`() throws {
         for chunk in log {
-            let place = driver.store.index(Self.group, at: chunk.lastTime, byteBudget: 1)
-            #expect(try driver.resolve(place)?.id == chunk.id)
+            let location = driver.store.index(Self.group, at: chunk.lastTime, byteBudget: 1)
+            #expect(try driver.resolve(location)?.id == chunk.id)
         }
     }
 
     @Test func `a time between two files gives the last chunk of the first`() throws {
-        let place = driver.store.index(Self.group, at: log[4].lastTime.next, byteBudget: 1)
-        #expect(try driver.resolve(place)?.id == log[4].id)
+        let location = driver.store.index(Self.group, at: log[4].lastTime.next, byteBudget: 1)
+        #expect(try driver.resolve(location)?.id == log[4].id)
     }
 
     @Test func `unneeded bodies are not read, and appear as erased`() throws {

@@ -33,7 +33,8 @@ struct LevelTests {
         }
     }
 
-    @Test func `a raised level is durable, and a node with a lower maximum does not start`() throws {
+    @Test func `a raised level is durable, and a node with a lower maximum does not start`() throws
+    {
         let disk = MemoryDisk()
         var (store, _) = try LogStore.open(disk, identity: new)
         store.raise(to: .base)
@@ -68,7 +69,9 @@ struct LevelTests {
         ((try? LogCheck.run(disk).findings) ?? []).map { "\($0)" }
     }
 
-    @Test func `a level above all supported ones is refused, and the error names its release`() throws {
+    @Test func `a level above all supported ones is refused, and the error names its release`()
+        throws
+    {
         let disk = MemoryDisk()
         var (store, _) = try LogStore.open(disk, identity: new)
         store.raise(to: FeatureLevel(rawValue: 7))

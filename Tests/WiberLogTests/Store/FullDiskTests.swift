@@ -46,8 +46,7 @@ struct FullDiskTests {
         var segments: [String] { driver.disk.paths.filter { $0.hasPrefix("topics/7-") } }
     }
 
-    @Test func `a topic can be deleted while its own flush waits for space`() throws
-    {
+    @Test func `a topic can be deleted while its own flush waits for space`() throws {
         var host = try Host()
         let isBegun = host.driver.store.remove(group, since: LogIndex(50))
         #expect(isBegun)

@@ -87,11 +87,11 @@ struct LogDriver {
         header.baseTime = Timestamp((last?.baseTime.rawValue ?? 1_000) + 10)
         guard messages > 0 else { return .control(header) }
         var builder = ChunkBuilder()
-        for place in 0..<messages {
-            let byte = UInt8(truncatingIfNeeded: header.index.rawValue &+ UInt64(place))
+        for offset in 0..<messages {
+            let byte = UInt8(truncatingIfNeeded: header.index.rawValue &+ UInt64(offset))
             let payload = [UInt8](repeating: byte, count: size)
             payload.withUnsafeBytes { bytes in
-                let time = Timestamp(header.baseTime.rawValue + UInt64(place))
+                let time = Timestamp(header.baseTime.rawValue + UInt64(offset))
                 _ = builder.append(MessageBody(payload: bytes), time: time)
             }
         }

@@ -149,8 +149,8 @@ struct LogStoreTests {
 
 extension LogDriver {
     /// The chunk at a location.
-    func resolve(_ place: SequencePlace) throws -> Chunk? {
-        switch place {
+    func resolve(_ location: MessageLocation) throws -> Chunk? {
+        switch location {
         case .memory(let index): store.chunk(GroupID(7), at: index)
         case .segment(let plan): try plan.run(on: disk).first
         case .beyondEnd, .belowStart: nil

@@ -17,7 +17,7 @@ struct LimitTests {
             address: ListenAddress(host: "10.0.0.9", port: 81, purpose: .http),
             cause: IOError(errnoCode: code, reason: "bind")
         )
-        #expect(error.description.contains(words))
+        #expect(error.description.contains(expected))
         #expect(error.description.contains("81"))
         #expect(code == EADDRNOTAVAIL || error.description.contains("`http_port`"))
     }

@@ -6,8 +6,7 @@ import WiberNIO
 
 @Suite("A shard on real sockets and a real disk", .serialized, .timeLimit(.minutes(5)))
 struct ShardHostTests {
-    @Test func `a client that half-closes still gets its replies`() async throws
-    {
+    @Test func `a client that half-closes still gets its replies`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         try client.send("PUB notes a\r\nPUB notes b\r\nHISTORY notes 1 1\r\nPING\r\n")
@@ -92,7 +91,8 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `a client that resets with much pending output does not affect others`() async throws {
+    @Test func `a client that resets with much pending output does not affect others`() async throws
+    {
         let test = try await TestHost()
         let burst = Array(String(repeating: "PUB x 0\r\n\r\n", count: 40_000).utf8)
         for _ in 0..<30 {

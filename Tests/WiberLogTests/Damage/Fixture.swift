@@ -9,7 +9,7 @@ import WiberBase
 /// It has three groups, several terms and hard states that were written many times. Its WAL has
 /// reused files, batches of several groups, seals, and tails that a later term replaced. It has an
 /// active segment, and closed ones with sparse indexes and a configuration.
-struct Story {
+struct Fixture {
     /// How the write-ahead log ends.
     enum End: CaseIterable {
         /// With a seal, so that nothing may be lost.
@@ -63,7 +63,7 @@ struct Story {
     }
 
     /// The location of a batch that replay needs.
-    struct Place {
+    struct BatchLocation {
         var path: String
         var range: Range<Int>
     }
@@ -72,33 +72,36 @@ struct Story {
     /// The contents of every file, by path.
     let files: [String: [UInt8]]
     /// The result of an undamaged start.
-    let whole: Start
+    let intact: Start
     /// The result of a start if the last batch had never been written.
     let before: Start
     /// The batches that replay needs, in order, through the end of the log.
-    let batches: [Place]
+    let batches: [BatchLocation]
     /// The WAL files that the superblock counts.
     ///
     /// One more empty file may exist.
     let logFiles: Set<String>
 
     init(_ end: End, _ size: Size) throws {
-        var telling = Telling(try LogDriver(MemoryDisk(), seed: 41, options: size.options), size)
-        try telling.fillSegments()
-        for round in 0..<size.rounds { try telling.write(round) }
-        try telling.seal()
-        let last = telling.driver.disk.afterProcessCrash()
-        if end == .open { try telling.writeLast() }
+        var writer = FixtureWriter(
+            try LogDriver(MemoryDisk(), seed: 41, options: size.options),
+            size
+        )
+        try writer.fillSegments()
+        for round in 0..<size.rounds { try writer.write(round) }
+        try writer.seal()
+        let last = writer.driver.disk.afterProcessCrash()
+        if end == .open { try writer.writeLast() }
         // The last job writes hard states first, so they survive even if its batch does not.
-        last.set("hard", telling.driver.disk.bytes("hard"))
+        last.set("hard", writer.driver.disk.bytes("hard"))
         // The process ended before it could mark the last batch.
-        telling.driver.disk.set(DurableMark.path, last.bytes(DurableMark.path))
+        writer.driver.disk.set(DurableMark.path, last.bytes(DurableMark.path))
         self.size = size
-        files = Self.files(telling.driver.disk)
-        whole = try Self.start(files, size)
+        files = Self.files(writer.driver.disk)
+        intact = try Self.start(files, size)
         before = try Self.start(Self.files(last), size)
-        batches = try Self.batches(telling.driver)
-        let fileCount = telling.driver.store.superblock.walFileCount
+        batches = try Self.batches(writer.driver)
+        let fileCount = writer.driver.store.superblock.walFileCount
         logFiles = Set((1...fileCount).map(WALFile.path))
     }
 
@@ -107,7 +110,7 @@ struct Story {
     }
 
     private static func start(_ files: [String: [UInt8]], _ size: Size) throws -> Start {
-        let disk = ShelfDisk(files)
+        let disk = CopyOnWriteDisk(files)
         let (store, recovery) = try LogStore.open(
             disk,
             options: size.startOptions,
@@ -126,18 +129,18 @@ struct Story {
         Dictionary(uniqueKeysWithValues: disk.paths.map { ($0, disk.bytes($0)) })
     }
 
-    private static func batches(_ driver: LogDriver) throws -> [Place] {
+    private static func batches(_ driver: LogDriver) throws -> [BatchLocation] {
         let block = driver.store.superblock
         var scan = WALScan(driver.disk, salt: block.salt, fileCount: block.walFileCount)
         try scan.run()
         let batches = try scan.chain().batches
         return batches.map {
-            Place(path: $0.file.path, range: $0.offset..<$0.offset + $0.header.paddedLength)
+            BatchLocation(path: $0.file.path, range: $0.offset..<$0.offset + $0.header.paddedLength)
         }
     }
 }
 
-extension Story.Size {
+extension Fixture.Size {
     var options: LogOptions {
         var options = LogDriver.options
         options.firstWALFileSize = walFileSize - WALFile.blockSize

@@ -3,11 +3,11 @@ import WiberBase
 @testable import WiberLog
 
 /// Writes the files of a fixture, as a shard would.
-struct Telling {
+struct FixtureWriter {
     var driver: LogDriver
-    private let size: Story.Size
+    private let size: Fixture.Size
 
-    init(_ driver: LogDriver, _ size: Story.Size) {
+    init(_ driver: LogDriver, _ size: Fixture.Size) {
         self.driver = driver
         self.size = size
         self.driver.payloadMax = size.payloadMax

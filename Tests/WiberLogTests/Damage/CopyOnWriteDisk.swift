@@ -2,7 +2,7 @@ import Synchronization
 import WiberLog
 
 /// An in-memory disk with copy-on-write files, cheap enough to open a directory a million times.
-final class ShelfDisk: Disk {
+final class CopyOnWriteDisk: Disk {
     private let files: Mutex<[String: [UInt8]]>
 
     init(_ files: [String: [UInt8]]) { self.files = Mutex(files) }

@@ -22,7 +22,7 @@ int64_t wiber_clock_error_microseconds(void);
 /// Syncs the whole file system that holds `descriptor`. Returns 0, or -1 with errno.
 int wiber_syncfs(int descriptor);
 
-/// Takes an exclusive lock without waiting. Returns 0, or -1 with errno (EWOULDBLOCK if it is held).
+/// Takes an exclusive lock without waiting. Returns 0, or -1 with errno (EWOULDBLOCK if held).
 int wiber_lock(int descriptor);
 
 /// Returns the free pages inside the heap to the kernel; `free` only shrinks the heap's end.

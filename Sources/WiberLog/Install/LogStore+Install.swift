@@ -2,8 +2,7 @@ public import WiberBase
 
 /// Replaces a log that cannot continue with a snapshot from another replica.
 extension LogStore {
-    /// Whether a snapshot keeps the group out of service until
-    /// ``LogCompletion/installed(_:through:)``.
+    /// Whether the group is out of service until ``LogCompletion/installed(_:through:)``.
     public func isInstalling(_ group: GroupID) -> Bool {
         slots[group].map { groups[$0].install != nil } ?? false
     }

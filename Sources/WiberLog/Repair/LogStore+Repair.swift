@@ -21,8 +21,7 @@ struct PendingRepair: Sendable {
         return [.setAside(path: replacing)] + steps
     }
 
-    /// Quarantines the old bytes, then writes and syncs the new ones, and creates the file if
-    /// needed.
+    /// Quarantines the old bytes, then writes and syncs the new ones, in a new file if needed.
     static func steps(path: String, offset: Int, bytes: [UInt8]) -> [DiskStep] {
         var steps: [DiskStep] = [.quarantine(path: path, offset: offset, count: bytes.count)]
         steps += offset == 0 ? creation(of: path) : [.create(path: path)]
@@ -110,9 +109,7 @@ extension LogStore {
         return true
     }
 
-    /// Whether the entry belongs in the log.
-    ///
-    /// A group in recovery knows only its committed range.
+    /// Whether the entry is in the log, or in the committed range of a group in recovery.
     private func isKnown(_ header: ChunkHeader, _ slot: Int, _ position: ChunkPosition) -> Bool {
         guard groups[slot].recovery != nil else {
             return groups[slot].term(at: header.index) == header.term
@@ -169,9 +166,7 @@ extension LogStore {
         SegmentName(path: path).map { $0.rewrite > 0 } ?? false
     }
 
-    /// Takes the repairs for one flush.
-    ///
-    /// Repairs of files that were trimmed count as done.
+    /// Takes the repairs for one flush, and counts those of trimmed files as done.
     mutating func takeRepairs() -> (steps: [DiskStep], tokens: [UInt64]) {
         var steps: [DiskStep] = []
         var tokens: [UInt64] = []

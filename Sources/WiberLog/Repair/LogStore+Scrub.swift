@@ -5,8 +5,7 @@ struct SegmentFrame: Sendable {
     /// The expected header.
     var header: SegmentHeader
 
-    /// - Throws: ``LogError/damaged(_:)`` with a repair action, if the header or footer has
-    ///   changed.
+    /// - Throws: ``LogError/damaged(_:)`` with a repair action for a changed header or footer.
     func check(
         _ reader: inout SegmentReader,
         of group: GroupID,

@@ -36,11 +36,7 @@ extension LogStore {
         return chunk
     }
 
-    /// Fills a hole.
-    ///
-    /// Once all holes are filled, the next job makes the entries durable.
-    ///
-    /// - Returns: Whether the chunk matched a hole.
+    /// Fills the hole that `chunk` matches, if any, and schedules the tail once it is complete.
     public mutating func fill(_ group: GroupID, _ chunk: Chunk) -> Bool {
         guard let slot = slots[group], let wound = groups[slot].wound, !wound.isSuspect,
             chunk.header.group == group,
@@ -94,9 +90,7 @@ extension LogStore {
         return true
     }
 
-    /// Appends committed entries through `end` to the log of a suspect group.
-    ///
-    /// - Returns: The number of entries that continued the log.
+    /// Appends committed entries through `end` to a suspect log, and returns how many continued it.
     public mutating func extend(
         _ group: GroupID,
         _ chunks: [Chunk],
@@ -126,9 +120,7 @@ extension LogStore {
         return following.count
     }
 
-    /// Returns a suspect group to service with the next job.
-    ///
-    /// - Returns: `false` if its log is not complete and durable yet.
+    /// Returns a suspect group to service with the next job, if its log is complete and durable.
     public mutating func trust(_ group: GroupID) -> Bool {
         guard let slot = slots[group], let wound = groups[slot].wound, wound.isSuspect,
             wound.rows.isEmpty, groups[slot].durable == groups[slot].last.index,

@@ -7,31 +7,22 @@ public import WiberBase
 /// replica, strips the deleted bodies and passes the entries in. The flush thread writes them
 /// incrementally.
 extension LogStore {
-    /// The first closed segment that starts after `index`.
-    ///
-    /// The result is `nil` if there is none, if it is not synced, or if the group is out of
-    /// service.
+    /// The first closed segment after `index`, if it is synced and the group is in service.
     public func closedSegment(_ group: GroupID, after index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group], !groups[slot].isImpaired else { return nil }
         let closed = groups[slot].closed
-        let segmentIndex = partition(closed) { $0.trailer.baseIndex <= index }
-        guard segmentIndex < closed.count,
-            closed[segmentIndex].trailer.lastIndex < groups[slot].synced
-        else {
-            return nil
-        }
-        return SegmentSummary(closed[segmentIndex])
+        let position = partition(closed) { $0.trailer.baseIndex <= index }
+        guard position < closed.count, closed[position].trailer.lastIndex < groups[slot].synced
+        else { return nil }
+        return SegmentSummary(closed[position])
     }
 
     /// The closed segment that contains `index`, if it is synced and the group is in service.
     public func closedSegment(_ group: GroupID, holding index: LogIndex) -> SegmentSummary? {
         guard let slot = slots[group] else { return nil }
-        let segmentIndex = partition(groups[slot].closed) { $0.trailer.lastIndex < index }
-        guard segmentIndex < groups[slot].closed.count else { return nil }
-        return closedSegment(
-            group,
-            after: groups[slot].closed[segmentIndex].trailer.baseIndex.previous
-        )
+        let position = partition(groups[slot].closed) { $0.trailer.lastIndex < index }
+        guard position < groups[slot].closed.count else { return nil }
+        return closedSegment(group, after: groups[slot].closed[position].trailer.baseIndex.previous)
     }
 
     /// Whether a compaction is in progress.
@@ -141,9 +132,9 @@ extension LogStore {
         }
         renewed?.isForRewrite = plan.isForRewrite
         if plan.frame != nil,
-            let segmentIndex = log.closed.firstIndex(where: { $0.path == renewed?.path })
+            let position = log.closed.firstIndex(where: { $0.path == renewed?.path })
         {
-            renewed?.frame = SegmentFrame(header: log.closed[segmentIndex].header)
+            renewed?.frame = SegmentFrame(header: log.closed[position].header)
         }
         return renewed
     }
@@ -180,14 +171,12 @@ extension LogStore {
         guard let closed = step.closed else { return }
         rewrite = nil
         guard !groups[step.slot].isImpaired,
-            let segmentIndex = groups[step.slot].closed.firstIndex(where: {
-                $0.path == step.source.path
-            })
+            let index = groups[step.slot].closed.firstIndex(where: { $0.path == step.source.path })
         else {
             leaving.add([closed])
             return removals.append(closed.path)
         }
-        groups[step.slot].closed[segmentIndex] = closed
+        groups[step.slot].closed[index] = closed
         leaving.add([step.source])
         dirtyFiles.remove(step.source.path)
         if groups[step.slot].eraseThrough > .zero { overwriting.insert(step.source.path) }

@@ -1,8 +1,7 @@
 public import WiberBase
 
 extension LogStore {
-    /// Above this many modified files, a flush syncs the whole file system instead
-    /// (docs/invariants.md, "File syncing").
+    /// The most files that are synced individually (docs/invariants.md, "File syncing").
     static let syncedFilesMax = 64
 
     /// A flush job under construction.
@@ -14,8 +13,7 @@ extension LogStore {
         var flushed: [Int: LogIndex] = [:]
     }
 
-    /// Takes the next job for the flush thread, or returns `nil` if it has none or one is in
-    /// flight.
+    /// Takes the pending background work, unless there is none or a flush is in flight.
     public mutating func nextFlush() -> FlushJob? {
         guard flushInFlight == nil, hasFlushWork else { return nil }
         // Delete files first, because the writes may need their space.
@@ -108,9 +106,7 @@ extension LogStore {
         counters.syncs += job.isSync ? 1 : 0
     }
 
-    /// Deletes the oldest segments that lie entirely below both `sequence` and `index`.
-    ///
-    /// A segment is deleted only after its successor is synced, so the newest one always stays.
+    /// Deletes the oldest segments below both `sequence` and `index` whose successors are synced.
     public mutating func trim(_ group: GroupID, below sequence: Sequence, index: LogIndex) {
         let slot = known(group)
         let synced = groups[slot].synced

@@ -134,8 +134,7 @@ extension LogStore {
         }
     }
 
-    /// Copies entire unflushed tails, in order, to free their old file
-    /// (docs/invariants.md, "WAL replay").
+    /// Copies entire unflushed tails in order, to free a file (docs/invariants.md, "WAL replay").
     private mutating func takeReappends(_ parts: inout Parts) {
         for slot in pinnedByUncommitted where parts.payload < options.batchTarget {
             if groups[slot].wound != nil {
@@ -178,8 +177,7 @@ extension LogStore {
         marks = []
     }
 
-    /// Writes each repaired tail from its first hole on, in one batch so that a torn write changes
-    /// nothing (docs/invariants.md, "WAL replay").
+    /// Writes each repaired tail atomically, in one batch (docs/invariants.md, "WAL replay").
     private mutating func takeHealed(_ parts: inout Parts) {
         for slot in healing {
             guard let wound = groups[slot].wound else { continue }
@@ -200,9 +198,7 @@ extension LogStore {
         return (count, bytes)
     }
 
-    /// Takes `count` queued entries, but skips those that a later append has truncated.
-    ///
-    /// They would leave a gap after a tail that was copied.
+    /// Takes queued entries, but skips truncated ones, which would leave a gap after a copied tail.
     private mutating func takeQueue(_ count: Int, _ parts: inout Parts) {
         for _ in 0..<count {
             guard let pending = queue.popFirst() else { break }

@@ -91,9 +91,7 @@ extension LogStore {
         return plan(log, segment: segmentIndex, .index(index), byteBudget)
     }
 
-    /// The last index and approximate size in bytes of the closed segments from `index` on.
-    ///
-    /// The result is `nil` if no closed segment starts at or after `index`.
+    /// The last index and approximate bytes of the closed segments, if any start from `index` on.
     public func closedSpan(
         _ group: GroupID,
         from index: LogIndex

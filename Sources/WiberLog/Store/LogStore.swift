@@ -131,8 +131,7 @@ public struct LogStore: Sendable {
     ///   - group: The group that owns the log.
     ///   - chunks: Entries of this group with consecutive indexes.
     ///   - tag: The term in which the append was decided. The completion returns it.
-    /// - Precondition: The group is registered. The append keeps committed entries and leaves no
-    ///   gap.
+    /// - Precondition: The group is registered. No committed entry is dropped, and no gap is left.
     public mutating func append(_ group: GroupID, _ chunks: [Chunk], tag: Term) {
         guard let first = chunks.first else { return }
         let slot = known(group)
@@ -150,9 +149,7 @@ public struct LogStore: Sendable {
         queuedTotal += UInt64(chunks.count)
     }
 
-    /// Makes a group's term and vote durable with the next job.
-    ///
-    /// The completion implies that all entries appended earlier are durable too.
+    /// Makes a group's term and vote durable, and reports it only after all earlier appends.
     public mutating func persist(_ group: GroupID, term: Term, votedFor: NodeID) {
         let slot = known(group)
         groups[slot].hard.term = term
@@ -188,10 +185,7 @@ public struct LogStore: Sendable {
     /// Whether unflushed entries exceed four budgets, so that even replication must pause.
     public var isOverrun: Bool { unflushedBytes > 4 * options.memoryBudget }
 
-    /// Schedules a flush of the group's committed entries.
-    ///
-    /// - Returns: `false` if no entry is flushable or waits for the WAL, so no memory will be
-    ///   freed.
+    /// Schedules a flush of the group's entries, and returns `false` if none can free memory.
     public mutating func hurry(_ group: GroupID) -> Bool {
         guard let slot = slots[group] else { return false }
         let log = groups[slot]

@@ -85,7 +85,7 @@ public struct DurableMark: Sendable {
         if stored.batch == nil {
             steps = [.createZeroed(path: Self.path, size: Self.fileSize), .syncDirectory(path: "")]
         }
-        // The other page must be on the disk, and not only in the page cache, before this one changes.
+        // The other page must be durable before this one changes.
         steps += [.sync(path: Self.path), Self.step(after: batch)]
         steps += Self.syncedSteps(batch, page: stored.sparePage)
         let other = 1 - stored.sparePage

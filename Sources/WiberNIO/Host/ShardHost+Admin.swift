@@ -3,9 +3,7 @@ public import WiberNode
 
 /// Passes operator commands to the shard.
 extension ShardHost {
-    /// Submits a command to the shard, and waits for its outcome.
-    ///
-    /// A host that is shutting down refuses the command.
+    /// Submits a command to the shard and waits for its outcome, which is a refusal at shutdown.
     public func administer(_ command: AdminCommand) async throws -> AdminOutcome {
         let promise = loop.makePromise(of: AdminOutcome.self)
         loop.execute {

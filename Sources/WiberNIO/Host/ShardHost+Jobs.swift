@@ -81,9 +81,7 @@ extension ShardHost {
         )
     }
 
-    /// Reports a full disk to the shard and retries later.
-    ///
-    /// Any other error ends the process (docs/invariants.md, "Write errors").
+    /// Retries after a full disk, and otherwise exits (docs/invariants.md, "Write errors").
     private func failed(
         _ error: DiskError,
         _ job: DiskJob?,

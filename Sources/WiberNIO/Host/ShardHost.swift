@@ -291,9 +291,7 @@ public final class ShardHost: @unchecked Sendable {
         }
     }
 
-    /// Sends a large write at once.
-    ///
-    /// Small writes are flushed together at the end of the turn.
+    /// Sends a large write at once, and leaves small ones for one flush at the end of the turn.
     private func write(_ bytes: [UInt8], to connection: ConnectionID) {
         guard let handler = connections[connection] else { return }
         if Self.largeWriteSizes.contains(bytes.count) {

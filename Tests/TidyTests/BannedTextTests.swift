@@ -1,10 +1,10 @@
 import Testing
 
-/// Text that may not stand in the code of some folder.
+/// Text that must not appear in the code under `folders`.
 struct Ban {
     let text: String
     var folders = ["Sources", "Tests"]
-    /// The files that have a reason.
+    /// The names of exempt files.
     var except: Set<String> = []
     let instead: String
 }
@@ -31,11 +31,11 @@ struct BannedTextTests {
         for folder in ["Sources", "Tests"] {
             let bans = Self.bans.filter { $0.folders.contains(folder) }
             for file in try Project.swiftFiles(under: folder) {
-                for (place, line) in SwiftCode(file.text).lines.enumerated() {
+                for (index, line) in SwiftCode(file.text).lines.enumerated() {
                     for ban in bans
                     where !ban.except.contains(file.name) && Self.contains(line, ban.text) {
                         Issue.record(
-                            "\(file):\(place + 1): \(ban.text) is banned; use \(ban.instead)"
+                            "\(file):\(index + 1): \(ban.text) is banned; use \(ban.instead)"
                         )
                     }
                 }
@@ -43,58 +43,58 @@ struct BannedTextTests {
         }
     }
 
-    @Test func `a mark for later names its issue`() throws {
+    @Test func `a to-do comment names its issue`() throws {
         let mark = "TO" + "DO"
         for file in try Project.textFiles() {
-            for (place, line) in file.lines.enumerated() {
+            for (index, line) in file.lines.enumerated() {
                 for word in ["FIX" + "ME", "XX" + "X:"] where line.contains(word) {
-                    Issue.record("\(file):\(place + 1): \(word) is banned; open an issue")
+                    Issue.record("\(file):\(index + 1): \(word) is banned; open an issue")
                 }
                 if line.contains(mark + ":") || line.contains(mark + " ") {
-                    Issue.record("\(file):\(place + 1): write \(mark)(#number), or open an issue")
+                    Issue.record("\(file):\(index + 1): write \(mark)(#number), or open an issue")
                 }
             }
         }
     }
 
-    @Test func `what the compiler cannot check says why it is safe`() throws {
+    @Test func `every unchecked concurrency annotation has a SAFETY comment`() throws {
         let files = try Project.swiftFiles(under: "Sources") + Project.swiftFiles(under: "Tests")
         for file in files {
             let lines = file.lines
-            for (place, line) in SwiftCode(file.text).lines.enumerated()
+            for (index, line) in SwiftCode(file.text).lines.enumerated()
             where line.contains("@unchecked Sendable") || line.contains("nonisolated(unsafe)") {
-                let above = lines[max(0, place - 8)...place]
+                let above = lines[max(0, index - 8)...index]
                 #expect(
                     above.contains { $0.contains("SAFETY:") },
-                    "\(file):\(place + 1): needs a // SAFETY: line that says who guarantees what"
+                    "\(file):\(index + 1): needs a // SAFETY: line that explains why this is safe"
                 )
             }
         }
     }
 
-    @Test func `no file names a path of one machine`() throws {
+    @Test func `no file contains a machine-specific path`() throws {
         let paths = ["wo" + "rk", "ro" + "ot", "ho" + "me", "opt/sw" + "ift"].map { "/\($0)/" }
         for file in try Project.textFiles() {
-            for (place, line) in file.lines.enumerated() {
+            for (index, line) in file.lines.enumerated() {
                 for path in paths where Self.isAbsolute(path, in: line) {
-                    Issue.record("\(file):\(place + 1): \(path) exists on one machine only")
+                    Issue.record("\(file):\(index + 1): \(path) exists on one machine only")
                 }
             }
         }
     }
 
-    @Test func `text files end with one newline and have no trailing blanks or tabs`() throws {
+    @Test func `text files end with one newline and have no trailing spaces`() throws {
         for file in try Project.textFiles() where file.name != "LICENSE" && !file.text.isEmpty {
             #expect(file.text.hasSuffix("\n"), "\(file): ends without a newline")
             #expect(!file.text.hasSuffix("\n\n"), "\(file): ends with an empty line")
             #expect(!file.text.utf8.contains(UInt8(ascii: "\r")), "\(file): has carriage returns")
-            for (place, line) in file.lines.enumerated() where line.hasSuffix(" ") {
-                Issue.record("\(file):\(place + 1): trailing blanks")
+            for (index, line) in file.lines.enumerated() where line.hasSuffix(" ") {
+                Issue.record("\(file):\(index + 1): trailing blanks")
             }
         }
     }
 
-    /// Whether `text` stands in `line`, not as the end of a longer word.
+    /// Whether `line` contains `text`, other than as the end of a longer word.
     private static func contains(_ line: Substring, _ text: String) -> Bool {
         guard let found = line.firstRange(of: text) else { return false }
         guard let first = text.utf8.first, SwiftCode.isWord(first) else { return true }
@@ -103,7 +103,9 @@ struct BannedTextTests {
         return !(before.isLetter || before.isNumber || before == "_")
     }
 
-    /// Whether `path` begins a path in `line`: `a/b/` is not absolute.
+    /// Whether `path` starts an absolute path in `line`.
+    ///
+    /// In `a/b/`, `/b/` does not.
     private static func isAbsolute(_ path: String, in line: Substring) -> Bool {
         guard let found = line.firstRange(of: path) else { return false }
         guard found.lowerBound > line.startIndex else { return true }

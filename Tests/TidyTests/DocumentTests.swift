@@ -26,7 +26,7 @@ struct DocumentTests {
         }
     }
 
-    @Test func `every target has its row in ARCHITECTURE and every row its target`() throws {
+    @Test func `the table in ARCHITECTURE lists exactly the existing targets`() throws {
         let text = try String(
             contentsOf: Project.root.appending(path: "ARCHITECTURE.md"),
             encoding: .utf8
@@ -41,8 +41,8 @@ struct DocumentTests {
 
     @Test func `decisions are numbered from 1 without gaps and have their four parts`() throws {
         let files = try Project.markdownFiles().filter { $0.path.hasPrefix("docs/decisions/") }
-        for (place, file) in files.enumerated() {
-            let number = String(repeating: "0", count: 4 - "\(place + 1)".count) + "\(place + 1)"
+        for (index, file) in files.enumerated() {
+            let number = String(repeating: "0", count: 4 - "\(index + 1)".count) + "\(index + 1)"
             #expect(file.name.hasPrefix(number + "-"), "\(file): expected number \(number)")
             for part in ["## Context", "## Decision", "## Consequences", "## Alternatives"] {
                 #expect(file.text.contains(part), "\(file): has no \(part)")
@@ -59,16 +59,16 @@ struct DocumentTests {
         #expect(text.contains("END OF TERMS AND CONDITIONS"))
     }
 
-    /// What the inline links of a Markdown text lead to; code is left out.
+    /// The destinations of the inline links in a Markdown text, outside code blocks.
     static func links(in text: String) -> [String] {
         var links: [String] = []
         var isCode = false
         for line in text.split(separator: "\n") {
             if line.hasPrefix("```") { isCode.toggle() }
             if isCode { continue }
-            for (place, piece) in line.split(separator: "](", omittingEmptySubsequences: false)
+            for (index, piece) in line.split(separator: "](", omittingEmptySubsequences: false)
                 .enumerated()
-            where place > 0 {
+            where index > 0 {
                 guard let end = piece.firstIndex(of: ")") else { continue }
                 links.append(String(piece[..<end]))
             }
@@ -76,7 +76,7 @@ struct DocumentTests {
         return links
     }
 
-    /// The anchors of a text's headings, as GitHub makes them.
+    /// The anchors of a text's headings, as GitHub generates them.
     static func anchors(in text: String) -> Set<String> {
         let headings = text.split(separator: "\n").filter { $0.hasPrefix("#") }
         return Set(

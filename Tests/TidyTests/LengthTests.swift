@@ -31,7 +31,7 @@ struct LengthTests {
                 Issue.record(
                     """
                     \(file):\(function.line): \(function.name) has \(function.lineCount) lines; \
-                    push ifs up and fors down
+                    split it into smaller functions
                     """
                 )
             }

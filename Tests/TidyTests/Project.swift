@@ -8,12 +8,12 @@ struct TextFile: CustomStringConvertible {
 
     var description: String { path }
     var lines: [Substring] { text.split(separator: "\n", omittingEmptySubsequences: false) }
-    /// The number of lines, as `wc -l` counts.
+    /// The number of lines, as `wc -l` counts them.
     var lineCount: Int { text.utf8.count { $0 == UInt8(ascii: "\n") } }
     var name: String { path.split(separator: "/").last.map(String.init) ?? path }
 }
 
-/// The project's files as they are on disk: what git ignores is left out.
+/// The project's files on disk, without build products and local data.
 enum Project {
     static let root = URL(filePath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()

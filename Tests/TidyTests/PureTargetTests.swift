@@ -1,6 +1,6 @@
 import Testing
 
-/// A target that decides and does no I/O, and what it may import.
+/// A target without I/O, and the modules that it may import.
 struct PureTarget: CustomTestStringConvertible {
     let name: String
     let imports: Set<String>
@@ -14,7 +14,9 @@ struct PureTarget: CustomTestStringConvertible {
 
 @Suite("Tidy: pure targets")
 struct PureTargetTests {
-    /// The arrows of ARCHITECTURE.md: they point down only.
+    /// The layers of ARCHITECTURE.md.
+    ///
+    /// A target imports only targets that are listed before it.
     static let targets = [
         PureTarget("WiberBase", ["CWiber"]),
         PureTarget("WiberTime", ["WiberBase"]),
@@ -43,7 +45,7 @@ struct PureTargetTests {
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
     ].filter { Project.exists("Sources/\($0.name)") }
 
-    /// Words that bring threads, clocks, chance or output, and what to use instead.
+    /// Identifiers that introduce threads, clocks, randomness or output, with their replacements.
     static let banned = [
         "async": "an event in, an effect out",
         "await": "an event in, an effect out",
@@ -60,7 +62,7 @@ struct PureTargetTests {
     ]
 
     @Test(arguments: targets)
-    func `a pure target imports only what its row allows`(target: PureTarget) throws {
+    func `a pure target imports only the modules in its row`(target: PureTarget) throws {
         for file in try Project.swiftFiles(under: "Sources/\(target.name)") {
             for (line, module) in Self.imports(in: file.text)
             where !target.imports.contains(module) {
@@ -70,7 +72,8 @@ struct PureTargetTests {
     }
 
     @Test(arguments: targets)
-    func `a pure target has no concurrency, clock, chance or output`(target: PureTarget) throws {
+    func `a pure target has no concurrency, clock, randomness or output`(target: PureTarget) throws
+    {
         for file in try Project.swiftFiles(under: "Sources/\(target.name)") {
             for word in SwiftCode(file.text).words {
                 guard let instead = Self.banned[word.text] else { continue }
@@ -79,7 +82,7 @@ struct PureTargetTests {
         }
     }
 
-    @Test func `an import is found behind its access level and attributes`() {
+    @Test func `an import is found after its access level and attributes`() {
         let text = """
             import A
             public import B
@@ -95,13 +98,13 @@ struct PureTargetTests {
     static func imports(in text: String) -> [(line: Int, module: String)] {
         let kinds: Set<Substring> = ["class", "enum", "func", "let", "protocol", "struct", "var"]
         var imports: [(line: Int, module: String)] = []
-        for (place, line) in SwiftCode(text).lines.enumerated() {
+        for (index, line) in SwiftCode(text).lines.enumerated() {
             let words = line.split(separator: " ")
             guard let keyword = words.firstIndex(of: "import") else { continue }
             guard let path = words[(keyword + 1)...].first(where: { !kinds.contains($0) }),
                 let module = path.split(separator: ".").first
             else { continue }
-            imports.append((place + 1, String(module)))
+            imports.append((index + 1, String(module)))
         }
         return imports
     }

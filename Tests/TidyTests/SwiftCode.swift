@@ -1,19 +1,25 @@
 /// A Swift file with comments and string literals blanked out, so that a search finds code only.
 ///
-/// Every byte keeps its place, so that line numbers stay true. What an interpolation `\(…)` holds
-/// is blanked with its literal.
+/// Every byte keeps its offset, so line numbers stay correct. An interpolation is blanked together
+/// with its literal.
 struct SwiftCode {
     private(set) var bytes: [UInt8]
+    /// The `//` and `///` comments in order.
+    ///
+    /// The text includes the slashes, and lines count from 1.
+    private(set) var comments: [(text: String, line: Int)] = []
+    /// The line number at `offset`, so that each comment continues the count of the previous one.
+    private var lineCursor = (offset: 0, line: 1)
 
     init(_ text: String) {
         bytes = Array(text.utf8)
-        var place = 0
-        while place < bytes.count {
-            place = skipOne(at: place)
+        var position = 0
+        while position < bytes.count {
+            position = skipOne(at: position)
         }
     }
 
-    /// The words of the code, each with its line, from 1.
+    /// The words of the code, with line numbers that count from 1.
     var words: [(text: String, line: Int, offset: Int)] {
         var words: [(text: String, line: Int, offset: Int)] = []
         var line = 1
@@ -32,7 +38,7 @@ struct SwiftCode {
         return words
     }
 
-    /// The lines of the code, comments and literals blanked.
+    /// The lines of the file, without comments and literals.
     var lines: [Substring] {
         String(decoding: bytes, as: UTF8.self).split(
             separator: "\n",
@@ -49,32 +55,44 @@ struct SwiftCode {
         }
     }
 
-    /// Blanks what begins at `place` if it is a comment or a literal; the place after it.
-    private mutating func skipOne(at place: Int) -> Int {
-        if has("//", at: place) { return blank(place, through: endOfLine(place)) }
-        if has("/*", at: place) { return blank(place, through: endOfBlock(place)) }
-        var quote = place
+    /// Blanks the comment or literal at `position`, if there is one, and returns the next position
+    /// to scan.
+    private mutating func skipOne(at position: Int) -> Int {
+        if has("//", at: position) {
+            let end = endOfLine(position)
+            recordComment(position..<end)
+            return blank(position, through: end)
+        }
+        if has("/*", at: position) { return blank(position, through: endOfBlock(position)) }
+        var quote = position
         while quote < bytes.count, bytes[quote] == UInt8(ascii: "#") { quote += 1 }
-        let marks = quote - place
+        let marks = quote - position
         if has("\"\"\"", at: quote) {
-            return blank(place, through: endOfLiteral(quote + 3, quotes: 3, marks: marks))
+            return blank(position, through: endOfLiteral(quote + 3, quotes: 3, marks: marks))
         }
         if has("\"", at: quote) {
-            return blank(place, through: endOfLiteral(quote + 1, quotes: 1, marks: marks))
+            return blank(position, through: endOfLiteral(quote + 1, quotes: 1, marks: marks))
         }
-        return place + max(marks, 1)
+        return position + max(marks, 1)
     }
 
-    private func has(_ text: StaticString, at place: Int) -> Bool {
+    private mutating func recordComment(_ range: Range<Int>) {
+        let skipped = bytes[lineCursor.offset..<range.lowerBound]
+        let line = lineCursor.line + skipped.count { $0 == UInt8(ascii: "\n") }
+        lineCursor = (range.lowerBound, line)
+        comments.append((String(decoding: bytes[range], as: UTF8.self), line))
+    }
+
+    private func has(_ text: StaticString, at position: Int) -> Bool {
         text.withUTF8Buffer { wanted in
-            place + wanted.count <= bytes.count
-                && wanted.indices.allSatisfy { bytes[place + $0] == wanted[$0] }
+            position + wanted.count <= bytes.count
+                && wanted.indices.allSatisfy { bytes[position + $0] == wanted[$0] }
         }
     }
 
     private mutating func blank(_ start: Int, through end: Int) -> Int {
-        for place in start..<min(end, bytes.count) where bytes[place] != UInt8(ascii: "\n") {
-            bytes[place] = UInt8(ascii: " ")
+        for position in start..<min(end, bytes.count) where bytes[position] != UInt8(ascii: "\n") {
+            bytes[position] = UInt8(ascii: " ")
         }
         return max(end, start + 1)
     }
@@ -85,60 +103,61 @@ struct SwiftCode {
 
     private func endOfBlock(_ start: Int) -> Int {
         var depth = 1
-        var place = start + 2
-        while place < bytes.count, depth > 0 {
-            if has("/*", at: place) {
+        var position = start + 2
+        while position < bytes.count, depth > 0 {
+            if has("/*", at: position) {
                 depth += 1
-                place += 2
-            } else if has("*/", at: place) {
+                position += 2
+            } else if has("*/", at: position) {
                 depth -= 1
-                place += 2
+                position += 2
             } else {
-                place += 1
+                position += 1
             }
         }
-        return place
+        return position
     }
 
-    /// The place after a literal whose text begins at `start`.
+    /// The position after a literal whose text starts at `start`.
     private func endOfLiteral(_ start: Int, quotes: Int, marks: Int) -> Int {
-        var place = start
-        while place < bytes.count {
-            if bytes[place] == UInt8(ascii: "\\"), isRun(of: "#", marks, at: place + 1) {
-                place += 1 + marks
-                if has("(", at: place) {
-                    place = endOfInterpolation(place + 1)
+        var position = start
+        while position < bytes.count {
+            if bytes[position] == UInt8(ascii: "\\"), isRun(of: "#", marks, at: position + 1) {
+                position += 1 + marks
+                if has("(", at: position) {
+                    position = endOfInterpolation(position + 1)
                 } else {
-                    place += 1
+                    position += 1
                 }
-            } else if isRun(of: "\"", quotes, at: place), isRun(of: "#", marks, at: place + quotes)
+            } else if isRun(of: "\"", quotes, at: position),
+                isRun(of: "#", marks, at: position + quotes)
             {
-                return place + quotes + marks
+                return position + quotes + marks
             } else {
-                place += 1
+                position += 1
             }
         }
-        return place
+        return position
     }
 
-    private func isRun(of mark: Unicode.Scalar, _ count: Int, at place: Int) -> Bool {
-        place + count <= bytes.count
-            && bytes[place..<place + count].allSatisfy { $0 == UInt8(ascii: mark) }
+    private func isRun(of mark: Unicode.Scalar, _ count: Int, at position: Int) -> Bool {
+        position + count <= bytes.count
+            && bytes[position..<position + count].allSatisfy { $0 == UInt8(ascii: mark) }
     }
 
-    /// The place after the `)` of an interpolation whose content begins at `start`.
+    /// The position after the `)` of an interpolation whose content starts at `start`.
     private func endOfInterpolation(_ start: Int) -> Int {
         var depth = 1
-        var place = start
-        while place < bytes.count, depth > 0 {
-            if has("\"", at: place) {
-                place = endOfLiteral(place + 1, quotes: 1, marks: 0)
+        var position = start
+        while position < bytes.count, depth > 0 {
+            if has("\"", at: position) {
+                position = endOfLiteral(position + 1, quotes: 1, marks: 0)
                 continue
             }
-            if has("(", at: place) { depth += 1 }
-            if has(")", at: place) { depth -= 1 }
-            place += 1
+            if has("(", at: position) { depth += 1 }
+            if has(")", at: position) { depth -= 1 }
+            position += 1
         }
-        return place
+        return position
     }
 }

@@ -3,7 +3,8 @@ import PackageDescription
 
 let settings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
-    // A clone gets the newest minor releases: what those deprecate must not stop its build.
+    // A fresh clone resolves the newest minor releases. Their deprecations must not break the
+    // build.
     .treatWarning("DeprecatedDeclaration", as: .warning),
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
@@ -66,7 +67,7 @@ let package = Package(
         .target(
             name: "CWiber",
             cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
-            // The archive of Debian's libzstd-dev: the binary needs no library beside libc.
+            // Link zstd statically, so that the binary needs no library except libc.
             linkerSettings: [.linkedLibrary(":libzstd.a")]
         ),
         pure("WiberBase", ["CWiber"]),
@@ -163,9 +164,9 @@ let package = Package(
             ],
             swiftSettings: settings
         ),
-        // What the fuzzer and the tests of its corpus share.
+        // Shared by the fuzzer and the tests that replay its corpus.
         pure("WiberFuzz", ["WiberBase", "WiberSubject", "WiberWire"]),
-        // The disk in memory that the tests of log and node share.
+        // An in-memory disk, shared by the log and node tests.
         .target(
             name: "TestDisk",
             dependencies: ["WiberBase", "WiberLog"],
@@ -224,7 +225,7 @@ let package = Package(
     ]
 )
 
-// Only libFuzzer gives this one a `main`, so that `./dev fuzz` alone builds it.
+// This target gets its `main` from libFuzzer, so only `./dev fuzz` can build it.
 if Context.environment["WIBER_FUZZ"] != nil {
     package.targets.append(
         .executableTarget(

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("What limits let go stays readable in a shared directory")
+    @Suite("Archiving expired messages to a shared directory")
     struct ArchiveTests {
         private func wiber(_ words: [String], at node: Node) throws -> Command {
             let server = ["--server", "nats://127.0.0.1:\(node.port)"]
@@ -68,12 +68,12 @@ extension EndToEnd {
             }
         }
 
-        /// What `wiber archive` says of a whole archive, and of one with nothing but damaged objects.
+        /// Runs `wiber archive` on an intact archive, and again after corrupting every object.
         private func checkCommand(_ archive: URL) throws {
-            let whole = try Command.wiber(["archive", archive.path])
-            #expect(whole.isSuccess && whole.output.contains("1 topic: no damage"))
+            let intact = try Command.wiber(["archive", archive.path])
+            #expect(intact.isSuccess && intact.output.contains("1 topic: no damage"))
             #expect(
-                whole.output.hasPrefix("events: ") && whole.output.contains(", sequences 1 to ")
+                intact.output.hasPrefix("events: ") && intact.output.contains(", sequences 1 to ")
             )
             let names = try FileManager.default.subpathsOfDirectory(atPath: archive.path)
             for object in names where object.hasSuffix(".wba") {
@@ -104,7 +104,7 @@ extension EndToEnd {
             try leader.start()
             try leader.waitUntilReady()
             try publish(20_001..<40_001, at: cluster.nodes[1])
-            try eventually("the front moves", within: .seconds(60)) {
+            try eventually("the first sequence advances", within: .seconds(60)) {
                 isTrimmed(cluster, to: 30_000)
             }
             for node in cluster.nodes { try checkAll(40_000, at: node) }
@@ -121,7 +121,7 @@ extension EndToEnd {
             try checkCommand(archive)
         }
 
-        @Test func `limits wait while the directory is away, publishing goes on, and it resumes`()
+        @Test func `retention waits while the archive is unavailable, and publishing continues`()
             throws
         {
             let archive = try newArchive()
@@ -145,7 +145,7 @@ extension EndToEnd {
             #expect(!isTrimmed(cluster, to: 1))
             try publish(15_001..<20_001, at: cluster.nodes[1])
             try FileManager.default.moveItem(at: away, to: archive)
-            try eventually("the front moves", within: .seconds(60)) {
+            try eventually("the first sequence advances", within: .seconds(60)) {
                 isTrimmed(cluster, to: 15_000)
             }
             for node in cluster.nodes { try checkAll(20_000, at: node) }

@@ -20,7 +20,8 @@ extension EndToEnd {
             ["--server", nodes.map { "nats://127.0.0.1:\($0.port)" }.joined(separator: ",")]
         }
 
-        /// A topic with subjects, headers, ids and times, some of whose messages are gone.
+        /// Creates a topic with subjects, headers and message IDs, and deletes some of its
+        /// messages.
         private func fill(_ cluster: Cluster) throws {
             let made = try wiber(
                 "topic create Orders --subject orders.> --max-age 30d --max-per-subject 100000"
@@ -47,7 +48,7 @@ extension EndToEnd {
             }
         }
 
-        /// The messages of a HISTORY as text, with everything that it says of them.
+        /// The JSON array of a `HISTORY` reply, with every field of each message.
         private func messages(_ topic: String, _ node: Node, from: Int, count: Int) throws -> String
         {
             let reply = try node.client().request(
@@ -68,8 +69,8 @@ extension EndToEnd {
                 let count = min(1_000, report.lastSequence - next + 1)
                 let copy = try messages(other.topic, other.node, from: next, count: count)
                 let original = try messages(one.topic, one.node, from: next, count: count)
-                // The original may have more, behind the last message of the copy.
-                // Bytes are compared, because comparing megabytes of characters takes a minute.
+                // The original may continue after the copy's last message. Bytes are compared,
+                // because comparing megabytes of characters takes a minute.
                 let bytes = Data(copy.utf8).dropLast(2)
                 guard Data(original.utf8).prefix(bytes.count) == bytes else {
                     Issue.record("messages from \(next) on differ: \(copy.prefix(300))")
@@ -83,7 +84,7 @@ extension EndToEnd {
         }
 
         @Test
-        func `topics are backed up while they are used, and restored elsewhere by another name`()
+        func `a topic is backed up under load, and restored elsewhere under another name`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)
@@ -121,7 +122,7 @@ extension EndToEnd {
                 "\(checked.output)"
             )
             #expect(checked.output.contains("\"bytes\":\(report.bytes),"), "\(checked.output)")
-            // Ids go on to work, and so do subjects.
+            // Deduplication and subject capture still work after the restore.
             let client = try other.nodes[1].client()
             #expect(try client.request("PUBID orders-2 id-9 again") == "OK 49 duplicate")
             let more = try client.request("PUB orders.us more")
@@ -143,7 +144,7 @@ extension EndToEnd {
             #expect(try cluster.nodes[0].topic("copy").replicas.count == 1)
         }
 
-        @Test func `a restore goes on when the leader dies, and when it was interrupted itself`()
+        @Test func `a restore resumes after an interruption, and survives a leader crash`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)
@@ -200,8 +201,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `what is damaged or not whole is noticed, and nothing is begun with it`() throws
-        {
+        @Test func `a damaged or incomplete backup is refused before the restore starts`() throws {
             let cluster = try Cluster.started(nodes: 1, topics: "  - name: orders\n")
             let node = cluster.nodes[0]
             let client = try node.client()
@@ -222,9 +222,9 @@ extension EndToEnd {
                 let refused = try wiber(command, at: [node])
                 #expect(!refused.isSuccess && refused.errors.contains(text), "\(refused)")
             }
-            for place in [0, 9, 13, 30, whole.count / 2, whole.count - 1] {
+            for offset in [0, 9, 13, 30, whole.count / 2, whole.count - 1] {
                 var damaged = whole
-                damaged[place] ^= 4
+                damaged[offset] ^= 4
                 try damaged.write(to: file)
                 try refusal("backup --verify \(folder.path)", "damaged")
                 try refusal("restore \(folder.path) --topic orders --as copy", "damaged")
@@ -253,7 +253,7 @@ extension EndToEnd {
             try expectSame(("orders", node), ("copy", node))
         }
 
-        @Test func `topics that were restored before are left alone, and subjects may be others`()
+        @Test func `a restore skips topics that it already restored, and can change subjects`()
             throws
         {
             let cluster = try Cluster.started(nodes: 1, topics: "  - name: orders\n")

@@ -3,9 +3,9 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    @Suite("Bad input: an answer or a disconnect, never a stuck node")
+    @Suite("Bad input causes an error or a disconnect, never a stuck node")
     struct BadInputTests {
-        @Test func `a line that is no request gets an ERR and the connection goes on`() throws {
+        @Test func `an invalid request gets an ERR, and the connection stays open`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let client = try cluster.nodes[0].client()
             try client.store("notes", "hello")
@@ -43,7 +43,7 @@ extension EndToEnd {
             #expect(try client.history("notes", from: 1).messages.first?.data == largest)
         }
 
-        @Test func `a topic may have the longest name, also once it has files`() throws {
+        @Test func `a topic with the longest name survives a restart`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let name = String(repeating: "n", count: 255)
@@ -77,7 +77,9 @@ extension EndToEnd {
             )
         }
 
-        @Test func `half a line and a thousand silent connections disturb nobody`() throws {
+        @Test func `a partial line and a thousand idle connections do not affect other clients`()
+            throws
+        {
             var limit = rlimit()
             getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
             limit.rlim_cur = min(limit.rlim_max, 8_192)
@@ -95,7 +97,7 @@ extension EndToEnd {
             #expect(silent.count == 1_000)
         }
 
-        @Test func `noise on every port leaves three nodes as they were`() throws {
+        @Test func `random bytes on every port do not harm the cluster`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.nodes[0].client().store("notes", "hello")
             let node = try cluster.leader(of: "notes")
@@ -105,7 +107,7 @@ extension EndToEnd {
                     let socket = try Socket(port: port)
                     let length = round % 3 == 0 ? 16 : 4_000
                     let noise = (0..<length).map { _ in UInt8.random(in: 0...255, using: &random) }
-                    // The node may hang up while it is being sent to: that is an answer.
+                    // A send may fail, because the node is allowed to disconnect.
                     _ = try? socket.send(noise + [0x0A])
                     _ = try? socket.send(Array(repeating: 0xFF, count: 4_096))
                 }
@@ -115,7 +117,7 @@ extension EndToEnd {
             _ = try cluster.leader(of: "notes")
         }
 
-        @Test func `mutated requests leave a node as it was`() throws {
+        @Test func `mutated requests do not harm a node`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let requests = [
@@ -128,16 +130,16 @@ extension EndToEnd {
                 for _ in 0..<100 {
                     var line = Array((requests.randomElement() ?? "").utf8)
                     for _ in 0..<Int.random(in: 0...3) where !line.isEmpty {
-                        let place = Int.random(in: 0..<line.count)
+                        let position = Int.random(in: 0..<line.count)
                         switch Int.random(in: 0..<3) {
-                        case 0: line[place] = UInt8.random(in: 0...255)
-                        case 1: line.remove(at: place)
-                        default: line.insert(UInt8.random(in: 0...255), at: place)
+                        case 0: line[position] = UInt8.random(in: 0...255)
+                        case 1: line.remove(at: position)
+                        default: line.insert(UInt8.random(in: 0...255), at: position)
                         }
                     }
                     bytes += line + (Bool.random() ? [0x0D, 0x0A] : [0x0A])
                 }
-                // The node may hang up while it is being sent to: that is an answer.
+                // A send may fail, because the node is allowed to disconnect.
                 _ = try? socket.send(bytes)
                 #expect(node.isRunning, "round \(round): \(node.logTail)")
             }
@@ -146,7 +148,7 @@ extension EndToEnd {
             #expect(node.isRunning, "\(node.logTail)")
         }
 
-        @Test func `numbers of any size leave a node as it was`() throws {
+        @Test func `extreme numbers in HTTP requests do not harm a node`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             try node.client().store("notes", "hello")
@@ -166,7 +168,7 @@ extension EndToEnd {
             #expect(try node.client().request("PUB notes again") == "OK 2")
         }
 
-        @Test func `a purge that says something unknown takes nothing`() throws {
+        @Test func `a purge with an unknown field deletes nothing`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             try node.client().store("notes", "hello")
@@ -187,7 +189,7 @@ extension EndToEnd {
             #expect(try !node.client().request("HISTORY notes").contains("hello"))
         }
 
-        @Test func `a new topic may leave things out with null, and be described in any letters`()
+        @Test func `a new topic accepts null settings and a Unicode description`()
             throws
         {
             let cluster = try Cluster.started(nodes: 1)
@@ -199,7 +201,7 @@ extension EndToEnd {
             #expect(try node.client().request("STATS a").contains("\u{1F600}"))
         }
 
-        @Test func `a reader that does not read is disconnected, others go on`() throws {
+        @Test func `a stuck subscriber is disconnected, and other clients continue`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let slow = try node.client()

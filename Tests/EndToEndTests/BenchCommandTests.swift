@@ -15,7 +15,7 @@ extension EndToEnd {
             let results: [Result]
         }
 
-        /// Runs `wiber bench …` against a node; the results.
+        /// Runs `wiber bench` against a node, and returns the results.
         private func bench(_ arguments: [String], _ node: Node) throws -> [Report.Result] {
             let command = try Command.wiber(
                 ["bench"] + arguments + ["--server", "nats://127.0.0.1:\(node.port)"]
@@ -62,7 +62,7 @@ extension EndToEnd {
             #expect(lines.isSuccess && lines.output.contains("50 messages of 128 bytes"))
         }
 
-        @Test func `sub receives what somebody else publishes, and service answers`() throws {
+        @Test func `sub and service count the messages of another publisher`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let publisher = try NATSSocket(node)
@@ -87,7 +87,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `csv has a heading and a row, and what fails says what to do`() throws {
+        @Test func `CSV output has a header and a row, and errors say what to do`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let address = ["--server", "nats://127.0.0.1:\(cluster.nodes[0].port)"]
             let csv = try Command.wiber(

@@ -2,13 +2,13 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    /// The figures of docs/benchmarks.md.
+    /// Measures the figures in docs/benchmarks.md.
     ///
-    /// In `./dev check` a quick run shows that they can be
-    /// measured and that every message is acknowledged; `./dev bench` runs them in full.
+    /// `./dev check` makes a short run, which shows that the measurement works and that every
+    /// message is acknowledged. `./dev bench` makes the full run.
     @Suite("Benchmarks")
     struct Benchmarks {
-        @Test func `publishes a second to the leader and to a follower`() throws {
+        @Test func `the publish rate through the leader and through a follower`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let setUp = try cluster.nodes[0].client()
             for (name, limit) in [("leader", 50_000.0), ("follower", 35_000.0)] {
@@ -43,8 +43,8 @@ extension EndToEnd {
             try eventually("\(seconds) idle seconds", within: .seconds(seconds + 5)) {
                 (ContinuousClock.now - start).seconds >= seconds
             }
-            for (place, node) in cluster.nodes.enumerated() {
-                let share = (try processorSeconds(node) - before[place]) / seconds * 100
+            for (index, node) in cluster.nodes.enumerated() {
+                let share = (try processorSeconds(node) - before[index]) / seconds * 100
                 let megabytes = try node.megabytes()
                 let percent = (share * 100).rounded() / 100
                 print("Idle \(node.id): \(percent) % of a core, \(Int(megabytes)) MB resident")
@@ -53,7 +53,9 @@ extension EndToEnd {
             }
         }
 
-        /// The batches of the write-ahead log that a node has written, one fdatasync each.
+        /// The number of WAL batches that a node has written.
+        ///
+        /// Each takes one `fdatasync`.
         private func flushes(_ node: Node) throws -> Double {
             let text = try HTTP.get("/metrics", port: node.httpPort).text
             let line = text.split(separator: "\n").first {
@@ -73,7 +75,7 @@ extension EndToEnd {
     }
 }
 
-/// `wiber bench lines` unless told otherwise with messages of 128 bytes and 5,000 unacknowledged.
+/// Runs `wiber bench lines`, by default with 128-byte messages and up to 5,000 in flight.
 struct LoadGenerator {
     struct Run: Decodable {
         let messages: Int
@@ -81,7 +83,7 @@ struct LoadGenerator {
         let perSecond: Double
     }
 
-    /// Publishes to one node; fails unless every message is acknowledged.
+    /// Publishes to one node, and fails unless every message is acknowledged.
     @discardableResult
     static func run(
         _ node: Node,

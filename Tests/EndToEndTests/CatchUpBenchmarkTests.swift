@@ -2,19 +2,20 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    /// How fast a node fetches what it lacks, and what publishers feel of it, as docs/benchmarks.md has it.
+    /// Measures the speed of a catch-up and its effect on publishers, for docs/benchmarks.md.
     ///
-    /// `./dev bench` lets it lack 10 GB, and needs three times that on the disk; `./dev check` 160 MB.
-    @Suite("Benchmarks of catching up")
+    /// The follower is 160 MB behind in `./dev check`. In `./dev bench` it is 10 GB behind, which
+    /// needs 30 GB of disk space.
+    @Suite("Catch-up benchmarks")
     struct CatchUpBenchmarks {
         private static let size = 8_192
         private static let messages = Settings.isBench ? 1_221_000 : 20_000
-        /// How many messages a publisher has under way, and how many take it some seconds.
+        /// Each publisher's window of messages in flight, and a count that takes it a few seconds.
         private static let publishers: [(window: Int, messages: Int)] = [
             (1, 5_000), (20, 100_000), (5_000, 1_200_000),
         ]
 
-        @Test func `a node that lacks much fetches it, and publishers hardly feel it`() throws {
+        @Test func `a lagging node catches up with little effect on publishers`() throws {
             let cluster = try Cluster.started(
                 nodes: 3,
                 topics: "  - { name: big }\n  - { name: live }\n"
@@ -42,21 +43,22 @@ extension EndToEnd {
             }
             print("Fetched beside publishers: \(beside); then alone: \(alone)")
             let usual = zip(before, try rates(leader)).map { ($0 + $1) / 2 }
-            for (place, publisher) in Self.publishers.enumerated() {
+            for (index, publisher) in Self.publishers.enumerated() {
                 print(
                     """
-                    With \(publisher.window) under way: \(Int(meanwhile[place])) publishes a second \
-                    meanwhile, \(Int(usual[place])) before and after
+                    With \(publisher.window) under way: \(Int(meanwhile[index])) publishes a second \
+                    meanwhile, \(Int(usual[index])) before and after
                     """
                 )
-                if Settings.isBench { #expect(wasBehind && meanwhile[place] >= 0.8 * usual[place]) }
+                if Settings.isBench { #expect(wasBehind && meanwhile[index] >= 0.8 * usual[index]) }
             }
             let own = try away.client().history("big", from: Self.messages / 2, limit: 10)
             let theirs = try leader.client().history("big", from: Self.messages / 2, limit: 10)
             #expect(own.count == 10 && own.messages == theirs.messages)
         }
 
-        /// Acknowledged messages a second, of one publisher after the other: the medians of three rounds.
+        /// Acknowledged messages per second for each publisher in turn, as the median of three
+        /// rounds.
         private func rates(_ node: Node) throws -> [Double] {
             let rounds = try (0..<3).map { _ in
                 try Self.publishers.map { window, messages in
@@ -69,10 +71,10 @@ extension EndToEnd {
                     ).perSecond
                 }
             }
-            return Self.publishers.indices.map { place in median(rounds.map { $0[place] }) }
+            return Self.publishers.indices.map { index in median(rounds.map { $0[index] }) }
         }
 
-        /// How much a node gets while something is done, and how fast, for people.
+        /// Describes how many megabytes a node fetches while `work` runs, and at what rate.
         private func fetched(by node: Node, during work: () throws -> Void) throws -> String {
             let first = try obtain("the topic") { try node.topic("big").lastSequence }
             let seconds = try ContinuousClock().measure(work).seconds

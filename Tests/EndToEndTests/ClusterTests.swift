@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     @Suite("Three nodes")
     struct ClusterTests {
-        @Test func `a publish to any node is at once in the history of any other`() throws {
+        @Test func `a publish to one node is immediately readable on every other`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let clients = try cluster.nodes.map { try $0.client() }
             try clients[0].store("notes", "first")
@@ -22,7 +22,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `the API names nodes, leader and replicas alike on every node`() throws {
+        @Test func `every node reports the same nodes, leader and replicas`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.nodes[0].client().store("notes", "hello")
             let leader = try cluster.leader(of: "notes")
@@ -44,7 +44,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a subscriber gets the past, then the present, from any node`() throws {
+        @Test func `a subscriber on any node gets stored messages, then live ones`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let publisher = try cluster.nodes[0].client()
             for number in 1...10 { try publisher.store("notes", "text \(number)") }
@@ -78,7 +78,7 @@ extension EndToEnd {
             try expectMessages(through: 25)
         }
 
-        @Test func `a duplicate is known by id and by content after failover and restart`() throws {
+        @Test func `deduplication by ID and by content survives a failover and a restart`() throws {
             let topics = """
                   - { name: ids, dedup: { window: 10m, by: id } }
                   - { name: bodies, dedup: { window: 10m, by: content } }
@@ -116,7 +116,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `replicas trim alike`() throws {
+        @Test func `retention trims all replicas to the same sequence`() throws {
             let topics = "  - { name: short, retention: { max_messages: 50, max_bytes: 1MiB } }\n"
             let cluster = try Cluster.started(nodes: 3, topics: topics)
             let client = try cluster.nodes[1].client()

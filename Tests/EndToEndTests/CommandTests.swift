@@ -17,8 +17,8 @@ extension EndToEnd {
                 (["stats", "notes"], "notes"), (["stats"], "notes"),
                 (["history", "notes"], "hello there"),
             ]
-            for (place, command) in commands.enumerated() {
-                let server = ["--server", servers[place % 3]]
+            for (index, command) in commands.enumerated() {
+                let server = ["--server", servers[index % 3]]
                 let text = try Command.wiber(command.arguments + server)
                 #expect(text.isSuccess, "\(command.arguments): \(text.errors)")
                 #expect(text.output.contains(command.holds), "\(command.arguments): \(text.output)")
@@ -28,7 +28,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `cluster transfer lets another node lead, and says why it cannot`() throws {
+        @Test func `cluster transfer changes the leader, or explains why it cannot`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let servers = cluster.nodes.map { ["--server", "nats://127.0.0.1:\($0.port)"] }
             try cluster.nodes[0].client().store("notes", "hello")
@@ -54,7 +54,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `pub takes a message a line from standard input`() throws {
+        @Test func `pub publishes each line of standard input as a message`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let lines = (1...3_000).map { "line \($0)" }
@@ -68,7 +68,7 @@ extension EndToEnd {
             #expect(end.messages.compactMap(\.data) == Array(lines[2_989...]))
         }
 
-        @Test func `the shell takes commands from a pipe and ends with it`() throws {
+        @Test func `the shell runs commands from a pipe, and exits at its end`() throws {
             let cluster = try Cluster.started(nodes: 1)
             func shell(_ input: String) throws -> Command {
                 let server = "nats://127.0.0.1:\(cluster.nodes[0].port)"
@@ -159,7 +159,7 @@ extension EndToEnd {
             #expect(cluster.nodes.contains { text.contains("\($0.port)") }, "\(text)")
         }
 
-        /// Whether text is one JSON value, or one a line.
+        /// Whether the text is one JSON value, or one value per line.
         private static func isJSON(_ text: String) -> Bool {
             func parses(_ text: some StringProtocol) -> Bool {
                 let bytes = Data(text.utf8)

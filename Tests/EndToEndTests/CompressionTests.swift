@@ -17,7 +17,7 @@ extension EndToEnd {
             return line?.split(separator: " ").last.flatMap { Double($0) } ?? 0
         }
 
-        /// The bytes of a node's segments.
+        /// The total size of a node's segments.
         private func segmentBytes(_ node: Node) throws -> Int {
             let topics = node.data.appending(path: "topics").path
             return try FileManager.default.subpathsOfDirectory(atPath: topics).reduce(0) {
@@ -26,17 +26,18 @@ extension EndToEnd {
             }
         }
 
-        /// Publishes messages of about 2 KB, lists of orders as JSON, with what cannot be guessed in each.
+        /// Publishes JSON lists of orders of about 2 KB each, with some incompressible random
+        /// fields.
         private func publish(_ count: Int, to topic: String, at node: Node) throws {
             let client = try node.client()
             var random = SystemRandomNumberGenerator()
             for start in stride(from: 0, to: count, by: 200) {
                 var lines: [String] = []
                 for number in start..<min(count, start + 200) {
-                    let orders = (0..<12).map { place in
+                    let orders = (0..<12).map { index in
                         let amount = UInt32.random(in: 100...99_999, using: &random)
                         let customer = UInt64.random(in: .min ... .max, using: &random)
-                        return "{\"order\":\(number * 12 + place),\"customer\":\"\(customer)\""
+                        return "{\"order\":\(number * 12 + index),\"customer\":\"\(customer)\""
                             + ",\"amount\":\(amount),\"currency\":\"EUR\",\"status\":\"created\""
                             + ",\"items\":[{\"sku\":\"A-\(amount % 977)\",\"quantity\":1}]}"
                     }
@@ -57,7 +58,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `old files get smaller, and read as before, also after kill -9`() throws {
+        @Test func `closed segments shrink and stay readable, also after kill -9`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let first = cluster.nodes[0]
             _ = try wiber(["topic", "create", "orders"], at: first)

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("What is erased leaves real disks")
+    @Suite("Erasure removes messages from real disks")
     struct EraseTests {
         private func wiber(_ words: String, at node: Node) throws -> Command {
             let server = ["--server", "nats://127.0.0.1:\(node.port)"]
@@ -15,13 +15,13 @@ extension EndToEnd {
             return line?.split(separator: " ").last.flatMap { Double($0) } ?? -1
         }
 
-        /// The files of all nodes that have a text.
+        /// The files on any node that contain `text`.
         private func holders(of text: String, _ cluster: Cluster) throws -> [String] {
             let bytes = Data(text.utf8)
             return try cluster.nodes.flatMap { node -> [String] in
                 let root = node.data.path
                 return try FileManager.default.subpathsOfDirectory(atPath: root).filter { path in
-                    // A file may go meanwhile, and directories have no bytes.
+                    // Directories have no contents, and a file may be deleted during the scan.
                     let file = FileManager.default.contents(atPath: root + "/" + path)
                     return file?.range(of: bytes) != nil
                 }.map { "\(node.id): \($0)" }
@@ -38,7 +38,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a message's bytes are in no file of any node any more, and its neighbours are`()
+        @Test func `an erased message is in no file on any node, and its neighbors remain`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)
@@ -48,7 +48,9 @@ extension EndToEnd {
             try client.store("orders", "before")
             #expect(try client.request("PUB orders \(secret)") == "OK 2")
             #expect(try client.request("PUB orders after") == "OK 3")
-            try eventually("all hold it") { try holders(of: secret, cluster).count >= 3 }
+            try eventually("all nodes have the message") {
+                try holders(of: secret, cluster).count >= 3
+            }
             let erased = try wiber("topic remove orders 2 --erase --yes", at: second)
             let said = "Deleted message 2 from orders. Every replica erases it in the background.\n"
             #expect(erased.output == said, "\(erased.errors)")
@@ -76,7 +78,7 @@ extension EndToEnd {
             #expect(check.isSuccess, "\(check.output)")
         }
 
-        @Test func `one node alone erases as well, by HTTP, in the middle of much else`() throws {
+        @Test func `a single node erases one message among many through HTTP`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let secret = "the-name-of-somebody-who-asked-for-it"

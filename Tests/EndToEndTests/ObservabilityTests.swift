@@ -42,7 +42,7 @@ extension EndToEnd {
             #expect(first.contains("wiber_publishes_total 20\n"))
         }
 
-        @Test func `a node leaves its process id and its log in its folder`() throws {
+        @Test func `a node writes its process ID and its log to its data directory`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let pid = try String(

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Topics go where their tags have them, and hold no more than they may")
+    @Suite("Placement and quotas")
     struct PlacementTests {
         private func wiber(_ words: String, at node: Node) throws -> Command {
             let server = ["--server", "nats://127.0.0.1:\(node.port)"]
@@ -16,7 +16,7 @@ extension EndToEnd {
         }
 
         @Test
-        func `a topic is on the nodes with its tags, and moves when it, or they, say otherwise`()
+        func `a topic is placed by tags, and moves when its placement or the tags change`()
             throws
         {
             let cluster = try Cluster.started(
@@ -24,7 +24,9 @@ extension EndToEnd {
                 tags: ["ssd, zone:a", "zone:a", "ssd, zone:b", "zone:b", "ssd, zone:c"],
                 topics: "  - { name: fast, placement: { tags: [ssd], spread: zone } }\n"
             )
-            try eventually("it is there") { try isHeld("fast", by: ["n1", "n3", "n5"], cluster) }
+            try eventually("the topic is placed") {
+                try isHeld("fast", by: ["n1", "n3", "n5"], cluster)
+            }
             for node in cluster.nodes {
                 try eventually("\(node.id) knows all tags") {
                     let status = try wiber("cluster status", at: node).output
@@ -54,13 +56,13 @@ extension EndToEnd {
                 try isHeld("fast", by: ["n1", "n2"], cluster)
             }
             #expect(try cluster.nodes[4].client().request("PUB fast second") == "OK 2")
-            // n2 goes to another room, and n4 comes to this one.
+            // Move n2 out of zone a, and n4 into it.
             let yaml = try String(contentsOf: cluster.configuration, encoding: .utf8)
                 .replacing("[zone:a]", with: "[zone:x]").replacing("[zone:b]", with: "[zone:a]")
             try Data(yaml.utf8).write(to: cluster.configuration)
-            for place in [1, 3] {
-                try cluster.nodes[place].kill()
-                try cluster.nodes[place].startAndWait()
+            for index in [1, 3] {
+                try cluster.nodes[index].kill()
+                try cluster.nodes[index].startAndWait()
             }
             try eventually("it has moved again", within: .seconds(30)) {
                 try isHeld("fast", by: ["n1", "n4"], cluster)
@@ -69,7 +71,7 @@ extension EndToEnd {
         }
 
         @Test
-        func `a topic's quota refuses publishes of every kind of client, and keeps what is there`()
+        func `a topic's quota refuses publishes in both protocols, and deletes nothing`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)
@@ -105,7 +107,9 @@ extension EndToEnd {
             #expect(text.contains(#""quota":{"bytes":20,"messages":null}"#), "\(text)")
         }
 
-        @Test func `near its disk quota a node refuses, and goes on once there is room`() throws {
+        @Test func `a node refuses publishes near its disk quota, until there is space again`()
+            throws
+        {
             let quota = 512 << 20
             let cluster = try Cluster(nodes: 1, more: "disk_quota: 512MiB\n")
             let node = cluster.nodes[0]
@@ -129,19 +133,19 @@ extension EndToEnd {
                 "\(reply) \(load)"
             )
             let held = try size(of: node.data)
-            // How far it goes at most is for `QuotaTests`: here other processes hold the node up.
+            // `QuotaTests` checks the upper bound, which depends on the machine's load here.
             #expect(held > quota / 2, "\(held) bytes")
             let metrics = try HTTP.get("/metrics", port: node.httpPort).text
             #expect(metrics.contains("wiber_disk_quota_bytes 536870912"))
             #expect(try client.history("load", from: 1, limit: 1).messages.count == 1)
             let purged = try wiber("topic purge load --yes", at: node)
             #expect(purged.isSuccess, "\(purged.errors)")
-            try eventually("it takes messages again", within: .seconds(30)) {
+            try eventually("publishes are accepted again", within: .seconds(30)) {
                 try node.client().request("PUB load x").hasPrefix("OK ")
             }
         }
 
-        /// The bytes of all files below a folder.
+        /// The total size of all files in a folder.
         private func size(of folder: URL) throws -> Int {
             let files = FileManager.default.enumerator(
                 at: folder,

@@ -4,11 +4,11 @@ import Testing
 extension EndToEnd {
     @Suite("README")
     struct ReadmeTests {
-        /// Commands that build or test the project; what they run is run here and elsewhere.
+        /// Commands that build or test the project, which this test does not run itself.
         private static let builders: Set<String> = ["./dev up", "./dev check"]
 
-        /// Runs the `sh` blocks of README.md line by line, with the example's ports replaced by free
-        /// ones.
+        /// Runs the `sh` blocks of README.md line by line, with the example's ports replaced by
+        /// free ones.
         ///
         /// No command names a server, so each must find the cluster by itself.
         @Test func `the commands of README work as printed`() throws {
@@ -38,13 +38,13 @@ extension EndToEnd {
             ["XDG_STATE_HOME": folder.path, "WIBER_SERVER": "", "NATS_URL": ""]
         }
 
-        @Test func `the example configuration is good`() throws {
+        @Test func `the example configuration is valid`() throws {
             let example = Settings.projectRoot.appending(path: "examples/cluster.yaml").path
             let command = try Command.wiber(["config", "check", example])
             #expect(command.isSuccess, "\(command.output)\(command.errors)")
         }
 
-        @Test func `dev names every command and refuses what it does not have`() throws {
+        @Test func `dev lists its commands, and refuses an unknown one`() throws {
             let dev = Settings.projectRoot.appending(path: "dev").path
             let help = try Command.run([dev, "help"])
             #expect(help.isSuccess)
@@ -71,8 +71,8 @@ extension EndToEnd {
             let free = try FreePorts.take(9)
             var yaml = try read("examples/cluster.yaml")
             var ports: [(old: String, new: String)] = []
-            for (place, port) in [9101, 9102, 9103].enumerated() {
-                let own = free[place * 3..<place * 3 + 3].map { "\($0)" }
+            for (index, port) in [9101, 9102, 9103].enumerated() {
+                let own = free[index * 3..<index * 3 + 3].map { "\($0)" }
                 yaml = yaml.replacing(
                     "port: \(port) }",
                     with: "port: \(own[0]), rpc_port: \(own[1]), http_port: \(own[2]) }"
@@ -91,9 +91,9 @@ extension EndToEnd {
                 errors: folder.appending(path: "up.err"),
                 environment: Self.environment(in: folder)
             )
-            for place in 0..<3 {
-                let port = try #require(Int(free[place * 3 + 2].description))
-                try eventually("node \(place + 1) ready", within: .seconds(30)) {
+            for index in 0..<3 {
+                let port = try #require(Int(free[index * 3 + 2].description))
+                try eventually("node \(index + 1) ready", within: .seconds(30)) {
                     try HTTP.get("/healthz", port: port).status == 200
                 }
             }

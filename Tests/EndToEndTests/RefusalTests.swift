@@ -47,7 +47,7 @@ extension EndToEnd {
             try ours.nodes[0].client().store("notes", "hello")
         }
 
-        @Test func `two bad slots of hard state are refused`() throws {
+        @Test func `a node refuses to start if both copies of the hard state are damaged`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             try node.client().store("notes", "hello")
@@ -67,16 +67,16 @@ extension EndToEnd {
             let healthy = try Command.wiber(["data", "check", node.data.path])
             #expect(healthy.isSuccess, "\(healthy.output)\(healthy.errors)")
 
-            let (file, place) = try Self.find("text 57", under: node.data)
+            let (file, offset) = try Self.find("text 57", under: node.data)
             var bytes = try Data(contentsOf: file)
-            bytes[place] ^= 0x10
+            bytes[offset] ^= 0x10
             try bytes.write(to: file)
             let damaged = try Command.wiber(["data", "check", node.data.path])
             #expect(damaged.exit == .code(1), "\(damaged.output)\(damaged.errors)")
             try expectToEnd(node, naming: [])
         }
 
-        @Test func `a node does not start in a folder that is not for it`() throws {
+        @Test func `a node refuses an ambiguous or wrongly nested data directory`() throws {
             let cluster = try Cluster(nodes: 1)
             let own = cluster.folder.appending(path: "all/n1")
             let other = cluster.folder.appending(path: "all/n2")
@@ -111,7 +111,7 @@ extension EndToEnd {
             expectRefusal(command, naming: ["\(node.port)"])
         }
 
-        @Test func `every error of a configuration is listed with its place`() throws {
+        @Test func `every configuration error is listed with its line`() throws {
             let cluster = try Cluster(nodes: 1)
             let file = cluster.folder.appending(path: "bad.yaml")
             let yaml = """
@@ -128,12 +128,12 @@ extension EndToEnd {
             let command = try Command.wiber(["config", "check", file.path])
             #expect(!command.isSuccess)
             let text = command.output + command.errors
-            for place in ["bad.yaml:4:", "bad.yaml:5:1:", "bad.yaml:7:"] {
-                #expect(text.contains(place), "\(place) is not in:\n\(text)")
+            for location in ["bad.yaml:4:", "bad.yaml:5:1:", "bad.yaml:7:"] {
+                #expect(text.contains(location), "\(location) is not in:\n\(text)")
             }
         }
 
-        /// Starts a node that must end by itself with a failure, having said why.
+        /// Starts a node, and expects it to exit with an error that contains `words`.
         private func expectToEnd(_ node: Node, naming words: [String]) throws {
             let before = node.log.count
             try node.start()
@@ -154,13 +154,14 @@ extension EndToEnd {
             for word in words { #expect(said.contains(word), "\(word) is not in:\n\(said)") }
         }
 
-        /// The log without its start-up line, whose paths could match the expected words by accident.
+        /// The log without its start-up line, whose paths could match the expected words by
+        /// accident.
         private static func withoutStartLine(_ log: String) -> String {
             let lines = log.split(separator: "\n").filter { !$0.contains("starting wiber") }
             return lines.joined(separator: "\n")
         }
 
-        /// The file under `folder` that holds `text`, and where in it.
+        /// The file under `folder` that contains `text`, and the offset of the text.
         private static func find(_ text: String, under folder: URL) throws -> (URL, Int) {
             let all = FileManager.default.enumerator(at: folder, includingPropertiesForKeys: nil)
             for file in all?.allObjects as? [URL] ?? [] {

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
     @Suite("One node")
     struct SingleNodeTests {
-        @Test func `what is acknowledged survives kill -9`() throws {
+        @Test func `acknowledged messages survive kill -9`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let client = try node.client()
@@ -19,7 +19,9 @@ extension EndToEnd {
             #expect(history.messages.compactMap(\.data) == (1...50).map { "text \($0)" })
         }
 
-        @Test func `HISTORY takes a place and a limit, and the newest hundred by default`() throws {
+        @Test func `HISTORY takes a sequence and a limit, and returns the newest 100 by default`()
+            throws
+        {
             let cluster = try Cluster.started(nodes: 1)
             let client = try cluster.nodes[0].client()
             for number in 1...120 { try client.store("notes", "\(number)") }
@@ -32,7 +34,7 @@ extension EndToEnd {
             #expect(try client.history("notes", from: 1_000).messages.isEmpty)
         }
 
-        @Test func `every command of the contract is answered`() throws {
+        @Test func `every command of the text protocol is answered`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let client = try cluster.nodes[0].client()
             #expect(client.info.contains("\"server_id\""))

@@ -2,14 +2,14 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    /// What many messages, subjects and topics cost, as docs/benchmarks.md has it.
+    /// Measures the cost of many messages, subjects and topics, for docs/benchmarks.md.
     ///
-    /// `./dev check` runs a hundredth or less of it, `./dev bench` all.
-    @Suite("Benchmarks of size")
+    /// `./dev check` uses a small fraction of the load of `./dev bench`.
+    @Suite("Size benchmarks")
     struct SizeBenchmarks {
-        /// All of it is within the `dedup` window, in which a start looks for ids.
+        /// All messages are within the deduplication window, which startup scans for message IDs.
         @Test(arguments: [1_000_000, 10_000_000])
-        func `a long topic opens at once, and any message of it is read at once`(
+        func `a long topic opens quickly, and any message is read quickly`(
             messages: Int
         ) throws {
             let cluster = try Cluster.started(nodes: 1, topics: "  - { name: long }\n")
@@ -56,7 +56,9 @@ extension EndToEnd {
             if Settings.isBench { #expect(median(times) < 0.001) }
         }
 
-        /// By HTTP on one connection; as messages come in bursts, most times lie between two chunks.
+        /// Reads over one HTTP connection.
+        ///
+        /// Messages arrive in bursts, so most times fall between two chunks.
         private func readByTime(_ node: Node, _ count: Int) throws {
             let style = Date.ISO8601FormatStyle(includingFractionalSeconds: true)
             let ends = try [1, count].map { sequence in
@@ -140,7 +142,7 @@ extension EndToEnd {
             print("\(count) topics \(what) within \(seconds) s; \(memory) MB resident")
         }
 
-        /// Publishes to each topic, with 200 publishes under way; returns how long it took.
+        /// Publishes to each topic with 200 publishes in flight, and returns the elapsed seconds.
         private func publishToAll(_ count: Int, _ node: Node) throws -> Double {
             let client = try node.client()
             let start = ContinuousClock.now
@@ -154,7 +156,7 @@ extension EndToEnd {
                     sent += 1
                 }
                 let reply = try client.readLine(within: .seconds(30))
-                // A new topic, or one that has lost its leader, may take a moment.
+                // Retry, because the topic may not have a leader yet.
                 if !reply.hasPrefix("OK ") { left.append(underWay[head]) }
                 head += 1
             }

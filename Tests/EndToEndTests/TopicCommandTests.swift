@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Topics come, change, move and go")
+    @Suite("Topic commands")
     struct TopicCommandTests {
         private func wiber(_ words: String, at node: Node) throws -> Command {
             let server = ["--server", "nats://127.0.0.1:\(node.port)"]
@@ -58,7 +58,7 @@ extension EndToEnd {
             #expect(try client.request("PUB orders again") == "OK 1")
         }
 
-        @Test func `a name may have any character that names have`() throws {
+        @Test func `topic commands accept every valid character in a name`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             for words in [
@@ -70,8 +70,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `messages leave from the middle, by limit and by command, and stay away`() throws
-        {
+        @Test func `per-subject limits and removals delete messages durably`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let words = "topic create settings --subject settings.> --max-per-subject 2 --rollup"
             let created = try wiber(words, at: cluster.nodes[1])
@@ -114,14 +113,14 @@ extension EndToEnd {
             }
         }
 
-        @Test func `messages go when their time is over, and stay from a floor on`() throws {
+        @Test func `messages expire by TTL, unless a retention hold keeps them`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let words = "topic create sessions --message-ttl --default-ttl 1h"
             let created = try wiber(words, at: cluster.nodes[1])
             #expect(created.isSuccess, "\(created.errors)")
-            for (node, life) in [(0, "2"), (1, "never"), (2, "1s"), (0, "100h")] {
+            for (node, timeToLive) in [(0, "2"), (1, "never"), (2, "1s"), (0, "100h")] {
                 let stored = try wiber(
-                    "pub sessions.a text -H Nats-TTL:\(life)",
+                    "pub sessions.a text -H Nats-TTL:\(timeToLive)",
                     at: cluster.nodes[node]
                 )
                 #expect(stored.isSuccess, "\(stored)")
@@ -134,7 +133,7 @@ extension EndToEnd {
                     }
                 }
             }
-            try expect([2, 4], "two messages go")
+            try expect([2, 4], "two messages expire")
             let kept = try wiber("topic update sessions --keep-from 4", at: cluster.nodes[0])
             #expect(kept.isSuccess, "\(kept.errors)")
             for (words, text) in [
@@ -154,10 +153,10 @@ extension EndToEnd {
             #expect(purged.isSuccess, "\(purged.errors)")
             for node in cluster.nodes { try node.kill() }
             try cluster.startAll()
-            try expect([4, 5], "the floor keeps what is due")
+            try expect([4, 5], "the hold keeps the expired message")
             let lifted = try wiber("topic update sessions --keep-from none", at: cluster.nodes[2])
             #expect(lifted.isSuccess, "\(lifted.errors)")
-            try expect([4], "what is due goes")
+            try expect([4], "the expired message is deleted")
         }
 
         @Test func `one message is read by sequence and by subject, at every node`() throws {
@@ -223,7 +222,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `below its reserve of disk space a node says so and stores nothing`() throws {
+        @Test func `a node refuses publishes when free space is below disk_reserve`() throws {
             let cluster = try Cluster(nodes: 1, more: "disk_reserve: 100000GiB\n")
             let node = cluster.nodes[0]
             try node.start()
@@ -235,7 +234,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a drained node holds nothing, also after a restart`() throws {
+        @Test func `a drained node has no replicas, also after a restart`() throws {
             let cluster = try Cluster.started(nodes: 4)
             for name in ["a", "b", "c"] {
                 let made = try wiber("topic create \(name)", at: cluster.nodes[0])

@@ -14,7 +14,7 @@ extension EndToEnd {
             )
             #expect(demo.isSuccess && demo.errors.isEmpty, "\(demo)")
             #expect(demo.output.hasSuffix("The nodes are stopped, and their data is removed.\n"))
-            // Commands and their output are indented, and are as long as they are.
+            // The width limit does not apply to commands and their output, which are indented.
             let narration = demo.output.split(separator: "\n").filter { !$0.hasPrefix("  ") }
             #expect(narration.allSatisfy { $0.count <= 100 }, "\(demo.output)")
             let files = try FileManager.default.contentsOfDirectory(atPath: scratch.folder.path)

@@ -1,26 +1,28 @@
-/// Reads a whole topic from every node and compares it with what the publishers were told.
+/// Reads a whole topic from every node, and compares it with the replies that publishers received.
 struct HistoryChecker {
-    /// Where messages are read from: the messages from a sequence on, empty at the end.
+    /// One node's copy of the topic.
+    ///
+    /// `page` returns the messages from a sequence on, or none at the end.
     struct Source {
         let name: String
         let page: (_ from: Int) throws -> [History.Message]
     }
 
-    /// What a problem is.
     enum Kind: String, CaseIterable {
-        /// Acknowledged and not there.
+        /// An acknowledged message is missing.
         case lost
-        /// There twice.
+        /// A message is stored twice.
         case duplicated
-        /// Not where it was acknowledged, or a sequence or a time that does not rise as it must.
+        /// A message is not at its acknowledged sequence, or sequences or timestamps are out of
+        /// order.
         case reordered
-        /// A node that has something else than another.
+        /// Two nodes have different messages.
         case diverged
-        /// There although it was refused or never sent.
+        /// A stored message was refused, or was never sent.
         case unexpected
     }
 
-    /// How often each kind was found, with words for the first 20.
+    /// The number of problems of each kind, with descriptions of the first 20.
     struct Findings {
         private(set) var counts: [Kind: Int] = [:]
         private(set) var lines: [String] = []
@@ -41,7 +43,7 @@ struct HistoryChecker {
 
     let fates: [[PublishLog.Fate]]
 
-    /// Everything that is wrong on these nodes; empty if all holds.
+    /// Returns the problems found on these nodes.
     func check(_ topic: String, on nodes: [Node]) throws -> Findings {
         try check(
             nodes.map { node in
@@ -67,10 +69,10 @@ struct HistoryChecker {
 
     /// One node's copy of the topic.
     private struct Copy {
-        /// The sequence of each message, by client and counter; 0 if it is not there.
-        var places: [[Int]]
+        /// The sequence of each message by client and counter, or 0 if the message is missing.
+        var sequences: [[Int]]
         var count = 0
-        /// Of sequences, times and texts, in order.
+        /// An FNV-1a hash of the sequences, timestamps and payloads, in order.
         var digest: UInt64 = 14_695_981_039_346_656_037
         var lastTime = ""
 
@@ -80,14 +82,14 @@ struct HistoryChecker {
     }
 
     private func read(_ source: Source, problems: inout Findings) throws -> Copy {
-        var copy = Copy(places: fates.map { Array(repeating: 0, count: $0.count) })
+        var copy = Copy(sequences: fates.map { Array(repeating: 0, count: $0.count) })
         while true {
             let page = try source.page(copy.count + 1)
             if page.isEmpty { return copy }
             for message in page {
                 take(message, into: &copy, node: source.name, problems: &problems)
             }
-            // A node that never comes to an end is not waited for.
+            // Stop reading if a faulty node returns messages without end.
             if copy.count > 2 * attempted + 1_000 { return copy }
         }
     }
@@ -102,7 +104,10 @@ struct HistoryChecker {
         copy.count += 1
         copy.add("\(message.sequence) \(message.time) \(text)\n")
         if message.sequence != copy.count {
-            problems.add(.reordered, "\(node): sequence \(message.sequence) in place \(copy.count)")
+            problems.add(
+                .reordered,
+                "\(node): sequence \(message.sequence) at position \(copy.count)"
+            )
         }
         if message.time <= copy.lastTime {
             problems.add(.reordered, "\(node): \(message.sequence) is no later than the last")
@@ -118,27 +123,27 @@ struct HistoryChecker {
             )
             return
         }
-        let earlier = copy.places[parts[0]][parts[1]]
+        let earlier = copy.sequences[parts[0]][parts[1]]
         if earlier != 0 {
             problems.add(.duplicated, "\(node): \(text) is at \(earlier) and \(message.sequence)")
         }
-        copy.places[parts[0]][parts[1]] = message.sequence
+        copy.sequences[parts[0]][parts[1]] = message.sequence
     }
 
     private func compare(_ copy: Copy, _ node: String, problems: inout Findings) {
         for (client, fates) in fates.enumerated() {
             for (counter, fate) in fates.enumerated() {
-                let place = copy.places[client][counter]
+                let storedAt = copy.sequences[client][counter]
                 switch fate {
-                case .acknowledged(let sequence) where sequence != place:
+                case .acknowledged(let sequence) where sequence != storedAt:
                     problems.add(
-                        place == 0 ? .lost : .reordered,
-                        "\(node): \(client)-\(counter) was acknowledged at \(sequence), is at \(place)"
+                        storedAt == 0 ? .lost : .reordered,
+                        "\(node): \(client)-\(counter) was acknowledged at \(sequence), is at \(storedAt)"
                     )
-                case .refused where place != 0:
+                case .refused where storedAt != 0:
                     problems.add(
                         .unexpected,
-                        "\(node): \(client)-\(counter) was refused, is at \(place)"
+                        "\(node): \(client)-\(counter) was refused, is at \(storedAt)"
                     )
                 case .acknowledged, .refused, .unknown, .waiting: break
                 }

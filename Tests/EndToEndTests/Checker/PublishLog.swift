@@ -1,8 +1,10 @@
 import Synchronization
 
-/// What publishers were told, by client and counter; written by their threads, read by the checker.
+/// The outcome of each publish, by client and counter.
+///
+/// Publisher threads write the log, and the checker reads it.
 final class PublishLog: Sendable {
-    /// What became of one message.
+    /// The outcome of one publish.
     enum Fate: Equatable {
         case waiting
         case acknowledged(sequence: Int)
@@ -19,7 +21,6 @@ final class PublishLog: Sendable {
         }
     }
 
-    /// What is known, and how much more may be sent.
     private struct State {
         var clients: [[Fate]] = []
         var attempted = 0
@@ -27,15 +28,14 @@ final class PublishLog: Sendable {
         var budget = Int.max
         var last = 0
         var lastText = ""
-        /// When the last acknowledgement came, and the longest time between two while publishers
-        /// could send.
+        /// The time of the last acknowledgement.
         var lastAt: ContinuousClock.Instant?
         var longestGap = Duration.zero
     }
 
     private let state = Mutex(State())
 
-    /// The number of a new client.
+    /// Registers a client, and returns its number.
     func addClient() -> Int {
         state.withLock {
             $0.clients.append([])
@@ -43,7 +43,7 @@ final class PublishLog: Sendable {
         }
     }
 
-    /// The counter of a client's next message.
+    /// Records a new publish by a client, and returns its counter.
     func begin(client: Int) -> Int {
         state.withLock {
             $0.attempted += 1
@@ -69,7 +69,9 @@ final class PublishLog: Sendable {
         }
     }
 
-    /// Every message's fate; what still waits is unknown.
+    /// The outcome of every publish.
+    ///
+    /// A publish that is still waiting counts as unknown.
     func fates() -> [[Fate]] {
         state.withLock { state in
             state.clients.map { $0.map { $0 == .waiting ? .unknown : $0 } }
@@ -78,16 +80,18 @@ final class PublishLog: Sendable {
 
     var acknowledgedCount: Int { state.withLock(\.acknowledged) }
 
-    /// The acknowledged message with the highest sequence; 0 if there is none.
+    /// The acknowledged message with the highest sequence.
+    ///
+    /// The sequence is 0 if there is none.
     var last: (sequence: Int, text: String) { state.withLock { ($0.last, $0.lastText) } }
 
-    /// The longest time without an acknowledgement, while publishers could always send.
+    /// The longest time between two acknowledgements, measured until the first call of `allow`.
     var longestGap: Duration { state.withLock(\.longestGap) }
 
     /// Whether publishers may send more.
     var hasBudget: Bool { state.withLock { $0.attempted < $0.budget } }
 
-    /// Lets publishers send `count` messages more than were sent until now, and then no more.
+    /// Limits the publishers to `count` more messages.
     func allow(_ count: Int) {
         state.withLock { $0.budget = $0.attempted + count }
     }

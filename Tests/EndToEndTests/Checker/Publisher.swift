@@ -1,8 +1,8 @@
 import Foundation
 import Synchronization
 
-/// A thread that publishes without pause, with a window of unacknowledged messages, to one node
-/// after the other; what it is told goes to a ``PublishLog``.
+/// A thread that keeps a window of publishes in flight, and records the replies in a
+/// ``PublishLog``.
 final class Publisher: Sendable {
     private let topic: String
     private let endpoints: [Endpoint]
@@ -13,8 +13,10 @@ final class Publisher: Sendable {
     private let problems = Mutex<[String]>([])
     private let done = DispatchSemaphore(value: 0)
 
-    /// Starts a thread that begins with `endpoints[first]`, and takes the next one once an answer
-    /// takes longer than `patience`.
+    /// Starts the thread.
+    ///
+    /// It connects to `endpoints[first]`, and moves to the next endpoint when the connection fails
+    /// or a reply takes longer than `patience`.
     init(
         topic: String,
         endpoints: [Endpoint],
@@ -40,9 +42,9 @@ final class Publisher: Sendable {
         thread.start()
     }
 
-    /// Stops, and waits for the thread.
+    /// Stops publishing, and waits for the thread.
     ///
-    /// - Returns: what went against the protocol.
+    /// - Returns: The protocol violations that the publisher saw.
     func stop() throws -> [String] {
         isStopping.store(true, ordering: .relaxed)
         guard done.wait(timeout: .now() + 30) == .success else {
@@ -92,7 +94,7 @@ final class Publisher: Sendable {
         if !lines.isEmpty { try connection.socket.send(lines) }
     }
 
-    /// Waits for one reply and takes those that are here with it.
+    /// Waits for one reply, and then processes all replies that have arrived.
     private func takeReplies(
         _ waiting: inout [Int],
         client: Int,
@@ -126,7 +128,7 @@ final class Publisher: Sendable {
         problems.withLock { if $0.count < 20 { $0.append(problem) } }
     }
 
-    /// Before the next try: the node is down, or nothing more may be sent yet.
+    /// Waits briefly before a retry, because the node is down or the budget is used up.
     private func pause() {
         _ = try? eventually("another try", within: .milliseconds(20)) { false }
     }

@@ -1,11 +1,11 @@
-"""Compares Wiber with nats-server: both get the same random bytes and must say the same.
+"""Sends the same random bytes to Wiber and nats-server, and compares their replies.
 
     differential.py WIBER NATS-SERVER [--seed N] [--count N]
 
-The addresses are `host:port`. Scripts are made of the seeds N, N + 1, …; one that is answered
-differently is made as short as it can be and printed, and the exit status is 1. After each step
-the connection is asked for an answer that nothing else has, so that the order among connections is
-the same every time. What may differ is in `Answers` and differential_deliberate.py.
+The addresses are `host:port`. Scripts are generated from the seeds N, N + 1, and so on. If the
+replies differ, the script is shrunk and printed, and the exit status is 1. After each step, the
+connection waits for a unique marker reply, so the order among connections is deterministic.
+`Answers` and differential_deliberate.py define the differences that are allowed.
 """
 
 import argparse
@@ -23,19 +23,19 @@ import differential_deliberate
 import differential_scripts
 from differential_scripts import Step
 
-# Longer than anything takes, and what a script that is being made shorter waits.
+# Reply timeouts in seconds: for a normal run, and while a script is being shrunk.
 PATIENCE = 10.0
 SHRINK_PATIENCE = 0.5
 SHRINK_SECONDS = 30.0
 
 
 class Link:
-    """A connection to one of the servers, and what came back, step by step."""
+    """A connection to one of the servers, which reads the replies step by step."""
 
     def __init__(self, address, patience):
         self.socket = socket.create_connection(address)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # A connection that is reset leaves no port in TIME_WAIT: there are thousands.
+        # Close with a reset, so that thousands of connections leave no ports in TIME_WAIT.
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         self.socket.settimeout(patience)
         self.rest = bytearray()
@@ -45,21 +45,21 @@ class Link:
         if self.ended:
             return
         try:
-            for place, piece in enumerate(pieces):
-                if place:
+            for index, piece in enumerate(pieces):
+                if index:
                     time.sleep(0.0003)
                 self.socket.sendall(piece)
         except OSError:
-            pass  # Closed: what it said before is still to be read.
+            pass  # The server closed the connection. Its earlier replies can still be read.
 
     def answer(self, marker):
-        """What came up to the marker, without it; all, if the connection has ended."""
+        """Returns the bytes before the marker, or all bytes if the connection has ended."""
         start = 0
         while self.ended is None:
-            place = self.rest.find(marker, start)
-            if place >= 0:
-                said = bytes(self.rest[:place])
-                del self.rest[:place + len(marker)]
+            index = self.rest.find(marker, start)
+            if index >= 0:
+                said = bytes(self.rest[:index])
+                del self.rest[:index + len(marker)]
                 return said
             start = max(0, len(self.rest) - len(marker))
             try:
@@ -80,7 +80,7 @@ class Link:
 
 
 def frames(data):
-    """What a server says, as tuples."""
+    """Parses a server's output into tuples."""
     found = []
     while data:
         line, end, rest = data.partition(b"\r\n")
@@ -112,22 +112,22 @@ def frames(data):
 
 
 class Answers:
-    """What the answers to a script come to, without what may differ."""
+    """The replies to a script, normalized so that allowed differences disappear."""
 
     def __init__(self):
-        # By step: what its connection was told since it was last asked. Behind them is what the
-        # connections were told in the end, and then what queue groups got.
+        # One entry per step, with the lines that its connection received. Then come the final
+        # lines of each connection, and then the messages of queue groups.
         self.lines = []
-        # Which subscriptions heard that nobody hears.
+        # The subscriptions that received a no-responders status.
         self.unheard = set()
-        # One member of a queue group gets a message, by chance.
+        # Messages for queue groups, which go to a random member.
         self.queued = []
 
     def add(self, connection, data, ended):
         plain = []
         for frame in frames(data):
             if len(frame) > 2 and frame[4].startswith(b"NATS/1.0 503\r\nNats-Subject: "):
-                # Any subscription of the client's to the reply subject may get it.
+                # Any of the client's subscriptions to the reply subject may get the status.
                 self.unheard.add((connection, frame[2]))
                 frame = frame[:2] + (b"",) + frame[3:]
             if len(frame) > 2 and re.fullmatch(rb"q[xy][0-9]+", frame[2]):
@@ -142,7 +142,7 @@ class Answers:
 
 
 def ordered(plain):
-    """A message comes to several subscriptions of a connection in any order."""
+    """Normalizes the order in which one message reaches several subscriptions."""
     def message(frame):
         return (frame[1], frame[3], frame[5]) if len(frame) > 2 else id(frame)
 
@@ -169,15 +169,15 @@ def short(data):
 
 
 def run(steps, addresses, patience=PATIENCE):
-    """What each server says to a script."""
+    """Returns each server's replies to a script."""
     links = [{} for _ in addresses]
     said = [Answers() for _ in addresses]
     try:
         stops = [(step.connection, step.pieces()) for step in steps]
-        # At the end everybody is asked again for what came meanwhile.
+        # Finally, collect the messages that each connection received after its last step.
         stops += [(connection, []) for connection in sorted({s.connection for s in steps})]
-        for place, (connection, pieces) in enumerate(stops):
-            name = b"_R_.%d" % place
+        for index, (connection, pieces) in enumerate(stops):
+            name = b"_R_.%d" % index
             asked = b"PUB end %b 0\r\n\r\n" % name
             marker = b"-ERR 'Permissions Violation for Publish with Reply of \"%b\"'\r\n" % name
             for own, address in zip(links, addresses):
@@ -203,15 +203,15 @@ def same(results):
 
 
 def has_waited(results):
-    """Whether a server said nothing for too long: a script cut short may wait for its end."""
+    """Whether a server timed out, which it may do if a shrunk script ends mid-message."""
     return any("no answer" in lines for result in results for lines in result.lines)
 
 
-# Making a script shorter
+# Shrinking a script
 
 
 def shrunk(steps, differs):
-    """The script without what the difference does not need."""
+    """Removes the parts of a script that are not needed to reproduce the difference."""
     end = time.monotonic() + SHRINK_SECONDS
     current = steps
 
@@ -225,30 +225,30 @@ def shrunk(steps, differs):
     attempt([Step(s.connection, s.data) for s in current])
     size = max(1, len(current) // 2)
     while size:
-        place = len(current) - size
-        while place >= 0:
-            attempt(current[:place] + current[place + size:])
-            place -= size
+        index = len(current) - size
+        while index >= 0:
+            attempt(current[:index] + current[index + size:])
+            index -= size
         size //= 2
-    for place in reversed(range(len(current))):
-        if current[place].data[:1] not in b"cC":
-            shrink_step(place, lambda: current, attempt)
+    for index in reversed(range(len(current))):
+        if current[index].data[:1] not in b"cC":
+            shrink_step(index, lambda: current, attempt)
     return current
 
 
 def is_nats(steps):
-    """Whether each connection begins with CONNECT: otherwise Wiber speaks lines."""
+    """Whether each connection starts with CONNECT. Otherwise Wiber uses its text protocol."""
     first = {step.connection: step.data for step in reversed(steps)}
     begins = re.compile(rb"connect[ \t]", re.IGNORECASE)
     return steps and all(step.data for step in steps) and all(map(begins.match, first.values()))
 
 
-def shrink_step(place, current, attempt):
+def shrink_step(index, current, attempt):
     """Drops lines of a step, then its bytes."""
     for separator in (b"\r\n", b""):
         size = 64
         while size:
-            step = current()[place]
+            step = current()[index]
             parts = step.data.split(separator) if separator else [
                 step.data[i:i + 1] for i in range(len(step.data))
             ]
@@ -256,7 +256,7 @@ def shrink_step(place, current, attempt):
             while at >= 0:
                 data = separator.join(parts[:at] + parts[at + size:])
                 candidate = list(current())
-                candidate[place] = Step(step.connection, data)
+                candidate[index] = Step(step.connection, data)
                 if attempt(candidate):
                     parts = parts[:at] + parts[at + size:]
                 at -= size
@@ -269,9 +269,9 @@ def shrink_step(place, current, attempt):
 def report(seed, steps, results, note):
     print(f"seed {seed}: {note} (+ only Wiber says it, - only nats-server)")
     titles = []
-    for place, step in enumerate(steps):
+    for index, step in enumerate(steps):
         pieces = " | ".join(short(piece) for piece in step.pieces())
-        titles.append(f"step {place}: client {step.connection} sends {pieces}")
+        titles.append(f"step {index}: client {step.connection} sends {pieces}")
     titles += [f"at the end, client {c}" for c in sorted({s.connection for s in steps})]
     for title, one, other in zip(titles + ["queue groups"], *(r.lines for r in results)):
         if one or other or title.startswith("step"):
@@ -283,7 +283,7 @@ def report(seed, steps, results, note):
 
 
 class Comparison:
-    """Runs scripts on both servers, and knows what may be different."""
+    """Runs scripts on both servers, and tolerates the deliberate differences."""
 
     def __init__(self, addresses):
         self.addresses = addresses
@@ -291,7 +291,7 @@ class Comparison:
         self.deliberate = collections.Counter()
 
     def compare(self, seed):
-        """Whether both servers say the same, as far as they should; prints what differs."""
+        """Whether the servers agree on a script. Prints any unexpected difference."""
         steps = differential_scripts.script(seed)
         results = run(steps, self.addresses)
         if same(results):

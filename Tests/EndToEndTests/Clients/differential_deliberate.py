@@ -1,12 +1,12 @@
-"""Where Wiber differs from nats-server on purpose: docs/compatibility.md says why.
+"""Recognizes the deliberate differences from nats-server, which docs/compatibility.md explains.
 
-Each rule looks at the first step that is answered differently, and knows no more than it must.
+Each rule looks at the first step with different replies, and matches as narrowly as possible.
 """
 
 import re
 from itertools import accumulate
 
-# A line's beginning, up to its arguments.
+# The start of a control line, up to its arguments.
 VERB = rb"(?i)(?:^|\n)(?:(?:H?PUB|SUB|UNSUB|-ERR)[ \t]+|(?:CONNECT|INFO)[ \t]*)"
 HINT = "-ERR 'Invalid Publish Subject'"
 REFUSED = "-ERR 'Invalid Subject'"
@@ -14,14 +14,14 @@ TOO_LONG = "-ERR 'maximum control line exceeded'"
 
 
 def without_repeats(wiber, nats):
-    """What nats-server says to a step, with its hint once where Wiber has it once, or not at all.
+    """Returns nats-server's reply to a step, without the repeated errors that Wiber omits.
 
-    A publish that comes in pieces is looked at again, and payloads of a kilobyte do.
+    nats-server validates a publish again if it arrives in pieces, as a payload of a kilobyte does.
     """
     kept = []
     for line in nats:
-        place = len(kept)
-        if line != HINT or kept[-1:] != [HINT] or wiber[place:place + 1] == [HINT]:
+        index = len(kept)
+        if line != HINT or kept[-1:] != [HINT] or wiber[index:index + 1] == [HINT]:
             kept.append(line)
     return kept
 
@@ -43,7 +43,7 @@ def has_inner_return(data, wiber, nats):
 
 
 def has_return_in_json(data, wiber, nats):
-    """A space for Wiber; nats-server may lose what stands at the end of a piece."""
+    """Wiber reads a carriage return as a space. nats-server may drop it at a packet boundary."""
     inside = rb"(?i)(?:^|\n)(?:CONNECT|INFO)[^\n]*\r[^\n]+\n"
     return nats[-1:] == ["closed"] and re.search(inside, data)
 
@@ -62,11 +62,11 @@ def connects_deeply(data, wiber, nats):
 
 
 def hints_before_damage(data, wiber, nats):
-    """A pedantic client's publish with a bad subject and a bad end."""
+    """A pedantic client's publish with an invalid subject and an unterminated payload."""
     if wiber[-1:] != ["closed"] or HINT not in nats:
         return False
-    place = len(nats) - 1 - nats[::-1].index(HINT)
-    return nats[:place] + nats[place + 1:] == wiber
+    index = len(nats) - 1 - nats[::-1].index(HINT)
+    return nats[:index] + nats[index + 1:] == wiber
 
 
 RULES = [
@@ -83,24 +83,24 @@ RULES = [
 
 
 def reason(steps, answers):
-    """Why the first difference is meant, or None; what follows it cannot be compared."""
+    """Explains the first difference, or returns None. Later steps cannot be compared."""
     wiber, nats = answers
     pairs = enumerate(zip(wiber.lines, nats.lines))
-    place, (one, other) = next((place, pair) for place, pair in pairs if pair[0] != pair[1])
-    if place < len(steps):
+    index, (one, other) = next((index, pair) for index, pair in pairs if pair[0] != pair[1])
+    if index < len(steps):
         for text, applies in RULES:
-            if applies(steps[place].data, one, other):
+            if applies(steps[index].data, one, other):
                 return text
-    if goes_on_after_error(steps[:place + 1], wiber, one, other):
+    if goes_on_after_error(steps[:index + 1], wiber, one, other):
         return "after a client's -ERR nothing is done"
-    data = steps[place].data if place < len(steps) else b""
+    data = steps[index].data if index < len(steps) else b""
     if counts_no_responders(data, ended_by_unheard(steps, wiber), one, other):
         return "a 503 counts towards the maximum of UNSUB"
     return None
 
 
 def goes_on_after_error(steps, answers, wiber, nats):
-    """nats-server does what came together with a client's -ERR, and then ends the connection."""
+    """nats-server processes the rest of the packet after a client's -ERR, and then disconnects."""
     more = re.compile(rb"(?is)(?:^|\n)-ERR[ \t][^\n]*\n.*PUB[ \t]")
     ended = [lines[-1:] == ["closed"] for lines in answers.lines]
     if not any(end and more.search(step.data) for step, end in zip(steps, ended)):
@@ -110,7 +110,7 @@ def goes_on_after_error(steps, answers, wiber, nats):
 
 
 def ended_by_unheard(steps, wiber):
-    """The names of subscriptions that have a maximum and heard that nobody hears."""
+    """The IDs of subscriptions that have a maximum and received a no-responders status."""
     names = set()
     for step in steps:
         for name in re.findall(rb"(?i)UNSUB[ \t]+(\S+)[ \t]+0*[1-9]", step.data):
@@ -120,13 +120,13 @@ def ended_by_unheard(steps, wiber):
 
 
 def counts_no_responders(data, names, wiber, nats):
-    """nats-server keeps a subscription whose last message was a 503; Wiber's has ended."""
+    """Wiber counts a 503 status toward the maximum of UNSUB, and nats-server does not."""
 
     def is_meant(line):
-        # What the one has, too, is heard there: others' requests get no 503.
+        # The surviving subscription receives messages, so later requests get no 503.
         if "headers=b'NATS/1.0 503" in line or any(f"sid={n!r}" in line for n in names):
             return True
-        # A name that is in use is not looked at further.
+        # A SUB is not validated if its ID is still in use.
         again = [rb"(?i)\bSUB[ \t][^\n]*[ \t]%b[ \t]*\r?\n" % re.escape(n) for n in names]
         return line in (REFUSED, "+OK") and any(re.search(a, data) for a in again)
 

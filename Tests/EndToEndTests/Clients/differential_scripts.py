@@ -1,8 +1,8 @@
-"""Random scripts of what NATS clients might send, valid and not; the same seed gives the same script.
+"""Generates random scripts of valid and invalid NATS client input, deterministically from a seed.
 
-A script has steps; a step is what one connection sends. Subjects begin with a word of the script's
-own, so that scripts on the same server do not hear each other, and payloads are different, so that
-a message can be told from the next.
+A script consists of steps, and each step is sent on one connection. Subjects start with a token
+that is unique to the script, so scripts on the same server do not interfere. Every payload is
+unique, so messages can be told apart.
 """
 
 import json
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 PAYLOAD_MAX = 1 << 20
 LINE_MAX = 4096
-# A payload that is declared longer than what comes is filled up with PINGs, up to this length.
+# A payload that is shorter than declared is padded with PINGs, up to this length.
 FILLED_MAX = 20_000
 ODD_BYTES = b" \t\r\n\x00\x01\x0b\x0c\x7f\x80\xff.*>{}'\"-+:0"
 ODD_NUMBERS = [
@@ -35,7 +35,7 @@ class Step:
 
 
 def word(seed):
-    """Letters that no other seed has: digits would look like sizes."""
+    """Returns a token that is unique to the seed. It has no digits, which look like sizes."""
     letters = ""
     while seed or not letters:
         seed, rest = divmod(seed, 26)
@@ -48,9 +48,9 @@ class Generator:
         self.random = random.Random(seed)
         self.word = word(seed)
         self.number = 0
-        # How much is not as it should be: what ends a connection hides what would follow.
+        # Scales the share of invalid input. An early disconnect would hide the later steps.
         self.wildness = self.pick(0, 0, 0.15, 0.15, 0.5, 1)
-        # By connection: the names of subscriptions that it has, or has had.
+        # The subscription IDs that each connection has used.
         self.names = {}
         # Connections that may not send headers.
         self.headerless = set()
@@ -61,7 +61,7 @@ class Generator:
         return self.random.random() < share
 
     def odd(self, share):
-        """The same for what may end the connection."""
+        """Like `chance`, for input that may close the connection."""
         return self.chance(share * self.wildness)
 
     def pick(self, *values):
@@ -77,9 +77,9 @@ class Generator:
 
     def pattern(self):
         tokens = self.subject().split(".")
-        for place in range(1, len(tokens)):
+        for position in range(1, len(tokens)):
             if self.chance(0.3):
-                tokens[place] = "*"
+                tokens[position] = "*"
         if self.chance(0.35):
             tokens[-1] = ">"
         return ".".join(tokens)
@@ -96,7 +96,7 @@ class Generator:
         )
 
     def gap(self):
-        """What stands between two words of a line: one space, mostly."""
+        """The whitespace between two arguments, usually one space."""
         return " " if self.chance(0.93) else self.pick("  ", "\t", " \t ", "   ")
 
     def end(self):
@@ -137,7 +137,7 @@ class Generator:
         if self.odd(0.12):
             text = self.odd_json(text)
         verb = self.verb("CONNECT")
-        # Without a space behind it, a first CONNECT is no NATS for Wiber.
+        # Wiber selects the NATS protocol only if whitespace follows the first CONNECT.
         gap = self.gap() if first or self.chance(0.95) else ""
         return verb.encode() + gap.encode() + text.encode() + self.end().encode()
 
@@ -175,12 +175,12 @@ class Generator:
             name = self.random.choice(names)
         subject = self.pattern() if self.chance(0.92) else self.odd_subject()
         if subject.endswith(" b"):
-            # A queue group, too: of one member, or chance would decide who gets a message.
+            # This makes a queue group. Keep it to one member, so that delivery is not random.
             subject += str(self.count())
         draw = self.random.random()
         words = [subject, name]
         if draw < 0.2:
-            # A group of several: its members' names begin with `q` and the group's name.
+            # A group with several members. Their IDs start with `q` and the group's name.
             group = self.pick("x", "y")
             words = [self.pick(f"{self.word}.a", f"{self.word}.>"), f"{self.word}{group}"]
             words.append(name := f"q{group}{self.count()}")
@@ -211,7 +211,7 @@ class Generator:
         return text + b"." * max(0, size - len(text))
 
     def target(self):
-        """The words between the verb and the sizes."""
+        """The arguments between the verb and the sizes."""
         subject = self.subject()
         if self.chance(0.1):
             subject = self.pattern() if self.chance(0.5) else self.odd_subject()
@@ -256,7 +256,7 @@ class Generator:
         return self.line("HPUB", *words) + block + payload + self.tail()
 
     def request(self, c):
-        """A publish that waits for an answer, as older clients make it."""
+        """A request with its own reply subscription, as older clients send it."""
         name = str(self.count())
         self.names.setdefault(c, []).append(name)
         inbox = f"{self.word}.inbox.{name}"
@@ -282,7 +282,7 @@ class Generator:
         return f"PUB {self.subject()} {size}\r\n".encode() + text + b"b" * (size - len(text)) + b"\r\n"
 
     def rest(self):
-        """What means nothing, or nothing good."""
+        """Other operations, both harmless and invalid."""
         if not self.odd(0.5):
             return self.pick(
                 b"PONG\r\n", b"+OK\r\n", b"ping\n", b"PING  \r\n", b"PINGxyz\r\n", b"PONGS\r\n",
@@ -300,22 +300,22 @@ class Generator:
 
     def mutated(self, data):
         for _ in range(self.pick(1, 1, 1, 2, 3)):
-            place = self.random.randrange(len(data) + 1)
-            # Lines are what is looked at: most damage is there.
+            position = self.random.randrange(len(data) + 1)
+            # Servers parse only control lines, so put most of the damage there.
             if self.chance(0.8):
-                place = self.random.randrange(min(len(data), data.find(b"\n") % 9999 + 1) + 1)
+                position = self.random.randrange(min(len(data), data.find(b"\n") % 9999 + 1) + 1)
             byte = bytes([self.random.choice(ODD_BYTES)])
             match self.random.randrange(7):
-                case 0: data = data[:place] + data[place + 1:]
-                case 1 | 2: data = data[:place] + byte + data[place:]
-                case 3: data = data[:place] + byte + data[place + 1:]
-                case 4: data = data[:place]
-                case 5: data = data[:place] + data[max(0, place - 4):]
-                case 6: data = data[:place] + data[place:].swapcase()
+                case 0: data = data[:position] + data[position + 1:]
+                case 1 | 2: data = data[:position] + byte + data[position:]
+                case 3: data = data[:position] + byte + data[position + 1:]
+                case 4: data = data[:position]
+                case 5: data = data[:position] + data[max(0, position - 4):]
+                case 6: data = data[:position] + data[position:].swapcase()
         return data
 
     def damaged(self, data):
-        """Damage, and PINGs behind it that fill up what has not ended."""
+        """Corrupts the data, and appends PINGs to complete any unfinished payload."""
         for _ in range(20):
             result = self.mutated(data)
             numbers = [int(n) for n in re.findall(rb"[0-9]+", result)]
@@ -350,10 +350,10 @@ class Generator:
             data = self.long_line()
         else:
             data = self.rest()
-        # Without its name, a group's member would not be known as one.
+        # Do not corrupt the ID of a queue group's member, because it identifies the group.
         if self.odd(0.15) and not re.search(rb"\sq[xy][0-9]+\s", data):
             return self.damaged(data)
-        # A size that is too large waits for more.
+        # The server waits for more bytes if the declared size is too large.
         line, _, body = data.partition(b"\n")
         declared = re.findall(rb"[ \t]([0-9]{1,9})[ \t]*\r?$", line)
         if declared and len(body) < int(declared[0]) + 2 <= FILLED_MAX:
@@ -374,7 +374,7 @@ class Generator:
             steps.append(Step(c, data))
         if self.chance(0.08):
             for step in steps:
-                # A connection's first bytes say which protocol it speaks.
+                # A connection's first bytes select its protocol.
                 low = 9 if step.data[:1] in b"Cc" else 1
                 for _ in range(self.pick(0, 1, 1, 2, 4)):
                     if len(step.data) > low:

@@ -1,6 +1,6 @@
-// What users do with the C client; called with a scenario and the URLs of nodes, as nats_py.py is.
+// Exercises the C client. The arguments are a scenario and the URLs of nodes, as for nats_py.py.
 //
-// What goes wrong is printed, and the process exits with 1.
+// A failure is printed, and the process exits with status 1.
 
 #include <nats/nats.h>
 #include <signal.h>
@@ -14,7 +14,7 @@ static void fail(const char *what, const char *why)
     exit(1);
 }
 
-// Runs a call of the client, which must succeed.
+// Calls the client library, and fails the scenario on an error.
 #define MUST(call)                                                                  \
     do {                                                                            \
         natsStatus status_ = (call);                                                \
@@ -35,14 +35,14 @@ static natsConnection *connect_to(const char *url)
     return connection;
 }
 
-static natsSubscription *subscribe(natsConnection *hearer, const char *subject)
+static natsSubscription *subscribe(natsConnection *subscriber, const char *subject)
 {
     natsSubscription *subscription = NULL;
-    MUST(natsConnection_SubscribeSync(&subscription, hearer, subject));
+    MUST(natsConnection_SubscribeSync(&subscription, subscriber, subject));
     return subscription;
 }
 
-// The next message's payload must be this text.
+// Returns the next message, whose payload must be `text`.
 static natsMsg *next(natsSubscription *subscription, const char *text)
 {
     natsMsg *message = NULL;
@@ -53,17 +53,17 @@ static natsMsg *next(natsSubscription *subscription, const char *text)
     return message;
 }
 
-// Waits until the publisher's node knows what the hearer subscribed to so far, and what was
-// published so far has come.
+// Waits until earlier subscriptions have reached the publisher's node, and earlier messages
+// have reached the subscriber.
 //
-// Both go from node to node in order: a probe that is subscribed to last vouches for the rest.
-static void wait_until_heard(natsConnection *publisher, natsConnection *hearer)
+// Nodes forward both in order, so a probe on a new subscription confirms everything before it.
+static void wait_until_heard(natsConnection *publisher, natsConnection *subscriber)
 {
     static int number = 0;
     char subject[64];
     snprintf(subject, sizeof subject, "probe.%d", number++);
-    natsSubscription *probe = subscribe(hearer, subject);
-    MUST(natsConnection_Flush(hearer));
+    natsSubscription *probe = subscribe(subscriber, subject);
+    MUST(natsConnection_Flush(subscriber));
     for (int64_t end = nats_Now() + patience; nats_Now() < end;) {
         natsMsg *message = NULL;
         MUST(natsConnection_PublishString(publisher, subject, "probe"));
@@ -76,11 +76,11 @@ static void wait_until_heard(natsConnection *publisher, natsConnection *hearer)
     fail(subject, "is not heard");
 }
 
-static void wildcards(natsConnection *sender, natsConnection *hearer)
+static void wildcards(natsConnection *sender, natsConnection *subscriber)
 {
-    natsSubscription *news = subscribe(hearer, "orders.*.new");
-    natsSubscription *all = subscribe(hearer, "orders.>");
-    wait_until_heard(sender, hearer);
+    natsSubscription *news = subscribe(subscriber, "orders.*.new");
+    natsSubscription *all = subscribe(subscriber, "orders.>");
+    wait_until_heard(sender, subscriber);
     char subject[64], text[64];
     for (int number = 0; number < 100; number++) {
         natsMsg *message = NULL;
@@ -95,42 +95,42 @@ static void wildcards(natsConnection *sender, natsConnection *hearer)
     MUST(natsConnection_PublishString(sender, "orders.last.new", "last"));
     MUST(natsConnection_Flush(sender));
     natsSubscription *both[] = {news, all};
-    for (int place = 0; place < 2; place++) {
+    for (int index = 0; index < 2; index++) {
         for (int number = 0; number < 100; number++) {
             const char *value = NULL;
             snprintf(subject, sizeof subject, "orders.%d.new", number);
             snprintf(text, sizeof text, "%d", number);
-            natsMsg *message = next(both[place], text);
+            natsMsg *message = next(both[index], text);
             EXPECT(strcmp(natsMsg_GetSubject(message), subject) == 0);
             MUST(natsMsgHeader_Get(message, "Key", &value));
             EXPECT(strcmp(value, "Value") == 0);
             natsMsg_Destroy(message);
         }
-        natsMsg_Destroy(next(both[place], "last"));
-        natsSubscription_Destroy(both[place]);
+        natsMsg_Destroy(next(both[index], "last"));
+        natsSubscription_Destroy(both[index]);
     }
 }
 
-static void queue_groups(natsConnection *sender, natsConnection *hearer)
+static void queue_groups(natsConnection *sender, natsConnection *subscriber)
 {
     natsSubscription *members[3] = {NULL};
-    for (int place = 0; place < 3; place++)
-        MUST(natsConnection_QueueSubscribeSync(&members[place], hearer, "jobs", "workers"));
-    wait_until_heard(sender, hearer);
+    for (int index = 0; index < 3; index++)
+        MUST(natsConnection_QueueSubscribeSync(&members[index], subscriber, "jobs", "workers"));
+    wait_until_heard(sender, subscriber);
     char text[64];
     for (int number = 0; number < 600; number++) {
         snprintf(text, sizeof text, "%d", number);
         MUST(natsConnection_PublishString(sender, "jobs", text));
     }
-    wait_until_heard(sender, hearer);
+    wait_until_heard(sender, subscriber);
     int times[600] = {0};
-    for (int place = 0; place < 3; place++) {
+    for (int index = 0; index < 3; index++) {
         uint64_t pending = 0;
-        MUST(natsSubscription_QueuedMsgs(members[place], &pending));
+        MUST(natsSubscription_QueuedMsgs(members[index], &pending));
         EXPECT(pending > 100);
         for (; pending > 0; pending--) {
             natsMsg *message = NULL;
-            MUST(natsSubscription_NextMsg(&message, members[place], patience));
+            MUST(natsSubscription_NextMsg(&message, members[index], patience));
             snprintf(text, sizeof text, "%.*s", natsMsg_GetDataLength(message),
                      natsMsg_GetData(message));
             long number = strtol(text, NULL, 10);
@@ -138,27 +138,28 @@ static void queue_groups(natsConnection *sender, natsConnection *hearer)
             times[number]++;
             natsMsg_Destroy(message);
         }
-        natsSubscription_Destroy(members[place]);
+        natsSubscription_Destroy(members[index]);
     }
     for (int number = 0; number < 600; number++) EXPECT(times[number] == 1);
 }
 
-static void answer(natsConnection *hearer, natsSubscription *service, natsMsg *request, void *none)
+static void answer(natsConnection *subscriber, natsSubscription *service, natsMsg *request,
+                   void *none)
 {
     (void)service, (void)none;
     char text[64];
     int length = natsMsg_GetDataLength(request);
     snprintf(text, sizeof text, "re: %.*s", length, natsMsg_GetData(request));
-    MUST(natsConnection_PublishString(hearer, natsMsg_GetReply(request), text));
+    MUST(natsConnection_PublishString(subscriber, natsMsg_GetReply(request), text));
     natsMsg_Destroy(request);
 }
 
-static void requests(natsConnection *sender, natsConnection *hearer)
+static void requests(natsConnection *sender, natsConnection *subscriber)
 {
     natsSubscription *service = NULL;
     natsMsg *reply = NULL;
-    MUST(natsConnection_QueueSubscribe(&service, hearer, "service", "q", answer, NULL));
-    wait_until_heard(sender, hearer);
+    MUST(natsConnection_QueueSubscribe(&service, subscriber, "service", "q", answer, NULL));
+    wait_until_heard(sender, subscriber);
     char text[64], expected[64];
     for (int number = 0; number < 50; number++) {
         snprintf(text, sizeof text, "%d", number);
@@ -174,12 +175,12 @@ static void requests(natsConnection *sender, natsConnection *hearer)
     natsSubscription_Destroy(service);
 }
 
-static void limits(natsConnection *sender, natsConnection *hearer)
+static void limits(natsConnection *sender, natsConnection *subscriber)
 {
-    natsSubscription *limited = subscribe(hearer, "limited");
-    natsSubscription *large = subscribe(hearer, "large");
+    natsSubscription *limited = subscribe(subscriber, "limited");
+    natsSubscription *large = subscribe(subscriber, "large");
     MUST(natsSubscription_AutoUnsubscribe(limited, 3));
-    wait_until_heard(sender, hearer);
+    wait_until_heard(sender, subscriber);
     char text[64];
     for (int number = 0; number < 10; number++) {
         snprintf(text, sizeof text, "%d", number);
@@ -208,16 +209,17 @@ static void limits(natsConnection *sender, natsConnection *hearer)
     natsSubscription_Destroy(large);
 }
 
-// What the callback of a drained subscription shares with the scenario.
+// State that a draining subscription's callback shares with the scenario.
 struct gate {
     int is_open;
     int heard;
 };
 
-// Holds the first message until the gate is open.
-static void hold(natsConnection *hearer, natsSubscription *drained, natsMsg *message, void *closure)
+// Blocks on the first message until the gate is open.
+static void hold(natsConnection *subscriber, natsSubscription *drained, natsMsg *message,
+                 void *closure)
 {
-    (void)hearer, (void)drained;
+    (void)subscriber, (void)drained;
     struct gate *gate = closure;
     while (!__atomic_load_n(&gate->is_open, __ATOMIC_SEQ_CST)) nats_Sleep(1);
     __atomic_add_fetch(&gate->heard, 1, __ATOMIC_SEQ_CST);
@@ -231,8 +233,8 @@ static void wait_until_closed(natsConnection *leaving)
     EXPECT(natsConnection_IsClosed(leaving));
 }
 
-// A hearer that drains hears what its node took for it before, though it has seen to none of it.
-static void drain_hearer(natsConnection *sender, const char *url)
+// A draining subscriber handles all pending messages before it closes.
+static void drain_subscriber(natsConnection *sender, const char *url)
 {
     natsConnection *leaving = connect_to(url);
     natsSubscription *subscription = NULL;
@@ -250,12 +252,12 @@ static void drain_hearer(natsConnection *sender, const char *url)
     natsConnection_Destroy(leaving);
 }
 
-// What a sender published before it drains is heard, though it never flushed.
-static void drain_sender(const char *url, natsConnection *hearer)
+// A draining publisher delivers its messages without an explicit flush.
+static void drain_sender(const char *url, natsConnection *subscriber)
 {
     natsConnection *leaving = connect_to(url);
-    natsSubscription *parting = subscribe(hearer, "parting");
-    wait_until_heard(leaving, hearer);
+    natsSubscription *parting = subscribe(subscriber, "parting");
+    wait_until_heard(leaving, subscriber);
     char text[64];
     for (int number = 0; number < 5000; number++) {
         snprintf(text, sizeof text, "%d", number);
@@ -273,18 +275,18 @@ static void drain_sender(const char *url, natsConnection *hearer)
 
 static void basics(char **urls, int count)
 {
-    natsConnection *sender = connect_to(urls[0]), *hearer = connect_to(urls[count - 1]);
-    wildcards(sender, hearer);
-    queue_groups(sender, hearer);
-    requests(sender, hearer);
-    limits(sender, hearer);
-    drain_hearer(sender, urls[0]);
-    drain_sender(urls[0], hearer);
+    natsConnection *sender = connect_to(urls[0]), *subscriber = connect_to(urls[count - 1]);
+    wildcards(sender, subscriber);
+    queue_groups(sender, subscriber);
+    requests(sender, subscriber);
+    limits(sender, subscriber);
+    drain_subscriber(sender, urls[0]);
+    drain_sender(urls[0], subscriber);
     natsConnection_Destroy(sender);
-    natsConnection_Destroy(hearer);
+    natsConnection_Destroy(subscriber);
 }
 
-// The acknowledgement of a publish that a topic stores must be this JSON.
+// Publishes to a topic, and compares the acknowledgement with the expected JSON.
 static void store(natsConnection *sender, const char *subject, const char *text, const char *id,
                   const char *expected)
 {
@@ -301,9 +303,9 @@ static void store(natsConnection *sender, const char *subject, const char *text,
 
 static void stored(char **urls, int count)
 {
-    natsConnection *sender = connect_to(urls[0]), *hearer = connect_to(urls[count - 1]);
-    natsSubscription *all = subscribe(hearer, "orders.>");
-    wait_until_heard(sender, hearer);
+    natsConnection *sender = connect_to(urls[0]), *subscriber = connect_to(urls[count - 1]);
+    natsSubscription *all = subscribe(subscriber, "orders.>");
+    wait_until_heard(sender, subscriber);
     char text[64], expected[64];
     for (int number = 1; number <= 50; number++) {
         snprintf(text, sizeof text, "%d", number);
@@ -323,10 +325,10 @@ static void stored(char **urls, int count)
     natsMsg_Destroy(next(all, "nobody waits for this one"));
     natsSubscription_Destroy(all);
     natsConnection_Destroy(sender);
-    natsConnection_Destroy(hearer);
+    natsConnection_Destroy(subscriber);
 }
 
-// The node of a client dies; the client goes on at another that it was told of.
+// The client reconnects to a discovered node when its own node dies.
 static void reconnect(char **urls, pid_t process)
 {
     natsOptions *options = NULL;
@@ -340,7 +342,7 @@ static void reconnect(char **urls, pid_t process)
     for (int64_t end = nats_Now() + patience; known < 3 && nats_Now() < end; nats_Sleep(1)) {
         char **servers = NULL;
         MUST(natsConnection_GetServers(client, &servers, &known));
-        for (int place = 0; place < known; place++) free(servers[place]);
+        for (int index = 0; index < known; index++) free(servers[index]);
         free(servers);
     }
     EXPECT(known >= 3);

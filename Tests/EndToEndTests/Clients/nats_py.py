@@ -1,6 +1,6 @@
-"""What users do with the Python client; called with a scenario and the URLs of nodes.
+"""Exercises the Python client. The arguments are a scenario and the URLs of nodes.
 
-A scenario that goes wrong raises, and the process exits with 1.
+A failed scenario raises an exception, and the process exits with status 1.
 """
 
 import asyncio
@@ -17,13 +17,13 @@ numbers = itertools.count()
 
 
 async def connect(url, **options):
-    """Gives up at once if no node is there; the library would try for minutes."""
+    """Connects, and fails at once without a server. By default the library retries for minutes."""
     once = {"max_reconnect_attempts": 1, "reconnect_time_wait": 0.1}
     return await nats.connect(url, **(once | options))
 
 
 async def until(condition, what, seconds=10.0):
-    """Waits for something that other nodes do."""
+    """Polls `condition` until it is true."""
     end = asyncio.get_running_loop().time() + seconds
     while not condition():
         if asyncio.get_running_loop().time() > end:
@@ -31,15 +31,15 @@ async def until(condition, what, seconds=10.0):
         await asyncio.sleep(0.01)
 
 
-async def heard(publisher, hearer):
-    """Waits until the publisher's node knows what the hearer subscribed to so far, and what was
-    published so far has come.
+async def heard(publisher, subscriber):
+    """Waits until earlier subscriptions have reached the publisher's node, and earlier messages
+    have reached the subscriber.
 
-    Both go from node to node in order: a probe that is subscribed to last vouches for the rest.
-    A flush does not: this library's PING overtakes what it still holds back.
+    Nodes forward both in order, so a probe on a new subscription confirms everything before it.
+    A flush does not, because this library's PING overtakes its buffered commands.
     """
     subject, probes = f"probe.{next(numbers)}", []
-    subscription = await hearer.subscribe(subject, cb=collector(probes))
+    subscription = await subscriber.subscribe(subject, cb=collector(probes))
     end = asyncio.get_running_loop().time() + 10
     while not probes:
         assert asyncio.get_running_loop().time() < end, f"{subject} is not heard"
@@ -55,15 +55,15 @@ def collector(messages):
     return collect
 
 
-async def wildcards(sender, hearer):
+async def wildcards(sender, subscriber):
     found, all_found = [], []
-    await hearer.subscribe("orders.*.new", cb=collector(found))
-    await hearer.subscribe("orders.>", cb=collector(all_found))
-    await heard(sender, hearer)
+    await subscriber.subscribe("orders.*.new", cb=collector(found))
+    await subscriber.subscribe("orders.>", cb=collector(all_found))
+    await heard(sender, subscriber)
     for number in range(100):
         await sender.publish(f"orders.{number}.new", b"%d" % number, headers={"Key": "Value"})
     await sender.publish("orders", b"no")
-    await heard(sender, hearer)
+    await heard(sender, subscriber)
     await until(lambda: len(found) + len(all_found) >= 200, "200 messages")
     assert [m.data for m in found] == [b"%d" % n for n in range(100)]
     assert [m.data for m in all_found] == [b"%d" % n for n in range(100)]
@@ -71,29 +71,29 @@ async def wildcards(sender, hearer):
     assert [m.subject for m in found] == [f"orders.{n}.new" for n in range(100)]
 
 
-async def queue_groups(sender, hearer):
-    """A job is one member's, and all take part."""
+async def queue_groups(sender, subscriber):
+    """Each job goes to exactly one member, and every member gets a share."""
     members = [[], [], []]
     for member in members:
-        await hearer.subscribe("jobs", queue="workers", cb=collector(member))
-    await heard(sender, hearer)
+        await subscriber.subscribe("jobs", queue="workers", cb=collector(member))
+    await heard(sender, subscriber)
     for number in range(600):
         await sender.publish("jobs", b"%d" % number)
-    await heard(sender, hearer)
+    await heard(sender, subscriber)
     await until(lambda: sum(map(len, members)) >= 600, "600 jobs")
     assert all(len(member) > 100 for member in members), [len(m) for m in members]
     jobs = sorted(int(m.data) for member in members for m in member)
     assert jobs == list(range(600)), jobs
 
 
-async def requests(sender, hearer):
-    """With and without somebody who answers."""
+async def requests(sender, subscriber):
+    """Sends requests with and without a responder."""
 
     async def answer(message):
         await message.respond(b"re: " + message.data)
 
-    await hearer.subscribe("service", queue="q", cb=answer)
-    await heard(sender, hearer)
+    await subscriber.subscribe("service", queue="q", cb=answer)
+    await heard(sender, subscriber)
     replies = [(await sender.request("service", b"%d" % n, timeout=5)).data for n in range(50)]
     assert replies == [b"re: %d" % n for n in range(50)]
     try:
@@ -103,13 +103,13 @@ async def requests(sender, hearer):
         pass
 
 
-async def limits(sender, hearer):
-    """An end after three messages, and large and empty payloads."""
+async def limits(sender, subscriber):
+    """Unsubscribes after three messages, and sends large and empty payloads."""
     limited, large = [], []
-    subscription = await hearer.subscribe("limited", cb=collector(limited))
+    subscription = await subscriber.subscribe("limited", cb=collector(limited))
     await subscription.unsubscribe(limit=3)
-    await hearer.subscribe("large", cb=collector(large))
-    await heard(sender, hearer)
+    await subscriber.subscribe("large", cb=collector(large))
+    await heard(sender, subscriber)
     for number in range(10):
         await sender.publish("limited", b"%d" % number)
     assert sender.max_payload == 1 << 20, sender.max_payload
@@ -120,8 +120,8 @@ async def limits(sender, hearer):
     assert [m.data for m in limited] == [b"0", b"1", b"2"]
 
 
-async def drain_hearer(sender, url):
-    """It hears what its node took for it before, though it has seen to none of it."""
+async def drain_subscriber(sender, url):
+    """A draining subscriber handles all pending messages before it closes."""
     leaving = await connect(url)
     gate, drained = asyncio.Event(), []
 
@@ -141,11 +141,11 @@ async def drain_hearer(sender, url):
     assert leaving.is_closed and len(drained) == 5000, len(drained)
 
 
-async def drain_sender(url, hearer):
-    """What it published before is heard, though it never flushed."""
+async def drain_sender(url, subscriber):
+    """A draining publisher delivers its messages without an explicit flush."""
     leaving, parting = await connect(url), []
-    await hearer.subscribe("parting", cb=collector(parting))
-    await heard(leaving, hearer)
+    await subscriber.subscribe("parting", cb=collector(parting))
+    await heard(leaving, subscriber)
     for number in range(5000):
         await leaving.publish("parting", b"%d" % number)
     await leaving.drain()
@@ -155,19 +155,19 @@ async def drain_sender(url, hearer):
 
 
 async def basics(urls):
-    sender, hearer = await connect(urls[0]), await connect(urls[-1])
-    await wildcards(sender, hearer)
-    await queue_groups(sender, hearer)
-    await requests(sender, hearer)
-    await limits(sender, hearer)
-    await drain_hearer(sender, urls[0])
-    await drain_sender(urls[0], hearer)
+    sender, subscriber = await connect(urls[0]), await connect(urls[-1])
+    await wildcards(sender, subscriber)
+    await queue_groups(sender, subscriber)
+    await requests(sender, subscriber)
+    await limits(sender, subscriber)
+    await drain_subscriber(sender, urls[0])
+    await drain_sender(urls[0], subscriber)
     await sender.drain()
-    await hearer.drain()
+    await subscriber.drain()
 
 
 async def reconnect(urls, process):
-    """The node of a client dies; the client goes on at another that it was told of."""
+    """The client reconnects to a discovered node when its own node dies."""
     back, found = asyncio.Event(), []
 
     async def reconnected():
@@ -194,10 +194,10 @@ async def reconnect(urls, process):
 
 
 async def stored(urls):
-    """What a topic captures is heard at once, and acknowledged once it is safe."""
-    sender, hearer, found = await connect(urls[0]), await connect(urls[-1]), []
-    await hearer.subscribe("orders.>", cb=collector(found))
-    await heard(sender, hearer)
+    """A captured message is delivered at once, and acknowledged after it is stored."""
+    sender, subscriber, found = await connect(urls[0]), await connect(urls[-1]), []
+    await subscriber.subscribe("orders.>", cb=collector(found))
+    await heard(sender, subscriber)
     for number in range(1, 51):
         answer = await sender.request("orders.new", b"%d" % number, timeout=5)
         assert json.loads(answer.data) == {"stream": "orders", "seq": number}, answer.data
@@ -209,7 +209,7 @@ async def stored(urls):
     await until(lambda: len(found) == 51, "51 messages")
     assert [m.data for m in found[:50]] == [b"%d" % n for n in range(1, 51)]
     await sender.drain()
-    await hearer.drain()
+    await subscriber.drain()
 
 
 async def main(scenario, arguments):

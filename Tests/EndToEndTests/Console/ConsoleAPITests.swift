@@ -19,11 +19,11 @@ extension EndToEnd {
             let cluster = try Cluster.started(nodes: 3, topics: topics)
             _ = try cluster.leader(of: "orders")
             let path = "/api/topics/orders/messages"
-            for (place, node) in cluster.nodes.enumerated() {
+            for (index, node) in cluster.nodes.enumerated() {
                 let body =
                     #"{"subject":"orders.\#(node.id)","data_base64":"/w==","headers":{"A":["b"]}}"#
                 let reply = try HTTP.post(body, to: path, port: node.httpPort)
-                #expect(reply.text == #"{"duplicate":false,"sequence":\#(place + 1)}"#)
+                #expect(reply.text == #"{"duplicate":false,"sequence":\#(index + 1)}"#)
             }
             for node in cluster.nodes {
                 #expect(try sequences("?limit=2", at: node) == [2, 3])

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Failure: a node is away while a topic moves on")
+    @Suite("Failure: a node is down while retention trims a topic")
     struct AbsenceTests {
         private func publish(_ messages: Int, at node: Node) throws {
             _ = try Command.wiber(
@@ -18,7 +18,9 @@ extension EndToEnd {
             return (files?.allObjects as? [String] ?? []).filter { $0.hasSuffix(".seg") }.sorted()
         }
 
-        @Test func `the others keep no files for it, and it begins where they begin`() throws {
+        @Test func `a down node does not delay retention, and gets a snapshot when it returns`()
+            throws
+        {
             let topics = "  - { name: moving, retention: { max_bytes: 1MiB } }\n"
             let cluster = try Cluster.started(nodes: 3, topics: topics)
             let leader = try cluster.leader(of: "moving")
@@ -26,9 +28,9 @@ extension EndToEnd {
             let others = cluster.others(than: leader)
             let away = others[0]
             try away.kill()
-            // Two segments and a part of the third.
+            // This fills two segments and part of a third.
             try publish(150_000, at: leader)
-            try eventually("the first segment goes", within: .seconds(60)) {
+            try eventually("the first segment is deleted", within: .seconds(60)) {
                 try publish(10, at: leader)
                 return segments(leader).allSatisfy { !$0.hasSuffix("-00000000000000000001.seg") }
             }
@@ -45,7 +47,7 @@ extension EndToEnd {
             #expect(own.messages.map(\.data) == theirs.messages.map(\.data))
             #expect(own.messages.last?.sequence == last)
             #expect(away.log.contains("replacing log with snapshot"), "\(away.logTail)")
-            // What it has is its own.
+            // The installed snapshot survives a crash.
             try away.kill()
             try away.startAndWait()
             try eventually("\(away.id) has the same again") {

@@ -3,23 +3,23 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    /// After each fault the node's power is cut too, so that what it acknowledged without an fsync
-    /// is lost and found missing.
+    /// Each fault is followed by a power cut, which reveals any acknowledgement without an fsync.
     @Suite("Failure: system calls that fail")
     struct CallFaultTests {
         @Test(arguments: [1, 3])
-        func `a disk that fails ends the node at once, and loses nothing`(nodes: Int) throws {
+        func `a disk error stops the node at once, and loses nothing`(nodes: Int) throws {
             let cluster = try Cluster.started(nodes: nodes, volumeSize: 1_024)
             let count = Settings.callFaults
             try run("\(count) faults of system calls, nodes: \(nodes)", cluster) { load in
                 let faults = CallFault.allCases
                 for round in 0..<count {
-                    // In turn one of the calls of a start, the first ones first, and any under load.
+                    // Alternate between the calls during startup, in order, and a random call under
+                    // load.
                     let turn = round / faults.count
                     let isAtStart = turn % 2 == (nodes == 1 ? 0 : 1)
-                    let place = isAtStart ? turn / 2 + 1 : Int.random(in: 4...60)
+                    let callNumber = isAtStart ? turn / 2 + 1 : Int.random(in: 4...60)
                     let node = cluster.nodes[round % nodes]
-                    try meet(faults[round % faults.count], at: place, node, load)
+                    try meet(faults[round % faults.count], at: callNumber, node, load)
                 }
             }
         }
@@ -27,7 +27,7 @@ extension EndToEnd {
         @Test(arguments: [
             ("disk_reserve: 0\n", "disk full;"), ("", "disk nearly full;"),
         ])
-        func `a full disk ends nothing, and goes on once there is room`(
+        func `a node survives a full disk, and continues once there is space`(
             configuration: String,
             words: String
         ) throws {
@@ -51,28 +51,30 @@ extension EndToEnd {
             }
         }
 
-        /// Starts a node with a fault, waits for what it leads to, cuts its power, and starts it
-        /// again without.
-        private func meet(_ fault: CallFault, at place: Int, _ node: Node, _ load: Load) throws {
+        /// Starts a node with a fault, waits for the effect, cuts the power, and restarts it
+        /// without the fault.
+        private func meet(_ fault: CallFault, at callNumber: Int, _ node: Node, _ load: Load) throws
+        {
             try node.terminate()
             load.log.allow(100_000)
             let name = "\(node.id)-\(UUID().uuidString.prefix(8)).trace"
             let trace = load.cluster.folder.appending(path: name)
-            node.launcher = fault.launcher(at: place, trace: trace)
+            node.launcher = fault.launcher(at: callNumber, trace: trace)
             defer { node.launcher = [] }
             try node.start()
             if let exit = fault.exit {
-                try eventually("\(node.id) ends of \(fault) at \(place)", within: .seconds(30)) {
+                try eventually("\(node.id) ends of \(fault) at \(callNumber)", within: .seconds(30))
+                {
                     !node.isRunning
                 }
-                #expect(node.process?.poll() == exit, "\(fault) at \(place): \(node.logTail)")
+                #expect(node.process?.poll() == exit, "\(fault) at \(callNumber): \(node.logTail)")
             } else {
                 try node.waitUntilReady()
                 try eventually("\(node.id) meets \(fault)", within: .seconds(30)) {
                     try CallFault.read(trace).count > 0
                 }
                 try load.waitForMore(100)
-                #expect(node.isRunning, "\(fault) at \(place): \(node.logTail)")
+                #expect(node.isRunning, "\(fault) at \(callNumber): \(node.logTail)")
             }
             try node.cutPower()
             node.launcher = []
@@ -83,8 +85,8 @@ extension EndToEnd {
             try load.expectLast(at: node)
         }
 
-        /// Demands that no more than a second passed from an error to the end of the process, or some where
-        /// other processes hold it up.
+        /// Expects the process to exit within a second of the error, or 15 seconds on a busy
+        /// machine.
         private func expectQuickEnd(_ fault: CallFault, in trace: URL) throws {
             guard case .code = fault.exit else { return }
             let found = try CallFault.read(trace)

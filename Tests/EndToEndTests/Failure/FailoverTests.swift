@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    @Suite("Failure: the leader goes")
+    @Suite("Failure: the leader stops")
     struct FailoverTests {
         @Test func `after kill -9 of the leader another node acknowledges soon`() throws {
             let cluster = try Cluster.started(nodes: 3)
@@ -25,7 +25,7 @@ extension EndToEnd {
             if Settings.isStrict { #expect(median(times) <= 0.5) }
         }
 
-        @Test func `SIGTERM of the leader is hardly noticed`() throws {
+        @Test func `SIGTERM of the leader interrupts publishing only briefly`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.nodes[0].client().store("notes", "first")
             var gaps: [Double] = []
@@ -43,7 +43,7 @@ extension EndToEnd {
             if Settings.isStrict { #expect(median(gaps) <= 0.1) }
         }
 
-        @Test func `a minority never acknowledges, and what it refused is not there`() throws {
+        @Test func `a minority never acknowledges, and refused messages never appear`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.nodes[0].client().store("notes", "before")
             let leader = try cluster.leader(of: "notes")
@@ -76,8 +76,9 @@ extension EndToEnd {
             }
         }
 
-        /// Publishes one message after the other until `node` has ended; the longest time between
-        /// two acknowledgements, in seconds.
+        /// Publishes one message at a time until `node` has exited.
+        ///
+        /// - Returns: The longest time between two acknowledgements, in seconds.
         private func longestGap(_ client: LineClient, until node: Node) throws -> Double {
             var longest = 0.0
             var last = ContinuousClock.now

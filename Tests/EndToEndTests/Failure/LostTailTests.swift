@@ -6,7 +6,7 @@ extension EndToEnd {
     struct LostTailTests {
         private static let topics = "  - name: orders\n"
 
-        /// Zeroes a stopped node's log, from the batch that has a text to the end of the file.
+        /// Zeroes a stopped node's WAL, from the batch that contains `text` to the end of the file.
         private func zeroLog(of node: Node, from text: String) throws {
             let directory = node.data.appending(path: "wal")
             var count = 0

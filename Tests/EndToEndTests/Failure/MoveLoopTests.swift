@@ -4,9 +4,8 @@ import Testing
 extension EndToEnd {
     @Suite("Failure: topics move under load while nodes are killed")
     struct MoveLoopTests {
-        /// Two publishers keep a window full while the topic moves between five nodes, and every
-        /// third time a node is killed; then every node must have what was acknowledged.
-        @Test func `what is acknowledged is everywhere exactly once and in order`() throws {
+        /// Moves a topic among five nodes under load, and kills a node after every third move.
+        @Test func `every node has each acknowledged message exactly once and in order`() throws {
             let cluster = try Cluster.started(nodes: 5)
             try Load.run("\(Settings.moves) moves", on: cluster) { load in
                 for round in 0..<Settings.moves {
@@ -24,7 +23,7 @@ extension EndToEnd {
                 }
             }
             let holders = try cluster.nodes[0].topic(Load.topic).replicas.map(\.node)
-            try eventually("who holds the topic no more has no files of it") {
+            try eventually("former replicas delete their files") {
                 try cluster.nodes.filter { !holders.contains($0.id) }.allSatisfy { node in
                     let folder = cluster.folder.appending(path: "data/\(node.id)/topics")
                     let path = folder.path
@@ -33,15 +32,16 @@ extension EndToEnd {
             }
         }
 
-        /// Asks for three other nodes; waits for the end of every second move only, so that moves
-        /// take the place of moves.
+        /// Moves the topic to three random nodes.
+        ///
+        /// Only every second move is awaited, so that some moves supersede others.
         private func move(_ load: Load, _ round: Int) throws {
             let nodes = load.cluster.nodes.map(\.id).shuffled().prefix(3)
             let server = "nats://127.0.0.1:\(load.cluster.nodes[round % 5].port)"
             let begun = try Command.wiber(
                 ["topic", "move", Load.topic] + nodes + ["--no-wait", "--server", server]
             )
-            // The leader of meta may have been the one that was killed.
+            // The outcome can be unknown if the killed node was the meta leader.
             let isLate = begun.errors.contains("may or may not take effect")
             #expect(begun.isSuccess || isLate, "\(begun.errors)")
             guard round % 2 == 0 else { return }
@@ -53,7 +53,7 @@ extension EndToEnd {
 }
 
 extension Node {
-    /// Whether a topic is on its way to other nodes, as this node knows.
+    /// Whether this node reports that a topic is moving.
     func isMoving(_ topic: String) throws -> Bool {
         struct Report: Decodable { let movingTo: [String]? }
         let report: Report = try HTTP.json(Report.self, "/api/topics/\(topic)", port: httpPort)

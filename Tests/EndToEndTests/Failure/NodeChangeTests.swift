@@ -16,7 +16,9 @@ extension EndToEnd {
                 + ["--http-port", "\(node.httpPort)"]
         }
 
-        /// The names of the nodes, as one of them says; those that leave with a minus.
+        /// The cluster's nodes as `node` reports them.
+        ///
+        /// A node that is leaving has a minus sign.
         private func names(_ node: Node) throws -> [String] {
             struct Report: Decodable {
                 struct Node: Decodable {
@@ -29,18 +31,18 @@ extension EndToEnd {
             return report.nodes.map { ($0.leaving ? "-" : "") + $0.id }.sorted()
         }
 
-        /// Whether it ended by itself, and said that it was removed.
+        /// Expects a node to exit by itself, and to log that it was removed.
         private func expectLeft(_ node: Node) throws {
             try eventually("\(node.id) stops by itself") { !node.isRunning }
             #expect(node.log.contains("was removed from the cluster"), "\(node.logTail)")
         }
 
-        @Test func `all three nodes of a cluster go one by one, and nothing acknowledged`() throws {
+        @Test func `replacing all three nodes one by one loses no acknowledged message`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let first = cluster.nodes
             try Load.run("5 changes of nodes", on: cluster) { load in
                 let fourth = try cluster.add("n4")
-                try fourth.start()  // It waits until somebody lets it in.
+                try fourth.start()  // It waits until it is added to the cluster.
                 let added = try Command.wiber(
                     ["cluster", "add-node", "n4"] + address(fourth)
                         + ["--server", "nats://127.0.0.1:\(first[1].port)"]
@@ -57,7 +59,7 @@ extension EndToEnd {
                 try cluster.forget(first[0])
                 try load.waitForMore(100)
 
-                // A disk is lost; the same name comes back on an empty one.
+                // n2 loses its disk, and returns under the same name with an empty one.
                 try first[1].kill()
                 try FileManager.default.removeItem(at: first[1].data)
                 let lost = try wiber(fourth, "cluster", "replace-node", "n2", "-y", "--no-wait")
@@ -68,7 +70,7 @@ extension EndToEnd {
                 }
                 try load.waitForMore(100)
 
-                // Another machine takes over from one that runs.
+                // A new machine replaces a running node.
                 let fifth = try cluster.add("n5")
                 try fifth.start()
                 let replaced = try Command.wiber(
@@ -86,7 +88,7 @@ extension EndToEnd {
                     }
                 }
             }
-            // Nobody needs the files of the nodes with which it began.
+            // The cluster restarts without the data of any founding node.
             for node in cluster.nodes { try node.kill() }
             for node in cluster.nodes { try node.start() }
             for node in cluster.nodes { try node.waitUntilReady() }
@@ -94,7 +96,7 @@ extension EndToEnd {
             #expect(status.output.contains("n5") && !status.output.contains("n1 "))
         }
 
-        @Test func `what makes no sense is refused, and says what to do`() throws {
+        @Test func `an invalid membership change is refused with advice`() throws {
             let cluster = try Cluster.started(
                 nodes: 3,
                 topics: "  - { name: orders, replicas: 3 }\n"

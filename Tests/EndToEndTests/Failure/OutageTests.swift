@@ -3,9 +3,9 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    @Suite("Failure: frozen nodes, whole outages, long absences")
+    @Suite("Failure: frozen nodes, total outages and long absences")
     struct OutageTests {
-        @Test func `a frozen leader is replaced, and wakes up as a follower`() throws {
+        @Test func `a frozen leader is replaced, and resumes as a follower`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try Load.run("A frozen leader", on: cluster) { load in
                 let leader = try cluster.leader(of: Load.topic)
@@ -31,7 +31,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `all nodes killed at once have everything that was acknowledged`() throws {
+        @Test func `killing all nodes at once loses no acknowledged message`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try Load.run("All nodes killed at once", on: cluster) { load in
                 for _ in 0..<2 {
@@ -55,7 +55,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a follower that was away for long catches up`() throws {
+        @Test func `a follower catches up after a long absence`() throws {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.nodes[0].client().store("long", "first")
             let leader = try cluster.leader(of: "long")

@@ -1,10 +1,15 @@
 import Testing
 
 extension EndToEnd {
-    /// Five nodes in network namespaces; clients reach every one of them all the time.
+    /// Partitions five nodes in network namespaces.
+    ///
+    /// Clients can always reach every node.
     @Suite("Failure: partitions")
     struct PartitionTests {
-        @Test func `in every partition a majority goes on and nobody else acknowledges`() throws {
+        @Test
+        func `in every partition the majority continues, and the minority serves no stale read`()
+            throws
+        {
             let network = try Network(nodes: 5)
             let topics = "  - { name: \(Load.topic), replicas: 5 }\n"
             let cluster = try Cluster.started(nodes: 5, topics: topics, network: network)
@@ -26,8 +31,9 @@ extension EndToEnd {
             print("Partition to the first acknowledgement, then heal, in ms: \(all)")
         }
 
-        /// The seconds to the first acknowledgement that was asked for in the partition, and after
-        /// it.
+        /// Creates and heals one partition.
+        ///
+        /// - Returns: The seconds to the first acknowledgement during the partition, and after it.
         private func partition(
             _ load: Load,
             _ network: Network,
@@ -36,12 +42,12 @@ extension EndToEnd {
             let cluster = load.cluster
             try load.flow()
             let leader = try cluster.leader(of: Load.topic)
-            let place = cluster.nodes.firstIndex { $0.id == leader.id } ?? 0
-            let split = shape.split(leader: place, nodes: cluster.nodes.count)
+            let index = cluster.nodes.firstIndex { $0.id == leader.id } ?? 0
+            let split = shape.split(leader: index, nodes: cluster.nodes.count)
             try network.cut(split.cut)
             let inside = try load.timeToStored(at: cluster.nodes[split.majority])
             try load.expectLast(at: cluster.nodes[split.majority])
-            for place in split.minority { try load.expectNotStale(at: cluster.nodes[place]) }
+            for index in split.minority { try load.expectNotStale(at: cluster.nodes[index]) }
             try load.flow()
             try network.heal()
             let after = try load.timeToStored(at: leader)
@@ -53,29 +59,31 @@ extension EndToEnd {
 
 /// The shapes of a partition of five nodes.
 enum Partition: CaseIterable {
-    /// The leader hears nobody and nobody hears it.
+    /// The leader is cut off in both directions.
     case leaderAlone
-    /// The leader and one more; the other three are the majority.
+    /// The leader and one follower are cut off from the other three nodes.
     case leaderInMinority
-    /// The leader is heard and hears nobody.
+    /// The leader can send, but not receive.
     case leaderDeaf
-    /// The leader hears and is not heard.
+    /// The leader can receive, but not send.
     case leaderMute
-    /// Two followers alone, each for itself.
+    /// Two followers are each cut off from all other nodes.
     case followersAlone
-    /// Two halves that only one node, not the leader, can see both of.
+    /// Two pairs of nodes are cut off from each other.
+    ///
+    /// One follower can reach both pairs.
     case bridge
-    /// Each node sees its two neighbours in a ring: a majority, and no two see the same.
+    /// Each node reaches only its two neighbors in a ring, so each sees a different majority.
     case ring
 
-    /// Which directions are cut, a node that must be able to acknowledge, and those that cannot.
+    /// The links to cut, one node that must be able to acknowledge, and the nodes that must not.
     struct Split {
         var cut: Set<Network.Link>
         var majority: Int
         var minority: [Int]
     }
 
-    /// The split with these nodes, in an order of chance but for the leader.
+    /// Applies the shape to the leader, and to the other nodes in random order.
     func split(leader: Int, nodes count: Int) -> Split {
         let others = (0..<count).filter { $0 != leader }.shuffled()
         let majority = others[count - 2]
@@ -111,9 +119,9 @@ enum Partition: CaseIterable {
         case .ring:
             let ring = [leader] + others
             var cut: Set<Network.Link> = []
-            for place in ring.indices {
-                let opposite = [ring[(place + 2) % count], ring[(place + 3) % count]]
-                cut.formUnion(Self.between([ring[place]], opposite))
+            for index in ring.indices {
+                let opposite = [ring[(index + 2) % count], ring[(index + 3) % count]]
+                cut.formUnion(Self.between([ring[index]], opposite))
             }
             return Split(cut: cut, majority: leader, minority: [])
         }

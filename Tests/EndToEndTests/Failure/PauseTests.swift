@@ -6,9 +6,9 @@ extension EndToEnd {
     struct PauseTests {
         /// Two requests wait in a frozen leader's socket while another node takes over.
         ///
-        /// When it
-        /// wakes it still believes that it leads; it may answer late, with an error or right.
-        @Test func `a leader that wakes up reads nothing stale and acknowledges nothing alone`()
+        /// The old leader resumes in the belief that it still leads. Its replies may be late or
+        /// errors, but must not be wrong.
+        @Test func `a resumed leader serves no stale read, and acknowledges nothing alone`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)

@@ -2,7 +2,7 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    /// Each node's data is on an ext4 of its own that loses what was not fsynced.
+    /// Each node has its own ext4 file system, which loses unsynced data in a power cut.
     @Suite("Failure: power cuts")
     struct PowerCutTests {
         @Test func `a power cut of the whole cluster loses nothing that was acknowledged`() throws {
@@ -18,9 +18,13 @@ extension EndToEnd {
             }
         }
 
-        /// One node is behind, another loses its power, the third is frozen: the one that was
-        /// behind and the one that restarts are a majority and may know only what the disk knows.
-        @Test func `a node that lost its power does not outvote what it had acknowledged`() throws {
+        /// One node lags, a second loses power, and the third is then frozen.
+        ///
+        /// The first two form a majority, so only the second node's disk can preserve the
+        /// acknowledged messages.
+        @Test func `a node still has its acknowledged entries when it votes after a power cut`()
+            throws
+        {
             let cluster = try Cluster.started(nodes: 3, volumeSize: 1_024)
             let count = Settings.powerCuts
             try Load.run(

@@ -1,23 +1,23 @@
 import Foundation
 
-/// A system call that fails, or ends the process, at its n-th time in some thread; made by strace.
+/// A fault that strace injects into the nth call of a system call in any thread.
 enum CallFault: CaseIterable {
-    /// Any kind of fsync says EIO, and writes nothing.
+    /// A sync of any kind fails with `EIO`, and syncs nothing.
     case syncFails
-    /// A write says EIO.
+    /// A write fails with `EIO`.
     case writeFails
-    /// A write says that it wrote nothing.
+    /// A write returns 0.
     case writeIsEmpty
     /// The process is killed as it enters an fsync.
     case killedAtSync
     /// The process is killed as it enters a write.
     case killedAtWrite
-    /// Each fifth write is interrupted by a signal before it began.
+    /// Every fifth write fails with `EINTR`.
     case writeIsInterrupted
-    /// Each second fsync takes 200 ms longer.
+    /// Every second fsync takes 200 ms longer.
     case syncIsSlow
 
-    /// How a node must end, or `nil` if it must not.
+    /// The expected exit of the node, or `nil` if it must keep running.
     var exit: ChildProcess.Exit? {
         switch self {
         case .syncFails, .writeFails, .writeIsEmpty: .code(1)
@@ -26,10 +26,10 @@ enum CallFault: CaseIterable {
         }
     }
 
-    /// What starts a program with this fault at the `count`-th call, and becomes it.
+    /// The command prefix that executes a program with this fault at call number `count`.
     func launcher(at count: Int, trace: URL) -> [String] {
         let (calls, fault) = injection(at: count)
-        // Not with --seccomp-bpf, which is quicker: it loses the injected signals.
+        // The option --seccomp-bpf would be faster, but it loses the injected signals.
         return [
             "/usr/bin/strace", "-D", "-f", "-q", "-ttt", "-o", trace.path,
             "-e", "trace=\(calls)", "-e", "inject=\(calls):\(fault)",
@@ -49,7 +49,7 @@ enum CallFault: CaseIterable {
         }
     }
 
-    /// How often the fault came, and the seconds from the first one to the end of the process.
+    /// The number of injected faults, and the seconds from the first one to the process's exit.
     static func read(_ trace: URL) throws -> (count: Int, toEnd: Double?) {
         let lines = try String(contentsOf: trace, encoding: .utf8).split(separator: "\n")
         let faults = lines.filter { $0.contains("INJECTED") || $0.contains("DELAYED") }
@@ -60,7 +60,7 @@ enum CallFault: CaseIterable {
         return (faults.count, last - first)
     }
 
-    /// The seconds since 1970 at the start of a line, after the thread's number.
+    /// The Unix time of a trace line, which follows the thread ID.
     private static func time(_ line: Substring) -> Double? {
         line.split(separator: " ", maxSplits: 2).dropFirst().first.flatMap { Double($0) }
     }

@@ -1,31 +1,31 @@
 import Foundation
 import Glibc
 
-/// What a test run that was killed may have left: processes, mounts, namespaces and folders.
+/// Cleans up the processes, mounts, namespaces and folders that a killed test run left behind.
 ///
-/// Their names have the process id of the run that made them. The first cluster of a run removes
-/// those of runs that are no more, and nothing else.
+/// Their names contain the process ID of the run that created them. The first cluster of a run
+/// removes them if that process no longer exists.
 enum Leftovers {
     private static let prefix = "wiber-run-"
 
-    /// A name for something of this run that no other run has.
+    /// A unique name that contains this run's process ID.
     static func newName() -> String {
         "\(prefix)\(getpid())-\(UUID().uuidString.prefix(8).lowercased())"
     }
 
-    /// The path of a folder that is not there yet.
+    /// The path of a folder that does not exist yet.
     static func newFolder() -> URL {
         removeAll()
         return temporary.appending(path: newName())
     }
 
-    /// As ``remove()``, but only the first call of a run does something.
+    /// Calls ``remove()`` once per run.
     static func removeAll() { removeOnce }
 
     private static let temporary = FileManager.default.temporaryDirectory
     private static let removeOnce: Void = remove()
 
-    /// Removes what runs that are no more have left.
+    /// Removes the leftovers of runs that have ended.
     static func remove() {
         killProcesses()
         let mounts = (try? String(contentsOfFile: "/proc/self/mounts", encoding: .utf8)) ?? ""
@@ -41,7 +41,9 @@ enum Leftovers {
         }
     }
 
-    /// Ends the nodes and tracers of runs that are no more: their command line names the folder.
+    /// Kills the nodes and tracers of runs that have ended.
+    ///
+    /// Their command lines contain the run's folder.
     private static func killProcesses() {
         for name in names(in: "/proc") {
             guard let pid = pid_t(name), pid != getpid(),
@@ -56,7 +58,7 @@ enum Leftovers {
         (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
     }
 
-    /// Whether `text` has a name of a run whose process is gone.
+    /// Whether `text` contains the name of a run whose process no longer exists.
     private static func isDead(_ text: Substring) -> Bool {
         guard let start = text.firstRange(of: prefix)?.upperBound else { return false }
         guard let pid = pid_t(text[start...].prefix { $0.isNumber }) else { return false }

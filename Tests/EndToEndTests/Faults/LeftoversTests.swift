@@ -2,9 +2,9 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("What a killed test run leaves")
+    @Suite("Leftovers of a killed test run")
     struct LeftoversTests {
-        @Test func `what a run that is no more has left is removed, and nothing else`() throws {
+        @Test func `only the leftovers of ended runs are removed`() throws {
             let temporary = FileManager.default.temporaryDirectory
             let ended = try ChildProcess(
                 ["/usr/bin/true"],

@@ -28,7 +28,7 @@ extension Load {
         #expect(problems.isEmpty, "\(what)\n\(cluster.logTails)")
     }
 
-    /// Waits until every node has applied what was acknowledged.
+    /// Waits until every node has applied all acknowledged messages.
     private func waitForCopies() throws {
         let last = log.last.sequence
         for node in cluster.nodes {

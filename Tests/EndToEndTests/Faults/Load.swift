@@ -2,18 +2,19 @@ import Foundation
 import Glibc
 import Testing
 
-/// Publishers that keep their windows full while faults happen, and the check of every node's copy
-/// afterwards.
+/// Publishes continuously while a test injects faults, and then checks every node's copy.
 struct Load {
     static let topic = "load"
 
     let cluster: Cluster
     let log = PublishLog()
 
-    /// Runs `faults` under load; at its end all nodes must run, with nothing in their way.
+    /// Runs `faults` under load.
     ///
-    /// `what` names the run in the line of figures that it prints. Each publisher has 32 messages
-    /// on their way, and asks another node when an answer takes longer than `patience`.
+    /// When it returns, all nodes must be running and connected.
+    ///
+    /// `what` names the run in the printed summary. Each publisher keeps 32 messages in flight, and
+    /// switches to another node when a reply takes longer than `patience`.
     static func run(
         _ what: String,
         on cluster: Cluster,
@@ -50,7 +51,7 @@ struct Load {
         load.report(figures, problems)
     }
 
-    /// Waits until publishers were told of `count` more messages that they are stored.
+    /// Waits for `count` more acknowledgements.
     func waitForMore(_ count: Int, within limit: Duration = .seconds(30)) throws {
         let before = log.acknowledgedCount
         try eventually("\(count) more acknowledgements", within: limit) {
@@ -58,13 +59,13 @@ struct Load {
         }
     }
 
-    /// Lets the publishers send for one round, and waits until it is in full flow.
+    /// Allows 3,000 more publishes, and returns at a random point while they are being sent.
     func flow() throws {
         log.allow(3_000)
         try waitForMore(Int.random(in: 600...1_800))
     }
 
-    /// Demands that the newest acknowledged message is where it was acknowledged.
+    /// Expects the newest acknowledged message to be at its acknowledged sequence.
     func expectLast(at node: Node) throws {
         let last = log.last
         let found = try obtain("an answer of \(node.id)") {
@@ -75,7 +76,9 @@ struct Load {
         }
     }
 
-    /// Lets some time pass, under load as far as there is budget.
+    /// Waits for `time`.
+    ///
+    /// Publishers continue as far as their budget allows.
     func stay(_ time: Duration) throws {
         let end = ContinuousClock.now + time
         try eventually("the end of a pause of \(time)", within: time + .seconds(5)) {
@@ -83,7 +86,7 @@ struct Load {
         }
     }
 
-    /// Publishes at one node until it acknowledges a message; the seconds that took.
+    /// Publishes to one node until it acknowledges a message, and returns the elapsed seconds.
     func timeToStored(at node: Node) throws -> Double {
         let client = log.addClient()
         let start = ContinuousClock.now
@@ -106,9 +109,9 @@ struct Load {
         return (ContinuousClock.now - start).seconds
     }
 
-    /// Demands that a node that may know nothing new does not answer as if there were nothing new.
+    /// Expects that a node which may be out of date does not serve a stale read.
     ///
-    /// That it says nothing within a second is right too.
+    /// The node may also give no reply within a second.
     func expectNotStale(at node: Node) throws {
         let last = log.last
         let request = "HISTORY \(Self.topic) \(last.sequence) 1"
@@ -121,7 +124,7 @@ struct Load {
         try expectNotStale(reply, last)
     }
 
-    /// Demands that the answer to a HISTORY for `last` has it, or is an error.
+    /// Expects that a `HISTORY` reply contains `last`, or is an error.
     func expectNotStale(_ reply: String, _ last: (sequence: Int, text: String)) throws {
         guard reply.hasPrefix("OK ") else { return }
         let history = try JSON.decode(History.self, from: Data(reply.utf8.dropFirst(3)))
@@ -130,13 +133,13 @@ struct Load {
         }
     }
 
-    /// After a failure: what was frozen goes on.
+    /// Resumes frozen nodes after a failure.
     private func wake() {
         for node in cluster.nodes { node.process?.signal(SIGCONT) }
     }
 }
 
-/// A message that was acknowledged and is not where it was.
+/// An acknowledged message is missing from its sequence.
 struct AcknowledgedLost: Error, CustomStringConvertible {
     let node: String
     let sequence: Int

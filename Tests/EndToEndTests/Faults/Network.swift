@@ -1,11 +1,10 @@
 import Foundation
 
-/// Network namespaces of their own: one a node, one for the clients, and one with the switch that
-/// joins them and drops what it is told to.
+/// An isolated network, with one namespace per node, one for the clients and one for the switch.
 ///
-/// The addresses exist only there; nothing of it is in this process's own namespace.
+/// The switch drops packets on request. The test process's own namespace is not changed.
 final class Network {
-    /// A direction between two nodes, by their places.
+    /// One direction between two nodes, by node index.
     struct Link: Hashable {
         let from: Int
         let to: Int
@@ -15,7 +14,7 @@ final class Network {
     private let names: [String]
     private let hub: String
 
-    /// Makes the namespaces of `count` nodes.
+    /// Creates the namespaces for `count` nodes.
     init(nodes count: Int) throws {
         try Tool.requireRoot(for: "tests with networks of their own")
         Leftovers.removeAll()
@@ -23,20 +22,20 @@ final class Network {
         hub = "\(name)-switch"
         names = (0..<count).map { "\(name)-n\($0 + 1)" } + ["\(name)-clients"]
         let clients = "/run/netns/\(name)-clients"
-        sites = names.dropLast().enumerated().map { place, name in
-            Site(address: Self.address(place), namespace: "/run/netns/\(name)", clients: clients)
+        sites = names.dropLast().enumerated().map { index, name in
+            Site(address: Self.address(index), namespace: "/run/netns/\(name)", clients: clients)
         }
         try Tool.run(["ip", "netns", "add", hub])
         try Tool.run(["ip", "-n", hub, "link", "add", "bridge", "type", "bridge"])
         try Tool.run(["ip", "-n", hub, "link", "set", "bridge", "up"])
-        for (place, name) in names.enumerated() { try plug(name, place) }
+        for (index, name) in names.enumerated() { try plug(name, index) }
     }
 
     deinit {
         for name in names + [hub] { _ = try? Tool.run(["ip", "netns", "delete", name]) }
     }
 
-    /// Drops every packet in these directions and lets all others pass.
+    /// Drops every packet on these links, and restores all other links.
     func cut(_ links: Set<Link>) throws {
         let rules = links.sorted { ($0.from, $0.to) < ($1.from, $1.to) }.map {
             "iifname \"p\($0.from)\" oifname \"p\($0.to)\" drop\n"
@@ -55,9 +54,9 @@ final class Network {
 
     func heal() throws { try cut([]) }
 
-    /// A namespace with one interface whose other end is port `p<place>` of the switch.
-    private func plug(_ name: String, _ place: Int) throws {
-        let port = "p\(place)"
+    /// Creates a namespace with one interface, connected to port `p<index>` of the switch.
+    private func plug(_ name: String, _ index: Int) throws {
+        let port = "p\(index)"
         try Tool.run(["ip", "netns", "add", name])
         try Tool.run(
             ["ip", "-n", hub, "link", "add", port, "type", "veth"]
@@ -65,12 +64,12 @@ final class Network {
         )
         try Tool.run(["ip", "-n", hub, "link", "set", port, "master", "bridge", "up"])
         try Tool.run([
-            "ip", "-n", name, "address", "add", Self.address(place) + "/24", "dev", "eth0",
+            "ip", "-n", name, "address", "add", Self.address(index) + "/24", "dev", "eth0",
         ])
         for interface in ["eth0", "lo"] {
             try Tool.run(["ip", "-n", name, "link", "set", interface, "up"])
         }
     }
 
-    private static func address(_ place: Int) -> String { "10.77.77.\(place + 1)" }
+    private static func address(_ index: Int) -> String { "10.77.77.\(index + 1)" }
 }

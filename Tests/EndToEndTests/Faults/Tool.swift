@@ -1,14 +1,14 @@
 import Foundation
 import Glibc
 
-/// The system's own commands, for faults that only root can make.
+/// Runs system commands, mostly for faults that need root.
 enum Tool {
-    /// Fails, with what to do, unless this process is root.
+    /// Throws unless this process runs as root.
     static func requireRoot(for purpose: String) throws {
         guard geteuid() == 0 else { throw NotRoot(purpose: purpose) }
     }
 
-    /// Runs a command of the system to its end, which must be a success.
+    /// Runs a command and returns its output, or throws if it fails.
     @discardableResult
     static func run(_ arguments: [String], input: String = "") throws -> String {
         let path = "PATH=/usr/sbin:/usr/bin:/sbin:/bin"

@@ -1,16 +1,16 @@
 import Foundation
 import Glibc
 
-/// A file system of its own, ext4 on a loop image, whose power can be cut.
+/// An ext4 file system on a loop device, whose power can be cut.
 ///
-/// ext4's shutdown ioctl stops it without another write, not even of its journal: what was not
-/// fsynced is gone, as are names whose directory was not. The next mount replays the journal.
+/// The shutdown ioctl stops ext4 without any further write, even to its journal. Unsynced data and
+/// unsynced directory entries are lost. The next mount replays the journal.
 final class Volume {
     let mountPoint: URL
     private let image: URL
     private var isMounted = false
 
-    /// Makes `volumes/<name>.img` in `folder` and mounts it at `volumes/<name>`.
+    /// Creates `volumes/<name>.img` in `folder`, and mounts it at `volumes/<name>`.
     init(_ name: String, in folder: URL, megabytes: Int) throws {
         try Tool.requireRoot(for: "tests with file systems of their own")
         let volumes = folder.appending(path: "volumes")
@@ -24,7 +24,9 @@ final class Volume {
 
     deinit { close() }
 
-    /// Loses everything that is not on disk; the file system answers nothing until ``remount()``.
+    /// Discards all unsynced data.
+    ///
+    /// Every operation then fails until ``remount()``.
     func cutPower() throws {
         let descriptor = open(mountPoint.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw SystemError(call: "open \(mountPoint.path)") }
@@ -56,13 +58,15 @@ final class Volume {
         }
     }
 
-    /// Mounts it again, which replays the journal; no process may have a file open.
+    /// Mounts the file system again, which replays the journal.
+    ///
+    /// No process may have a file open.
     func remount() throws {
         try Tool.run(["umount", mountPoint.path])
         try mount()
     }
 
-    /// Unmounts it, which also frees its loop device.
+    /// Unmounts the file system, which also frees its loop device.
     func close() {
         guard isMounted else { return }
         isMounted = false

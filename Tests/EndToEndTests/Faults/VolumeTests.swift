@@ -3,9 +3,9 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    @Suite("The power cuts of the failure tests")
+    @Suite("Simulated power cuts")
     struct VolumeTests {
-        @Test func `a power cut keeps what was fsynced and loses what was not`() throws {
+        @Test func `a power cut keeps synced data and loses unsynced data`() throws {
             let folder = Leftovers.newFolder()
             let volume = try Volume("n1", in: folder, megabytes: 64)
             defer {

@@ -29,7 +29,7 @@ final class ChildProcess {
         posix_spawn_file_actions_addopen(&actions, 1, output.path, flags, 0o644)
         posix_spawn_file_actions_addopen(&actions, 2, errors.path, flags, 0o644)
         let all = ProcessInfo.processInfo.environment.merging(environment) { $1 }
-        // `env` changes the folder and becomes the program: the process id stays.
+        // `env` changes the directory and executes the program, which keeps the process ID.
         let inFolder = ["/usr/bin/env", "-C", folder.path] + arguments
         var pid: pid_t = 0
         let result = Self.withCStrings(inFolder) { argv in
@@ -53,7 +53,7 @@ final class ChildProcess {
         if poll() == nil { kill(pid, number) }
     }
 
-    /// Sends a signal and waits for the end.
+    /// Sends a signal, and waits for the process to exit.
     @discardableResult
     func end(_ number: Int32, within limit: Duration = .seconds(15)) throws -> Exit {
         signal(number)
@@ -64,7 +64,7 @@ final class ChildProcess {
         try obtain("the end of process \(pid)", within: limit) { poll() }
     }
 
-    /// The exit, if there was one.
+    /// The exit status, or `nil` while the process is running.
     @discardableResult
     func poll() -> Exit? {
         if let exit { return exit }

@@ -1,18 +1,21 @@
 import Foundation
 import Testing
 
-/// Nodes in a temporary folder on free ports; all are killed when it goes.
+/// Nodes in a temporary folder on free ports.
+///
+/// Releasing the cluster kills them.
 final class Cluster {
     let folder: URL
     let configuration: URL
     private(set) var nodes: [Node]
     private let yaml: String
 
-    /// Writes the configuration; `topics` and `more` are YAML, and `tags` what is in the brackets of each
-    /// node.
+    /// Writes the configuration.
     ///
-    /// With `volumeSize` each node's data has a file system of its own, of so many MiB; with
-    /// `network` the nodes run there and not on this machine's loopback.
+    /// `topics` and `more` are YAML, and `tags` has one comma-separated list per node.
+    ///
+    /// With `volumeSize`, each node gets its own file system of that many MiB. With `network`, the
+    /// nodes run there and not on the loopback interface.
     init(
         nodes count: Int,
         tags: [String] = [],
@@ -28,13 +31,13 @@ final class Cluster {
         let ports = try FreePorts.take(count * 3)
         var nodes: [Node] = []
         var yaml = "cluster: test\nnodes:\n"
-        for place in 0..<count {
-            let own = Array(ports[place * 3..<place * 3 + 3])
-            let id = "n\(place + 1)"
-            let site = network?.sites[place] ?? .loopback
+        for index in 0..<count {
+            let own = Array(ports[index * 3..<index * 3 + 3])
+            let id = "n\(index + 1)"
+            let site = network?.sites[index] ?? .loopback
             yaml += "  - { id: \(id), host: \(site.address), port: \(own[0]), "
             yaml += "rpc_port: \(own[1]), http_port: \(own[2])"
-            yaml += (tags.isEmpty ? "" : ", tags: [\(tags[place])]") + " }\n"
+            yaml += (tags.isEmpty ? "" : ", tags: [\(tags[index])]") + " }\n"
             nodes.append(
                 Node(
                     id: id,
@@ -52,7 +55,7 @@ final class Cluster {
         try configure(more)
     }
 
-    /// Writes the configuration again, with other lines at its end: for nodes that start later.
+    /// Rewrites the configuration file with `more` as its last lines.
     func configure(_ more: String) throws {
         try Data((yaml + more).utf8).write(to: configuration)
     }
@@ -63,7 +66,7 @@ final class Cluster {
         _ = try? FileManager.default.removeItem(at: folder)
     }
 
-    /// A running cluster: every node is ready.
+    /// Starts a cluster, and waits until every node is ready.
     static func started(
         nodes count: Int,
         tags: [String] = [],
@@ -89,7 +92,9 @@ final class Cluster {
         for node in nodes { try node.waitUntilReady() }
     }
 
-    /// A node to join, with a file of its own that lists it and those there are; not started.
+    /// Prepares a joining node without starting it.
+    ///
+    /// Its own configuration lists it and the existing nodes.
     func add(_ id: String) throws -> Node {
         let ports = try FreePorts.take(3)
         let list = (nodes.map { ($0.id, [$0.port, $0.rpcPort, $0.httpPort]) } + [(id, ports)])
@@ -105,13 +110,13 @@ final class Cluster {
         return node
     }
 
-    /// A node is no part of the cluster any more.
+    /// Kills a node, and removes it from `nodes`.
     func forget(_ node: Node) throws {
         try node.kill()
         nodes.removeAll { $0 === node }
     }
 
-    /// The node that leads a topic, as a majority of the running nodes says it.
+    /// Waits until all running nodes agree on a topic's leader, and returns it.
     func leader(of topic: String, within limit: Duration = .seconds(15)) throws -> Node {
         try obtain("a leader of \(topic)", within: limit) {
             let running = nodes.filter(\.isRunning)
@@ -126,10 +131,10 @@ final class Cluster {
     /// The end of each node's log, for failure messages.
     var logTails: String { nodes.map { "\($0.id):\n\($0.logTail)" }.joined(separator: "\n") }
 
-    /// Copies logs and data to the folder that `WIBER_EVIDENCE` names, if it names one.
+    /// Copies logs and data to the folder that `WIBER_EVIDENCE` names, if it is set.
     func keepEvidence() {
-        guard let place = Settings.evidence else { return }
-        let target = URL(filePath: place).appending(path: folder.lastPathComponent)
+        guard let evidence = Settings.evidence else { return }
+        let target = URL(filePath: evidence).appending(path: folder.lastPathComponent)
         do {
             try FileManager.default.createDirectory(at: target, withIntermediateDirectories: true)
             let logs = nodes.map { folder.appending(path: "\($0.id).stderr").path }
@@ -143,11 +148,13 @@ final class Cluster {
     func others(than node: Node) -> [Node] { nodes.filter { $0.id != node.id } }
 }
 
-/// All end-to-end tests, one after the other: each has the machine for itself.
+/// The parent of all end-to-end suites.
+///
+/// They run serially, so that each has the machine to itself.
 @Suite("End to end", .serialized)
 enum EndToEnd {}
 
-/// The median of some times, in seconds.
+/// The median, or 0 for an empty list.
 func median(_ values: [Double]) -> Double {
     let sorted = values.sorted()
     guard !sorted.isEmpty else { return 0 }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A command that runs to its end.
+/// The result of a command that has finished.
 struct Command {
     let exit: ChildProcess.Exit
     let output: String

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Something that should have happened by now.
+/// A condition did not become true in time.
 struct DeadlineMissed: Error, CustomStringConvertible {
     let what: String
     let limit: Duration
@@ -10,9 +10,11 @@ struct DeadlineMissed: Error, CustomStringConvertible {
     }
 }
 
-/// The one way in which these tests wait: tries `probe` until it gives a value or time is up.
+/// Polls `probe` until it returns a value.
 ///
-/// - Throws: ``DeadlineMissed``, with the error of the last try.
+/// End-to-end tests wait only through this function.
+///
+/// - Throws: ``DeadlineMissed``, with the last error that `probe` threw.
 @discardableResult
 func obtain<Value>(
     _ what: String,
@@ -34,7 +36,7 @@ func obtain<Value>(
     }
 }
 
-/// As ``obtain(_:within:_:)``, for a condition.
+/// Polls `condition` until it is true, like ``obtain(_:within:_:)``.
 func eventually(
     _ what: String,
     within limit: Duration = .seconds(15),
@@ -44,7 +46,6 @@ func eventually(
 }
 
 extension Duration {
-    /// In seconds, for people and for limits.
     var seconds: Double {
         Double(components.seconds) + Double(components.attoseconds) / 1e18
     }

@@ -1,9 +1,9 @@
 import Glibc
 
-/// Ports that nobody listens on.
+/// Finds unused ports.
 ///
-/// They are below the range from which the kernel takes ports for outgoing connections: otherwise a client
-/// could take a node's port while that node is down.
+/// The ports are below the kernel's ephemeral range. Otherwise an outgoing connection could take a
+/// node's port while that node is down.
 enum FreePorts {
     static func take(_ count: Int) throws -> [Int] {
         var ports: [Int] = []

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Just enough HTTP to ask a node how it is.
+/// A minimal HTTP client.
 enum HTTP {
     struct Response {
         let status: Int
@@ -109,7 +109,7 @@ enum HTTP {
     }
 }
 
-/// The contract's JSON: its names have underscores.
+/// Decodes the API's JSON, whose keys use snake case.
 enum JSON {
     static func decode<Value: Decodable>(_ type: Value.Type, from data: Data) throws -> Value {
         let decoder = JSONDecoder()
@@ -118,7 +118,7 @@ enum JSON {
     }
 }
 
-/// `GET /api/topics/<name>`, as far as the tests look at it.
+/// The fields of `GET /api/topics/<name>` that tests use.
 struct TopicReport: Decodable {
     struct Replica: Decodable {
         let node: String
@@ -137,7 +137,7 @@ struct TopicReport: Decodable {
     let bytes: Int
 }
 
-/// `GET /api/cluster`, as far as the tests look at it.
+/// The fields of `GET /api/cluster` that tests use.
 struct ClusterReport: Decodable {
     struct Node: Decodable {
         let id: String

@@ -1,14 +1,14 @@
 import Foundation
 import Glibc
 
-/// A client of the line protocol.
+/// A client of the text protocol.
 final class LineClient {
-    /// What a publish led to.
+    /// The outcome of a publish.
     enum Outcome: Equatable {
         case stored(sequence: Int, isDuplicate: Bool)
-        /// Not stored, now or ever.
+        /// The message was not stored, and never will be.
         case refused(String)
-        /// `ERR UNKNOWN`.
+        /// The message may or may not have been stored (`ERR UNKNOWN`).
         case unknown(String)
 
         init(reply: String) throws {
@@ -50,7 +50,7 @@ final class LineClient {
         return try readLine(within: limit)
     }
 
-    /// Publishes until it is stored: a topic that is new, or has lost its leader, may take a moment.
+    /// Retries a publish until it is stored, because a topic may not have a leader yet.
     func store(_ topic: String, _ text: String) throws {
         try eventually("\(text) is stored in \(topic)", within: .seconds(30)) {
             if case .stored = try publish(topic, text) { true } else { false }
@@ -72,7 +72,7 @@ final class LineClient {
         return try JSON.decode(History.self, from: Data(reply.utf8.dropFirst(3)))
     }
 
-    /// The next line, without its end.
+    /// The next line, without its terminator.
     func readLine(within limit: Duration = .seconds(10)) throws -> String {
         let end = ContinuousClock.now + limit
         while true {
@@ -81,7 +81,7 @@ final class LineClient {
         }
     }
 
-    /// A line that is here already.
+    /// The next line, if it has already been received.
     func bufferedLine() -> String? {
         let length = received.withUnsafeBytes { buffer -> Int? in
             guard let base = buffer.baseAddress, consumed < buffer.count else { return nil }
@@ -101,7 +101,7 @@ final class LineClient {
     }
 }
 
-/// The answer to HISTORY.
+/// The reply to `HISTORY`.
 struct History: Decodable {
     struct Message: Decodable, Equatable {
         let sequence: Int

@@ -1,12 +1,12 @@
-/// A connection that speaks NATS, as bytes.
+/// A raw connection that uses the NATS protocol.
 final class NATSSocket {
     static let connect =
         "CONNECT {\"verbose\":false,\"pedantic\":false,\"protocol\":1,\"headers\":true}\r\n"
 
     private let socket: Socket
-    /// What was received and not asked for yet.
+    /// Bytes that were received but not yet consumed.
     private var rest: [UInt8] = []
-    /// The INFO that the node began with.
+    /// The node's first `INFO` line.
     let info: String
 
     /// Connects, and waits for the first PONG.
@@ -24,7 +24,7 @@ final class NATSSocket {
         try socket.send(Array(text.utf8))
     }
 
-    /// The next line, without its end.
+    /// The next line, without its terminator.
     func line(within limit: Duration = .seconds(10)) throws -> String {
         while true {
             if let end = rest.firstIndex(of: 10) {
@@ -35,7 +35,9 @@ final class NATSSocket {
         }
     }
 
-    /// Whether the node closes the connection within the time, whatever it says before.
+    /// Whether the node closes the connection within `limit`.
+    ///
+    /// Earlier lines are discarded.
     func isClosed(within limit: Duration) throws -> Bool {
         let end = ContinuousClock.now + limit
         while ContinuousClock.now < end {

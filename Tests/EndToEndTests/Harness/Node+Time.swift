@@ -1,6 +1,6 @@
 import Foundation
 
-/// `GET /timez`, as far as the tests look at it.
+/// The fields of `GET /timez` that tests use.
 struct TimeReport: Decodable {
     struct Peer: Decodable {
         let node: String
@@ -77,7 +77,9 @@ extension Node {
         }
     }
 
-    /// Publishes once over NATS; each header is a whole line.
+    /// Publishes once over NATS.
+    ///
+    /// Each header has the form `Name: value`.
     func publish(_ subject: String, headers: [String] = []) throws -> PublishAcknowledgement {
         let socket = try NATSSocket(self)
         let inbox = "_INBOX.\(UUID().uuidString)"

@@ -1,18 +1,18 @@
 import Foundation
 import Glibc
 
-/// One node: a process that the tests start, kill and start again.
+/// A node process that tests start, kill and restart.
 final class Node {
     let id: String
     let port: Int
     let rpcPort: Int
     let httpPort: Int
     let site: Site
-    /// The file system that has its data, if it is one of its own.
+    /// The node's own file system, if it has one.
     let volume: Volume?
-    /// A program that starts the node, as `strace` does, and becomes it.
+    /// A command prefix that executes the node under the same process ID, such as `strace -D`.
     var launcher: [String] = []
-    /// Whether it only joins a cluster that there is.
+    /// Whether the node starts with `--join`.
     var joins = false
     /// Whether it may form a cluster while other nodes are missing.
     var forcesBootstrap = false
@@ -43,7 +43,7 @@ final class Node {
     var isRunning: Bool { process?.isRunning ?? false }
     private var errors: URL { folder.appending(path: "\(id).stderr") }
 
-    /// What the process said on standard error since the cluster was made.
+    /// The node's standard error, across all of its starts.
     var log: String { (try? String(contentsOf: errors, encoding: .utf8)) ?? "" }
 
     /// The end of the log, for failure messages.
@@ -66,7 +66,7 @@ final class Node {
         try waitUntilReady(within: limit)
     }
 
-    /// Waits for `/healthz`; a process that ends is not waited for.
+    /// Waits until `/healthz` succeeds, or throws as soon as the process exits.
     func waitUntilReady(within limit: Duration = .seconds(20)) throws {
         let exit: ChildProcess.Exit? = try obtain("\(id) ready", within: limit) {
             if let exit = process?.poll() { return .some(exit) }
@@ -79,38 +79,37 @@ final class Node {
         if let exit { throw NodeEnded(id: id, exit: exit, log: logTail) }
     }
 
-    /// `kill -9`, and waits until the process is gone.
+    /// Sends SIGKILL, and waits for the process to exit.
     func kill() throws {
         try process?.end(SIGKILL)
     }
 
-    /// Kills it while its file system stops, as a power cut does, and mounts what the disk has.
+    /// Simulates a power cut: kills the node, discards its unsynced data, and remounts its volume.
     func cutPower() throws {
         process?.signal(SIGKILL)
         try volume?.cutPower()
         try endPowerCut()
     }
 
-    /// After the file system's shutdown and SIGKILL.
+    /// Waits for the killed process, and remounts the volume that was shut down.
     func endPowerCut() throws {
         try kill()
         try volume?.remount()
     }
 
-    /// SIGTERM, and waits until the process is gone.
+    /// Sends SIGTERM, and waits for the process to exit.
     @discardableResult
     func terminate() throws -> ChildProcess.Exit? {
         try process?.end(SIGTERM)
     }
 
-    /// Where its clients connect.
     var endpoint: Endpoint { Endpoint(site: site, port: port) }
 
     func client() throws -> LineClient {
         try obtain("a connection to \(id)") { try LineClient(port: port, at: site) }
     }
 
-    /// What its process has in memory.
+    /// The resident memory of the process.
     func megabytes() throws -> Double {
         let path = "/proc/\(process?.pid ?? 0)/status"
         let text = try String(contentsOfFile: path, encoding: .utf8)
@@ -127,7 +126,7 @@ final class Node {
     }
 }
 
-/// A node ended although nobody asked it to.
+/// A node exited unexpectedly.
 struct NodeEnded: Error, CustomStringConvertible {
     let id: String
     let exit: ChildProcess.Exit

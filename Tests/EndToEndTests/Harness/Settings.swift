@@ -1,31 +1,33 @@
 import Foundation
 
-/// How long and how strict a run is: short in `./dev check`, long in `./dev soak`.
+/// The length and strictness of a run.
+///
+/// The defaults suit `./dev check`, and `./dev soak` raises them.
 enum Settings {
-    /// Kills in the loop under load.
+    /// Process kills under load.
     static let kills = number("WIBER_KILLS") ?? 6
-    /// Moves of a topic under load, with kills.
+    /// Topic moves under load.
     static let moves = number("WIBER_MOVES") ?? 6
-    /// Power cuts of the whole cluster, and as many of one node with pauses around it.
+    /// Power cuts of the whole cluster, and the same number for single nodes.
     static let powerCuts = number("WIBER_POWER_CUTS") ?? 3
-    /// Partitions of each kind of network.
+    /// Network partitions.
     static let partitions = number("WIBER_PARTITIONS") ?? 3
     /// Rounds of pauses.
     static let pauses = number("WIBER_PAUSES") ?? 3
-    /// Faults of system calls, of one node alone and of one of three each.
+    /// System call faults, for each of the one-node and three-node clusters.
     static let callFaults = number("WIBER_CALL_FAULTS") ?? 7
-    /// Scripts whose answers are compared with nats-server's, of known and of fresh seeds each.
+    /// Scripts to compare with nats-server, for each of the fixed and random seed ranges.
     static let differentialScripts = number("WIBER_DIFFERENTIAL") ?? 500
-    /// Where to keep the logs and data of a cluster in which something was wrong.
+    /// The directory that receives the logs and data of a failed test.
     static let evidence = ProcessInfo.processInfo.environment["WIBER_EVIDENCE"]
     /// Timed failovers of each kind.
     static let failovers = number("WIBER_FAILOVERS") ?? 3
-    /// Whether the timing limits of a quiet machine are checks.
+    /// Whether to enforce timing limits that only an idle machine can meet.
     static let isStrict = number("WIBER_STRICT") == 1
     /// Whether the benchmarks run at full size.
     static let isBench = number("WIBER_BENCH") == 1
 
-    /// The binary under test: the one that `WIBER_BINARY` names, or else the one of `./dev check`.
+    /// The binary under test: `WIBER_BINARY`, or else the build of `./dev check`.
     static func binary() throws -> String {
         let path =
             ProcessInfo.processInfo.environment["WIBER_BINARY"]

@@ -1,7 +1,8 @@
 import Glibc
 
-/// Where a node runs and its clients reach it: an address, in a network namespace of its own or in
-/// this process's.
+/// A node's IP address, and the network namespaces of the node and its clients.
+///
+/// A namespace of `nil` means that of the test process.
 struct Site: Sendable {
     static let loopback = Site(address: "127.0.0.1", namespace: nil, clients: nil)
 
@@ -11,12 +12,14 @@ struct Site: Sendable {
     /// The file that names the namespace of the node's clients.
     let clients: String?
 
-    /// What a program is started with so that it runs there; it becomes the program.
+    /// The command prefix that executes a program in the node's namespace.
     var launcher: [String] {
         namespace.map { ["/usr/bin/nsenter", "--net=\($0)", "--"] } ?? []
     }
 
-    /// Runs `body` in the clients' namespace: a socket stays in the one in which it was made.
+    /// Runs `body` in the clients' namespace.
+    ///
+    /// A socket stays in the namespace in which it was created.
     func inside<Result>(_ body: () -> Result) throws -> Result {
         guard let clients else { return body() }
         let own = try Self.openNamespace("/proc/thread-self/ns/net")
@@ -37,12 +40,14 @@ struct Site: Sendable {
 
     private typealias SetNamespace = @convention(c) (Int32, Int32) -> Int32
 
-    /// The calling thread's network namespace; the C library hides `setns` from Swift.
+    /// Moves the calling thread to a network namespace.
+    ///
+    /// Swift's Glibc module does not expose `setns`.
     private static func enter(_ descriptor: Int32) throws {
         guard let symbol = dlsym(dlopen(nil, RTLD_NOW), "setns") else {
             throw SystemError(call: "find setns", number: ENOSYS)
         }
-        // SAFETY: this is its prototype in sched.h.
+        // SAFETY: `SetNamespace` matches the prototype in sched.h.
         let setNamespace = unsafeBitCast(symbol, to: SetNamespace.self)
         let networkOnly: Int32 = 0x4000_0000
         guard setNamespace(descriptor, networkOnly) == 0 else {
@@ -51,7 +56,7 @@ struct Site: Sendable {
     }
 }
 
-/// Where clients connect.
+/// The address and port to which clients connect.
 struct Endpoint: Sendable {
     let site: Site
     let port: Int

@@ -1,8 +1,9 @@
 import Glibc
 
-/// A TCP connection to a node; every wait has a deadline.
+/// A TCP connection to a node.
+///
+/// Every wait has a deadline.
 final class Socket {
-    /// Why nothing more comes.
     enum Failure: Error {
         case closed
         case timedOut(after: Duration)
@@ -21,7 +22,7 @@ final class Socket {
                 connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
             }
         }
-        // `deinit` closes it, also then: a second close would hit another thread's file.
+        // `deinit` runs after this throw too. A second close could hit another thread's file.
         guard result == 0 else {
             throw SystemError(call: "connect to \(site.address):\(port)")
         }
@@ -31,7 +32,7 @@ final class Socket {
 
     deinit { close(descriptor) }
 
-    /// Sends everything; the far side must read within `limit`.
+    /// Sends all bytes, and throws if the socket stays unwritable for `limit`.
     func send(_ bytes: [UInt8], within limit: Duration = .seconds(10)) throws {
         var sent = 0
         while sent < bytes.count {

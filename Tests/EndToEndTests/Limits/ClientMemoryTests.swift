@@ -84,7 +84,7 @@ extension EndToEnd {
         @Test func `a peer that announces a large first frame is dropped`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
-            // A HELLO of 4 MiB: length, kind, version, lane, sequence and the body's checksum.
+            // The header of a 4 MiB HELLO: length, kind, version, link, sequence and body checksum.
             var header: [UInt8] = [0, 0, 0x40, 0, 1, 5] + [UInt8](repeating: 0, count: 10)
             var sum = UInt32.max
             for byte in header {

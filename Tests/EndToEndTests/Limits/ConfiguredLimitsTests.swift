@@ -46,7 +46,9 @@ extension EndToEnd {
             #expect(try node.run("topic ls").errors.contains("max_connections"))
             #expect(try varz(node).contains("\"max_connections\":1,"))
             first = nil
-            try eventually("the place is free") { try node.client().request("PING") == "PONG" }
+            try eventually("a new connection is accepted") {
+                try node.client().request("PING") == "PONG"
+            }
         }
 
         @Test func `SIGHUP reloads the limits, and an invalid file changes nothing`() throws {

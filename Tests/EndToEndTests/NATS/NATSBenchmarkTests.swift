@@ -3,10 +3,11 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    /// Wiber and nats-server in turn, on this machine, with the same load.
+    /// Runs the same load against Wiber and nats-server in turn.
     ///
-    /// In `./dev check` one short round shows that it can be measured; `./dev bench` holds the limits.
-    @Suite("Benchmarks beside nats-server")
+    /// `./dev check` makes one short round, which shows that the measurement works. `./dev bench`
+    /// enforces the limits.
+    @Suite("Benchmarks against nats-server")
     struct NATSBenchmarks {
         struct Report: Decodable {
             struct Result: Decodable {
@@ -16,12 +17,12 @@ extension EndToEnd {
             let results: [Result]
         }
 
-        /// A figure, with the arguments of `wiber bench` that give it.
+        /// A measurement, with its arguments for `wiber bench`.
         struct Figure {
             let name: String
             let arguments: [String]
             let messages: Int
-            /// What the ratio must be at least; of latencies nats-server's is divided by Wiber's.
+            /// The minimum factor by which Wiber must be faster.
             let limit: Double
             var isLatency: Bool { arguments[0] == "request" }
         }
@@ -70,7 +71,8 @@ extension EndToEnd {
             }
         }
 
-        /// Messages a second, to all subscribers; or the median latency in microseconds.
+        /// Returns messages per second across all subscribers, or the median latency in
+        /// microseconds.
         private func measure(_ figure: Figure, _ port: Int) throws -> Double {
             let messages = Settings.isBench ? figure.messages : figure.messages / 100
             let command = try Command.wiber(

@@ -2,13 +2,13 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Clients of NATS, as they are")
+    @Suite("Unmodified NATS clients")
     struct NATSClientTests {
-        /// A client library, with a program that does what its users do.
+        /// A client library, with a test program that uses it as an application would.
         enum Client: String, CaseIterable {
             case python, c, go
 
-            /// The program, as `./dev` makes it.
+            /// The command for the program, which `./dev` builds.
             var program: [String] {
                 let root = Settings.projectRoot
                 switch self {
@@ -21,7 +21,7 @@ extension EndToEnd {
             }
         }
 
-        /// Runs a scenario of a client's program, to whatever end.
+        /// Runs a scenario of a client's program, without checking its result.
         private func result(
             of scenario: String,
             _ client: Client,
@@ -35,7 +35,7 @@ extension EndToEnd {
             return try Command.run(program + [scenario] + arguments, within: .seconds(60))
         }
 
-        /// Runs a scenario, which must go well.
+        /// Runs a scenario, and expects it to succeed.
         private func run(_ client: Client, _ scenario: String, _ arguments: [String]) throws {
             let command = try result(of: scenario, client, arguments)
             #expect(command.isSuccess, "\(command.output)\(command.errors)")
@@ -50,16 +50,17 @@ extension EndToEnd {
         }
 
         @Test(arguments: Client.allCases, ["basics", "stored"])
-        func `a client says that no node is there`(client: Client, scenario: String) throws {
+        func `a client reports that no server is available`(client: Client, scenario: String) throws
+        {
             let cluster = try Cluster(nodes: 1)
             let command = try result(of: scenario, client, cluster.nodes.map(url))
             #expect(command.exit == .code(1))
-            // All three libraries have these words; a program that broke down has others.
+            // All three libraries use this phrase, which tells the error from a crash.
             #expect(command.errors.lowercased().contains("no server"), "\(command.errors)")
         }
 
         @Test(arguments: Client.allCases, [1, 3])
-        func `what a topic captures is heard, stored and acknowledged`(
+        func `a captured message is delivered, stored and acknowledged`(
             client: Client,
             nodes: Int
         ) throws {
@@ -80,7 +81,7 @@ extension EndToEnd {
         }
 
         @Test(arguments: Client.allCases)
-        func `a client goes on at another node when its own is killed`(client: Client) throws {
+        func `a client reconnects to another node when its node is killed`(client: Client) throws {
             let cluster = try Cluster.started(nodes: 3)
             let process = try #require(cluster.nodes[0].process?.pid)
             try run(client, "reconnect", ["\(process)"] + cluster.nodes.map(url))

@@ -5,7 +5,7 @@ import Testing
 extension EndToEnd {
     @Suite("Commands over NATS")
     struct NATSCommandTests {
-        /// A command that goes on until it has what it waits for.
+        /// Starts a subscribing command in the background, and waits until it has subscribed.
         private func start(
             _ arguments: [String],
             on cluster: Cluster,
@@ -28,11 +28,13 @@ extension EndToEnd {
 
         private func url(_ node: Node) -> String { "nats://127.0.0.1:\(node.port)" }
 
-        @Test func `pub with headers, a count and templates is stored, or heard`() throws {
+        @Test func `pub supports headers, a count and templates, for stored and core messages`()
+            throws
+        {
             let cluster = try Cluster.started(nodes: 1, topics: "  - name: orders\n")
             let node = cluster.nodes[0]
             let server = ["--server", url(node)]
-            let hearer = try start(
+            let subscriber = try start(
                 ["sub", "orders.*", "--count", "3", "--output", "json"],
                 on: cluster,
                 subject: "orders.x"
@@ -45,8 +47,8 @@ extension EndToEnd {
             #expect(stored.output == expected, "\(stored.output)\(stored.errors)")
             let core = try Command.wiber(["pub", "orders.x", "plain", "--core"] + server)
             #expect(core.output == "Published 1 message to orders.x.\n", "\(core.errors)")
-            #expect(try hearer.process.wait(within: .seconds(10)) == .code(0))
-            let lines = try hearer.text().split(separator: "\n")
+            #expect(try subscriber.process.wait(within: .seconds(10)) == .code(0))
+            let lines = try subscriber.text().split(separator: "\n")
             #expect(lines.count == 3)
             #expect(
                 lines.first?.contains(#""data":"order 1 {{Nothing}}""#) == true
@@ -93,7 +95,7 @@ extension EndToEnd {
             #expect(!nobody.isSuccess && nobody.errors.contains("No responders for 'nobody'"))
         }
 
-        @Test func `members of a queue group share, and wrong options are refused`() throws {
+        @Test func `sub joins a queue group, and invalid options are refused`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let server = ["--server", url(cluster.nodes[0])]
             let member = try start(

@@ -3,9 +3,9 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    @Suite("Wiber and nats-server, the same bytes to both")
+    @Suite("Differential tests against nats-server")
     struct NATSDifferentialTests {
-        /// nats-server, as `./dev` installs it, on a port of its own.
+        /// The nats-server that `./dev` installs, running on a free port.
         private final class Reference {
             let port: Int
             private let process: ChildProcess
@@ -30,7 +30,7 @@ extension EndToEnd {
             deinit { _ = try? process.end(SIGKILL) }
         }
 
-        /// Compares the answers to the scripts of `count` seeds.
+        /// Compares both servers' replies to the scripts of `count` seeds.
         private func compare(from seed: Int, count: Int) throws {
             let cluster = try Cluster.started(nodes: 1)
             let reference = try Reference(in: cluster.folder)
@@ -83,12 +83,12 @@ extension EndToEnd {
             #expect(!history.isSuccess && history.errors.contains("is not Wiber"))
         }
 
-        @Test func `they answer the scripts of known seeds alike`() throws {
+        @Test func `both servers give the same replies for fixed seeds`() throws {
             try compare(from: 1, count: Settings.differentialScripts)
         }
 
-        @Test func `they answer the scripts of fresh seeds alike`() throws {
-            // What fails says its seed: `differential.py … --seed N --count 1` runs it again.
+        @Test func `both servers give the same replies for random seeds`() throws {
+            // A failure prints its seed. Replay it with `differential.py … --seed N --count 1`.
             try compare(
                 from: Int.random(in: 1_000_000..<1_000_000_000_000),
                 count: Settings.differentialScripts

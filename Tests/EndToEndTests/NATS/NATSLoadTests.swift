@@ -2,8 +2,10 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    /// Many clients and many subscriptions: a tenth in `./dev check`, all of it in `./dev bench`.
-    @Suite("Benchmarks of many clients", .serialized)
+    /// Measures many clients and subscriptions.
+    ///
+    /// `./dev check` uses a tenth of the load of `./dev bench`.
+    @Suite("Benchmarks with many clients", .serialized)
     struct ManyClientsBenchmarks {
         private func megabytes(_ node: Node) throws -> Double {
             let response = try HTTP.get("/varz", port: node.httpPort)

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("The monitoring pages of NATS")
+    @Suite("NATS monitoring endpoints")
     struct NATSMonitoringTests {
         private func page(_ path: String, of node: Node) throws -> [String: Any] {
             let response = try HTTP.get(path, port: node.httpPort)
@@ -15,15 +15,16 @@ extension EndToEnd {
             try #require(page("/connz" + query, of: node)["connections"] as? [[String: Any]])
         }
 
-        @Test func `connz knows each client, what it sent and got, and why it left`() throws {
+        @Test func `connz reports each client's traffic and the reason for its disconnect`() throws
+        {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let connect = "CONNECT {\"verbose\":false,\"name\":\"me\",\"lang\":\"swift\"}\r\n"
             let client = try NATSSocket(node, connect: connect)
             try client.send("SUB a.b 1\r\nSUB a.* q 2\r\nPUB a.b 2\r\nhi\r\nPING\r\n")
             while try client.line() != "PONG" {}
-            let person = try node.client()
-            #expect(try person.request("PING") == "PONG")
+            let textClient = try node.client()
+            #expect(try textClient.request("PING") == "PONG")
 
             let rows = try connections("?subs=1", of: node)
             #expect(rows.map { $0["type"] as? String } == ["nats", "lines"])

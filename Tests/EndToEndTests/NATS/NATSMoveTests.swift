@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 extension EndToEnd {
-    @Suite("Clients of NATS hear of nodes that come and go")
+    @Suite("NATS server discovery and lame duck mode")
     struct NATSMoveTests {
         private func urls(_ info: String) throws -> [String] {
             struct Info: Decodable { var connectUrls: [String]? }
@@ -15,7 +15,7 @@ extension EndToEnd {
 
         private func url(_ node: Node) -> String { "127.0.0.1:\(node.port)" }
 
-        @Test func `a node that dies leaves connect_urls, and comes back`() throws {
+        @Test func `connect_urls drops a dead node, and lists it again after its restart`() throws {
             let cluster = try Cluster.started(nodes: 3)
             let client = try NATSSocket(cluster.nodes[0])
             let silent = try NATSSocket(
@@ -48,7 +48,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `in lame duck mode clients are asked to move, then disconnected, then it ends`()
+        @Test func `lame duck mode notifies clients, disconnects them, and then stops the node`()
             throws
         {
             let topics = "  - name: orders\n"
@@ -60,30 +60,30 @@ extension EndToEnd {
             let node = try cluster.leader(of: "orders")
             let others = cluster.others(than: node)
             let clients = try (0..<10).map { _ in try NATSSocket(node) }
-            let person = try node.client()
-            #expect(try person.request("PUB orders before") == "OK 1")
+            let textClient = try node.client()
+            #expect(try textClient.request("PUB orders before") == "OK 1")
             node.process?.signal(SIGUSR2)
             let info = try obtain("INFO with ldm") {
                 let line = try clients[0].line()
                 return line.contains("\"ldm\":true") ? line : nil
             }
             #expect(try urls(info) == others.map(url))
-            try eventually("nobody is let in") { (try? Socket(port: node.port)) == nil }
-            // Who is still there is served, and another node leads.
+            try eventually("new connections are refused") { (try? Socket(port: node.port)) == nil }
+            // Connected clients are still served, and another node takes over as leader.
             try clients[1].send("SUB a 1\r\nPUB a 2\r\nhi\r\n")
             try obtain("its message") { try clients[1].line() == "hi" ? true : nil }
             try eventually("another node leads") {
                 try others.contains { try $0.topic("orders").leader == $0.id }
             }
-            #expect(try person.request("PUB orders after") == "OK 2")
+            #expect(try textClient.request("PUB orders after") == "OK 2")
             for client in clients { #expect(try client.isClosed(within: .seconds(10))) }
             do {
-                Issue.record("said: \(try person.readLine())")
+                Issue.record("said: \(try textClient.readLine())")
             } catch Socket.Failure.closed {}
             try eventually("the process ends") { node.process?.poll() == .code(0) }
         }
 
-        @Test func `a lame duck without clients ends at once, and SIGTERM cuts it short`() throws {
+        @Test func `lame duck mode ends at once without clients, or on SIGTERM`() throws {
             let cluster = try Cluster.started(nodes: 1)
             cluster.nodes[0].process?.signal(SIGUSR2)
             try eventually("it ends", within: .seconds(5)) {

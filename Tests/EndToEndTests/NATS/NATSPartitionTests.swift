@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Failure: partitions, as clients of NATS see them")
+    @Suite("Failure: partitions, as NATS clients see them")
     struct NATSPartitionTests {
         private struct Routes: Decodable { let numRoutes: Int }
         private struct Subscriptions: Decodable { let numSubscriptions: Int }
@@ -17,8 +17,8 @@ extension EndToEnd {
             return page.numSubscriptions
         }
 
-        /// What the nodes say of the lanes between them.
-        private func lanes(of cluster: Cluster) -> String {
+        /// The nodes' log lines about their peer links.
+        private func peerLinkLog(of cluster: Cluster) -> String {
             cluster.nodes.map { node in
                 let lines = node.log.split(separator: "\n").filter {
                     $0.contains("peer ") || $0.contains("node ") || $0.contains("dropped")
@@ -27,20 +27,22 @@ extension EndToEnd {
             }.joined(separator: "\n")
         }
 
-        /// Publishes at one node until it is heard at another; what else is heard goes to `heard`.
+        /// Publishes until `subscriber` receives a probe.
+        ///
+        /// Numeric payloads are added to `heard`.
         private func waitUntilHeard(
             _ subject: String,
             _ sender: NATSSocket,
-            _ hearer: NATSSocket,
+            _ subscriber: NATSSocket,
             _ heard: inout [String]
         ) throws {
             try obtain("\(subject) is heard", within: .seconds(30)) {
                 try sender.send("PUB \(subject) 5\r\nprobe\r\nPING\r\n")
                 while try sender.line() != "PONG" {}
-                try hearer.send("PING\r\n")
+                try subscriber.send("PING\r\n")
                 var isHeard = false
                 while true {
-                    let line = try hearer.line()
+                    let line = try subscriber.line()
                     if line == "PONG" { return isHeard ? true : nil }
                     if line == "probe" {
                         isHeard = true
@@ -51,16 +53,16 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a partition heals without repeats, and without interest that nobody has`()
+        @Test func `a partition heals without duplicates or stale subscriptions`()
             throws
         {
             let network = try Network(nodes: 3)
             let cluster = try Cluster.started(nodes: 3, network: network)
             let sender = try NATSSocket(cluster.nodes[0])
-            let hearer = try NATSSocket(cluster.nodes[2])
-            try hearer.send("SUB p.> 1\r\n")
+            let subscriber = try NATSSocket(cluster.nodes[2])
+            try subscriber.send("SUB p.> 1\r\n")
             var heard: [String] = []
-            try waitUntilHeard("p.before", sender, hearer, &heard)
+            try waitUntilHeard("p.before", sender, subscriber, &heard)
 
             let links = [0, 1].flatMap {
                 [Network.Link(from: $0, to: 2), Network.Link(from: 2, to: $0)]
@@ -72,22 +74,22 @@ extension EndToEnd {
                 let right: Routes = try page("/routez", of: cluster.nodes[2])
                 return left.numRoutes == 1 && right.numRoutes == 0
             }
-            try hearer.send("SUB q 2\r\n")
+            try subscriber.send("SUB q 2\r\n")
             try network.heal()
-            try waitUntilHeard("q", sender, hearer, &heard)
-            try waitUntilHeard("p.healed", sender, hearer, &heard)
+            try waitUntilHeard("q", sender, subscriber, &heard)
+            try waitUntilHeard("p.healed", sender, subscriber, &heard)
 
             for number in 0..<100 { try sender.send("PUB p.after 3\r\n\(100 + number)\r\n") }
             while heard.last != "199" {
-                let line = try hearer.line()
+                let line = try subscriber.line()
                 if Int(line) != nil { heard.append(line) }
             }
             let after = heard.filter { $0.count == 3 }
-            #expect(after == (100..<200).map { "\($0)" }, "\(lanes(of: cluster))")
+            #expect(after == (100..<200).map { "\($0)" }, "\(peerLinkLog(of: cluster))")
             #expect(Set(heard).count == heard.count, "each at most once: \(heard)")
 
-            try hearer.send("UNSUB 1\r\nUNSUB 2\r\n")
-            try eventually("nobody wants anything any more") {
+            try subscriber.send("UNSUB 1\r\nUNSUB 2\r\n")
+            try eventually("all subscriptions are gone") {
                 try cluster.nodes.allSatisfy { try subscriptions($0) == 0 }
             }
         }

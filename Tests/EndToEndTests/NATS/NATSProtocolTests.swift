@@ -7,7 +7,9 @@ extension EndToEnd {
         private static let quiet =
             "CONNECT {\"verbose\":false,\"pedantic\":false,\"headers\":true,\"no_responders\":true}\r\n"
 
-        /// What a node says after INFO to a client that says this and then pings, or is closed.
+        /// Sends `text` and a `PING`.
+        ///
+        /// Returns the reply after `INFO`, up to `PONG` or the disconnect.
         private func answer(_ text: String, from node: Node) throws -> String {
             let socket = try Socket(port: node.port)
             try socket.send(Array((text + "PING\r\n").utf8))
@@ -23,7 +25,7 @@ extension EndToEnd {
             return String(said[end.upperBound...])
         }
 
-        @Test func `a client that wants no words gets only messages`() throws {
+        @Test func `a client with verbose off gets only messages`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             #expect(try answer(Self.quiet, from: node) == "PONG\r\n")
@@ -38,7 +40,7 @@ extension EndToEnd {
             )
         }
 
-        @Test func `a client that says nothing of itself hears of everything`() throws {
+        @Test func `an empty CONNECT turns on verbose and pedantic mode`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let said = try answer(
                 "CONNECT {}\r\nSUB a 1\r\nPUB a 0\r\n\r\nPUB b.* 0\r\n\r\nSUB x..y 2\r\nUNSUB 9\r\n",
@@ -51,7 +53,7 @@ extension EndToEnd {
             )
         }
 
-        @Test func `another CONNECT keeps what it does not name, and no subscription`() throws {
+        @Test func `a second CONNECT keeps omitted options, and drops all subscriptions`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let said = try answer(
                 Self.quiet
@@ -65,7 +67,7 @@ extension EndToEnd {
             )
         }
 
-        @Test func `subjects of the servers' own are refused, and the connection stays`() throws {
+        @Test func `reserved subjects are refused, and the connection stays open`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let said = try answer(
                 Self.quiet + "SUB > 1\r\nPUB $NRG.a 0\r\n\r\nPUB a _R_.a 0\r\n\r\n",
@@ -77,7 +79,7 @@ extension EndToEnd {
             )
         }
 
-        @Test func `headers are kept from those who do not take them`() throws {
+        @Test func `headers are stripped for clients that do not support them`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let plain = try Socket(port: node.port)
@@ -96,7 +98,8 @@ extension EndToEnd {
             #expect(try answer(connect + "HPUB a 12 12\r\nNATS/1.0\r\n\r\n\r\n", from: node) == "")
         }
 
-        @Test func `a request that nobody hears is answered at once, and echo can be off`() throws {
+        @Test func `a request without responders is answered at once, and echo can be off`() throws
+        {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let request = "SUB in.* 7\r\nPUB none in.1 0\r\n\r\n"
@@ -109,14 +112,14 @@ extension EndToEnd {
             #expect(try answer(deaf + "SUB a 1\r\nPUB a 1\r\nx\r\n", from: node) == "PONG\r\n")
         }
 
-        @Test func `what a person publishes is heard, and what a client publishes is followed`()
+        @Test func `text and NATS clients receive each other's messages`()
             throws
         {
             let cluster = try Cluster.started(nodes: 1, topics: "  - name: notes\n")
             let node = cluster.nodes[0]
-            let person = try node.client()
-            #expect(try person.request("PUB notes first") == "OK 1")
-            #expect(try person.request("SUB notes") == "OK subscribed to notes")
+            let textClient = try node.client()
+            #expect(try textClient.request("PUB notes first") == "OK 1")
+            #expect(try textClient.request("SUB notes") == "OK subscribed to notes")
             let client = try Socket(port: node.port)
             try client.send(Array((Self.quiet + "SUB notes 1\r\nPING\r\n").utf8))
             var bytes: [UInt8] = []
@@ -127,9 +130,9 @@ extension EndToEnd {
             while !bytes.ends(with: "MSG notes 1 5\r\nhello\r\n") {
                 try client.receive(into: &bytes, within: .seconds(10))
             }
-            #expect(try person.readLine().hasSuffix("hello"))
+            #expect(try textClient.readLine().hasSuffix("hello"))
             try client.send(Array("PUB notes.x 2\r\nhi\r\n".utf8))
-            #expect(try person.readLine().hasSuffix("hi"))
+            #expect(try textClient.readLine().hasSuffix("hi"))
         }
 
         @Test func `thousands of queue groups with long names on another node get a message each`()
@@ -153,7 +156,7 @@ extension EndToEnd {
             let said = try answer(Self.quiet + "PUB jobs 2\r\nhi\r\n", from: cluster.nodes[0])
             #expect(said == "PONG\r\n")
             let all = (1...5_000).reduce(0) { $0 + "MSG jobs \($1) 2\r\nhi\r\n".utf8.count }
-            // A node asks with a PING how far its client is, some time after the first one.
+            // Ignore the `PING` that the node sends shortly after the client's first one.
             func heard() -> Int {
                 String(decoding: bytes, as: UTF8.self).replacing("PING\r\n", with: "").utf8.count
             }
@@ -162,7 +165,7 @@ extension EndToEnd {
             for node in cluster.nodes { #expect(node.isRunning) }
         }
 
-        @Test func `a client that asks for answers and does not read them is closed`() throws {
+        @Test func `a client that never reads its replies is disconnected`() throws {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let socket = try Socket(port: node.port)
@@ -176,28 +179,31 @@ extension EndToEnd {
             #expect(try answer(Self.quiet, from: node) == "PONG\r\n")
         }
 
-        @Test func `large payloads for several come in order with small ones, here and elsewhere`()
+        @Test func `large and small payloads reach local and remote subscribers in order`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)
-            let hearers = try cluster.nodes.map { node in
+            let subscribers = try cluster.nodes.map { node in
                 try (0..<3).map { _ in try NATSSocket(node) }
             }.flatMap { $0 }
-            for hearer in hearers { try hearer.send("SUB a 1\r\nSUB b q 2\r\nPING\r\n") }
-            for hearer in hearers { while try hearer.line() != "PONG" {} }
+            for subscriber in subscribers {
+                try subscriber.send("SUB a 1\r\nSUB b q 2\r\nPING\r\n")
+            }
+            for subscriber in subscribers { while try subscriber.line() != "PONG" {} }
             let sizes = [3, 16 << 10, 100_000, 2, 1_000_000, 20_000, 1]
-            let payloads = sizes.enumerated().map { place, size in
-                String(repeating: Character(Unicode.Scalar(UInt8(97 + place))), count: size)
+            let payloads = sizes.enumerated().map { index, size in
+                String(repeating: Character(Unicode.Scalar(UInt8(97 + index))), count: size)
             }
             let sender = try NATSSocket(cluster.nodes[0])
-            // Interest crosses in its own time.
-            for (hearer, subject) in zip(hearers, hearers.indices.map { "ready.\($0)" }) {
-                try hearer.send("SUB \(subject) 9\r\nPING\r\n")
-                while try hearer.line() != "PONG" {}
+            // Subscriptions reach the other nodes asynchronously, so wait for each subscriber.
+            for (subscriber, subject) in zip(subscribers, subscribers.indices.map { "ready.\($0)" })
+            {
+                try subscriber.send("SUB \(subject) 9\r\nPING\r\n")
+                while try subscriber.line() != "PONG" {}
                 try eventually("\(subject) is heard") {
                     try sender.send("PUB \(subject) 0\r\n\r\n")
-                    return try (try? hearer.line(within: .milliseconds(100))).map { _ in
-                        try hearer.line() == ""
+                    return try (try? subscriber.line(within: .milliseconds(100))).map { _ in
+                        try subscriber.line() == ""
                     } ?? false
                 }
             }
@@ -205,11 +211,11 @@ extension EndToEnd {
                 try sender.send("PUB a \(text.count)\r\n\(text)\r\n")
                 try sender.send("HPUB a 12 \(text.count + 12)\r\nNATS/1.0\r\n\r\n\(text)\r\n")
             }
-            for hearer in hearers {
-                try hearer.send("UNSUB 9\r\n")
+            for subscriber in subscribers {
+                try subscriber.send("UNSUB 9\r\n")
                 func line() throws -> String {
-                    let line = try hearer.line()
-                    return line == "PING" ? try hearer.line() : line
+                    let line = try subscriber.line()
+                    return line == "PING" ? try subscriber.line() : line
                 }
                 for text in payloads {
                     var first = try line()
@@ -234,7 +240,7 @@ extension EndToEnd {
                 "-ERR 'maximum control line exceeded'\r\n"
             ),
         ])
-        func `what cannot be ends the connection, with nats-server's words`(
+        func `a protocol violation closes the connection with nats-server's error`(
             text: String,
             words: String
         ) throws {

@@ -41,7 +41,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a start with a wrong clock leaves topics alone that get no publish`() throws {
+        @Test func `a start with a wrong clock does not affect topics without publishes`() throws {
             let (cluster, clocks) = try Cluster.withFakeClocks(
                 nodes: 1,
                 "topics: [{ name: t }, { name: aged, retention: { max_age: 1d } }, { name: empty }]"

@@ -19,7 +19,9 @@ extension EndToEnd {
             }
         }
 
-        /// The payloads of the next messages; `!` marks one that a `LATE` line announced.
+        /// The payloads of the next messages.
+        ///
+        /// `!` marks a message that follows a `LATE` line.
         private func receive(_ count: Int, from client: LineClient) throws -> [String] {
             var payloads: [String] = []
             var mark = ""

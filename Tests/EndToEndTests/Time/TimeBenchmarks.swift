@@ -26,8 +26,8 @@ extension EndToEnd {
             let payload = String(repeating: "x", count: 128)
             try skip(lines: 1, socket)
             for start in stride(from: 0, to: count, by: 5_000) {
-                let lines = (start..<start + 5_000).map { place in
-                    "PUBAT events \(place * 20_000 + .random(in: 0..<100_000_000)) \(payload)\n"
+                let lines = (start..<start + 5_000).map { index in
+                    "PUBAT events \(index * 20_000 + .random(in: 0..<100_000_000)) \(payload)\n"
                 }
                 try socket.send(Array(lines.joined().utf8))
                 try skip(lines: 5_000, socket)

@@ -1,6 +1,6 @@
-// What users do with the Go client; called with a scenario and the URLs of nodes, as nats_py.py is.
+// Exercises the Go client. The arguments are a scenario and the URLs of nodes, as for nats_py.py.
 //
-// What goes wrong is printed, and the process exits with 1.
+// A failure is printed, and the process exits with status 1.
 package main
 
 import (
@@ -35,7 +35,7 @@ func expect(condition bool, what string) {
 	}
 }
 
-// until waits for something that others do.
+// until polls the condition until it is true.
 func until(condition func() bool, what string) {
 	for end := time.Now().Add(patience); !condition(); time.Sleep(time.Millisecond) {
 		expect(time.Now().Before(end), what)
@@ -48,13 +48,13 @@ func connect(url string, options ...nats.Option) *nats.Conn {
 	return connection
 }
 
-func subscribe(hearer *nats.Conn, subject string) *nats.Subscription {
-	subscription, err := hearer.SubscribeSync(subject)
+func subscribe(subscriber *nats.Conn, subject string) *nats.Subscription {
+	subscription, err := subscriber.SubscribeSync(subject)
 	must(err, "subscribe")
 	return subscription
 }
 
-// next is the next message, whose payload must be this text.
+// next returns the next message, whose payload must be text.
 func next(subscription *nats.Subscription, text string) *nats.Msg {
 	message, err := subscription.NextMsg(patience)
 	must(err, "waiting for "+text)
@@ -64,15 +64,15 @@ func next(subscription *nats.Subscription, text string) *nats.Msg {
 
 var probes int
 
-// waitUntilHeard returns once the publisher's node knows what the hearer subscribed to so far, and
-// what was published so far has come.
+// waitUntilHeard waits until earlier subscriptions have reached the publisher's node, and earlier
+// messages have reached the subscriber.
 //
-// Both go from node to node in order: a probe that is subscribed to last vouches for the rest.
-func waitUntilHeard(publisher, hearer *nats.Conn) {
+// Nodes forward both in order, so a probe on a new subscription confirms everything before it.
+func waitUntilHeard(publisher, subscriber *nats.Conn) {
 	probes++
 	subject := fmt.Sprintf("probe.%d", probes)
-	probe := subscribe(hearer, subject)
-	must(hearer.Flush(), "flush")
+	probe := subscribe(subscriber, subject)
+	must(subscriber.Flush(), "flush")
 	until(func() bool {
 		must(publisher.Publish(subject, []byte("probe")), "probe")
 		must(publisher.Flush(), "flush")
@@ -82,9 +82,12 @@ func waitUntilHeard(publisher, hearer *nats.Conn) {
 	must(probe.Unsubscribe(), "unsubscribe")
 }
 
-func wildcards(sender, hearer *nats.Conn) {
-	both := []*nats.Subscription{subscribe(hearer, "orders.*.new"), subscribe(hearer, "orders.>")}
-	waitUntilHeard(sender, hearer)
+func wildcards(sender, subscriber *nats.Conn) {
+	both := []*nats.Subscription{
+		subscribe(subscriber, "orders.*.new"),
+		subscribe(subscriber, "orders.>"),
+	}
+	waitUntilHeard(sender, subscriber)
 	for number := 0; number < 100; number++ {
 		message := nats.NewMsg(fmt.Sprintf("orders.%d.new", number))
 		message.Header.Set("Key", "Value")
@@ -105,18 +108,18 @@ func wildcards(sender, hearer *nats.Conn) {
 	}
 }
 
-func queueGroups(sender, hearer *nats.Conn) {
+func queueGroups(sender, subscriber *nats.Conn) {
 	var members []*nats.Subscription
 	for len(members) < 3 {
-		member, err := hearer.QueueSubscribeSync("jobs", "workers")
+		member, err := subscriber.QueueSubscribeSync("jobs", "workers")
 		must(err, "subscribe")
 		members = append(members, member)
 	}
-	waitUntilHeard(sender, hearer)
+	waitUntilHeard(sender, subscriber)
 	for number := 0; number < 600; number++ {
 		must(sender.Publish("jobs", []byte(strconv.Itoa(number))), "publish")
 	}
-	waitUntilHeard(sender, hearer)
+	waitUntilHeard(sender, subscriber)
 	var times [600]int
 	for _, member := range members {
 		pending, _, err := member.Pending()
@@ -137,12 +140,12 @@ func queueGroups(sender, hearer *nats.Conn) {
 	}
 }
 
-func requests(sender, hearer *nats.Conn) {
-	service, err := hearer.QueueSubscribe("service", "q", func(request *nats.Msg) {
+func requests(sender, subscriber *nats.Conn) {
+	service, err := subscriber.QueueSubscribe("service", "q", func(request *nats.Msg) {
 		must(request.Respond(append([]byte("re: "), request.Data...)), "respond")
 	})
 	must(err, "subscribe")
-	waitUntilHeard(sender, hearer)
+	waitUntilHeard(sender, subscriber)
 	for number := 0; number < 50; number++ {
 		reply, err := sender.Request("service", []byte(strconv.Itoa(number)), patience)
 		must(err, "request")
@@ -153,10 +156,10 @@ func requests(sender, hearer *nats.Conn) {
 	must(service.Unsubscribe(), "unsubscribe")
 }
 
-func limits(sender, hearer *nats.Conn) {
-	limited, large := subscribe(hearer, "limited"), subscribe(hearer, "large")
+func limits(sender, subscriber *nats.Conn) {
+	limited, large := subscribe(subscriber, "limited"), subscribe(subscriber, "large")
 	must(limited.AutoUnsubscribe(3), "unsubscribe")
-	waitUntilHeard(sender, hearer)
+	waitUntilHeard(sender, subscriber)
 	for number := 0; number < 10; number++ {
 		must(sender.Publish("limited", []byte(strconv.Itoa(number))), "publish")
 	}
@@ -176,8 +179,8 @@ func limits(sender, hearer *nats.Conn) {
 	expect(errors.Is(err, nats.ErrMaxMessages), "an end after three messages")
 }
 
-// drainHearer: it hears what its node took for it before, though it has seen to none of it.
-func drainHearer(sender *nats.Conn, url string) {
+// drainSubscriber checks that a draining subscriber handles all pending messages before it closes.
+func drainSubscriber(sender *nats.Conn, url string) {
 	closed, gate := make(chan bool), make(chan bool)
 	leaving := connect(url, nats.ClosedHandler(func(*nats.Conn) { close(closed) }))
 	var heard int32
@@ -197,12 +200,12 @@ func drainHearer(sender *nats.Conn, url string) {
 	expect(atomic.LoadInt32(&heard) == 5000, "all 5000 messages")
 }
 
-// drainSender: what it published before is heard, though it never flushed.
-func drainSender(url string, hearer *nats.Conn) {
+// drainSender checks that a draining publisher delivers its messages without an explicit flush.
+func drainSender(url string, subscriber *nats.Conn) {
 	closed := make(chan bool)
 	leaving := connect(url, nats.ClosedHandler(func(*nats.Conn) { close(closed) }))
-	parting := subscribe(hearer, "parting")
-	waitUntilHeard(leaving, hearer)
+	parting := subscribe(subscriber, "parting")
+	waitUntilHeard(leaving, subscriber)
 	for number := 0; number < 5000; number++ {
 		must(leaving.Publish("parting", []byte(strconv.Itoa(number))), "publish")
 	}
@@ -223,21 +226,21 @@ func waitUntilClosed(closed chan bool) {
 }
 
 func basics(urls []string) {
-	sender, hearer := connect(urls[0]), connect(urls[len(urls)-1])
-	wildcards(sender, hearer)
-	queueGroups(sender, hearer)
-	requests(sender, hearer)
-	limits(sender, hearer)
-	drainHearer(sender, urls[0])
-	drainSender(urls[0], hearer)
+	sender, subscriber := connect(urls[0]), connect(urls[len(urls)-1])
+	wildcards(sender, subscriber)
+	queueGroups(sender, subscriber)
+	requests(sender, subscriber)
+	limits(sender, subscriber)
+	drainSubscriber(sender, urls[0])
+	drainSender(urls[0], subscriber)
 	sender.Close()
-	hearer.Close()
+	subscriber.Close()
 }
 
 func stored(urls []string) {
-	sender, hearer := connect(urls[0]), connect(urls[len(urls)-1])
-	all := subscribe(hearer, "orders.>")
-	waitUntilHeard(sender, hearer)
+	sender, subscriber := connect(urls[0]), connect(urls[len(urls)-1])
+	all := subscribe(subscriber, "orders.>")
+	waitUntilHeard(sender, subscriber)
 	store := func(subject, text, id, expected string) {
 		message := nats.NewMsg(subject)
 		message.Data = []byte(text)
@@ -261,10 +264,10 @@ func stored(urls []string) {
 	}
 	next(all, "nobody waits for this one")
 	sender.Close()
-	hearer.Close()
+	subscriber.Close()
 }
 
-// reconnect: the node of a client dies; the client goes on at another that it was told of.
+// reconnect checks that the client moves to a discovered node when its own node dies.
 func reconnect(urls []string, process int) {
 	client := connect(urls[0], nats.ReconnectWait(20*time.Millisecond), nats.MaxReconnects(500))
 	other := connect(urls[1])

@@ -2,8 +2,8 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("The room of what is gone comes back on real disks")
-    struct RewriteTests {
+    @Suite("Compaction frees space on real disks")
+    struct CompactionTests {
         private func wiber(_ words: String, at node: Node) throws -> Command {
             let server = ["--server", "nats://127.0.0.1:\(node.port)"]
             let command = try Command.wiber(
@@ -20,7 +20,7 @@ extension EndToEnd {
             return line?.split(separator: " ").last.flatMap { Double($0) } ?? 0
         }
 
-        /// The bytes of a node's segments.
+        /// The total size of a node's segments.
         private func segmentBytes(_ node: Node) throws -> Int {
             let topics = node.data.appending(path: "topics").path
             return try FileManager.default.subpathsOfDirectory(atPath: topics).reduce(0) {
@@ -29,7 +29,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a subject that changes all the time does not fill the disk behind an old one`()
+        @Test func `a busy subject does not fill the disk while an old message is retained`()
             throws
         {
             let cluster = try Cluster.started(nodes: 3)
@@ -42,7 +42,7 @@ extension EndToEnd {
             )
             _ = try wiber("pub kv.new kept", at: first)
             for node in cluster.nodes {
-                try eventually("\(node.id) writes segments anew", within: .seconds(60)) {
+                try eventually("\(node.id) compacts segments", within: .seconds(60)) {
                     try metric("wiber_segment_rewrites_total", node) >= 2
                         && segmentBytes(node) < 60_000_000
                 }

@@ -13,9 +13,13 @@ struct SwiftCode {
 
     init(_ text: String) {
         bytes = Array(text.utf8)
+        let (slash, quote, hash) = (UInt8(ascii: "/"), UInt8(ascii: "\""), UInt8(ascii: "#"))
         var position = 0
         while position < bytes.count {
-            position = skipOne(at: position)
+            // Test code is not optimized, so skip ordinary bytes without a call.
+            let byte = bytes[position]
+            let canOpen = byte == slash || byte == quote || byte == hash
+            position = canOpen ? skipOne(at: position) : position + 1
         }
     }
 

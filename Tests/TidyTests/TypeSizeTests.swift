@@ -1,8 +1,6 @@
 import Testing
 
-/// Limits the size of types.
-///
-/// A limit on files alone cannot, because extensions spread a type out.
+/// Limits whole types, because extensions can spread a large type over many small files.
 @Suite("Tidy: type sizes")
 struct TypeSizeTests {
     typealias Limit = (lines: Int, storedProperties: Int)

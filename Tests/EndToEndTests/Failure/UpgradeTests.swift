@@ -78,7 +78,7 @@ extension EndToEnd {
             #expect(try wiber(first, "cluster", "status").output.contains("feature level 2"))
         }
 
-        @Test func `while one node is held down the level stays, and all can go back`() throws {
+        @Test func `feature_level_max on one node holds the level, and allows a downgrade`() throws {
             let held = "feature_level_max: 1\n"
             let cluster = try start(more: held)
             try Load.run("A rolling upgrade and back", on: cluster) { load in
@@ -107,7 +107,7 @@ extension EndToEnd {
             }
         }
 
-        @Test func `a downgrade below the cluster's level is refused with what to do`() throws {
+        @Test func `a downgrade below the cluster's level is refused with advice`() throws {
             let cluster = try start()
             try waitForLevel(2, on: cluster)
             let node = cluster.nodes[1]
@@ -124,7 +124,7 @@ extension EndToEnd {
             #expect(node.log.contains(words), "\(node.logTail)")
             try cluster.nodes[0].client().store("notes", "hello")
 
-            // A node without data hears it from the others.
+            // A node without data learns of the conflict from its peers.
             try FileManager.default.removeItem(at: node.data)
             let replaced = try wiber(
                 cluster.nodes[0],

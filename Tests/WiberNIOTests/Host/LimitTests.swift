@@ -12,7 +12,7 @@ struct LimitTests {
         (EADDRINUSE, "in use"), (EACCES, "Permission denied"),
         (EADDRNOTAVAIL, "not an address of this machine"), (ENOMEM, "Cannot listen on 10.0.0.9:81"),
     ])
-    func `a failure to bind a port says what to do`(code: Int32, words: String) {
+    func `a failure to bind a port says what to do`(code: Int32, expected: String) {
         let error = ListenError(
             address: ListenAddress(host: "10.0.0.9", port: 81, purpose: .http),
             cause: IOError(errnoCode: code, reason: "bind")

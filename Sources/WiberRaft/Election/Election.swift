@@ -1,23 +1,24 @@
 import WiberBase
 
-/// A node's clockwork of elections, and the votes of the one it stands in.
+/// A node's election timers, and the votes of its current campaign.
 struct Election: Sendable {
-    /// When to ask for a pre-vote, or to try again.
+    /// When to start a pre-vote, or to retry the campaign.
     var deadline = Instant.distantFuture
-    /// When to ask those again who did not answer.
+    /// When to repeat the request to voters that have not replied.
     var resend = Instant.distantFuture
-    /// No campaign before, after a stall of one's own.
+    /// The earliest time to campaign after this node stepped down because replication stalled.
     var notBefore = Instant.zero
-    /// Another node's pre-vote was granted just now: it may go first.
-    var restrainedUntil = Instant.zero
-    /// Terms that have begun since a leader was known: after each one everybody waits longer, until
-    /// even slow disks have time to vote.
-    var vainTerms = 0
+    /// Until this time, the node defers to a candidate to which it just granted a pre-vote.
+    var deferUntil = Instant.zero
+    /// The number of terms that have begun since a leader was last known.
+    ///
+    /// Each one lengthens the election timeout, until even slow disks have time to sync a vote.
+    var leaderlessTerms = 0
     /// Until this time, a candidate waits for voters whose disks are busy.
     var slowVotersUntil = Instant.zero
     var stalls = StallBackoff()
     var favorite: SlowFavorite?
-    /// Whether the leader has asked for this election.
+    /// Whether the leader asked for this election as part of a transfer.
     var isTransfer = false
     var granted: [NodeID] = []
     var refused: [NodeID] = []
@@ -29,84 +30,82 @@ struct Election: Sendable {
     }
 }
 
-/// When elections begin and how they end (Raft §5.2; PreVote: thesis §9.6).
+/// Election timeouts and campaigns (Raft §5.2; PreVote: Raft thesis §9.6).
 extension Raft {
-    /// Whether this node may lead: as a voter of the committed configuration or of a later one.
+    /// Whether this node is a voter in the committed configuration or a later one, and so may lead.
     ///
-    /// A change that is not committed may leave a node out whose log is the longest, so that no
-    /// other can be elected: it leads once more, by the others' votes, and finishes the change
-    /// (Raft thesis §4.2.2).
+    /// An uncommitted change may remove the node with the longest log, so that no other node can
+    /// win. That node is then elected once more and finishes the change (Raft thesis §4.2.2).
     var isPromotable: Bool {
         (configuration.isVoter(id) || log.hasVoter(id)) && currentTerm < Self.termMax
     }
 
-    /// The term in which this node would stand next: the lowest new one that is its own, if terms are
-    /// divided.
+    /// The term of this node's next campaign; with divided terms, the next one assigned to it.
     var nextTerm: Term {
-        guard areTermsDivided, !Mutant.termsShared.isOn,
-            let place = configuration.voters.firstIndex(of: id)
+        if Mutant.termsShared.isOn { return currentTerm.next }
+        guard areTermsDivided, let voterIndex = configuration.voters.firstIndex(of: id)
         else { return currentTerm.next }
         let count = UInt64(configuration.voters.count)
-        let others = (UInt64(place) + count - currentTerm.rawValue % count) % count
+        let others = (UInt64(voterIndex) + count - currentTerm.rawValue % count) % count
         return Term(currentTerm.rawValue + 1 + others)
     }
 
-    /// What a node of a lower priority waits in addition.
-    private var patience: Instant.Span {
+    /// The extra delay before a node with a lower priority campaigns.
+    private var priorityDelay: Instant.Span {
         let steps = UInt64(RaftOptions.priorityMax - min(options.priority, RaftOptions.priorityMax))
         return Instant.Span(nanoseconds: options.electionTimeoutMin.nanoseconds / 2 * steps)
     }
 
-    /// Waits a full election timeout from now; twice as long with each term that had no leader.
+    /// Restarts the election timeout, which doubles with each further term without a leader.
     mutating func armElection() {
-        let doublings = min(max(0, election.vainTerms - 1), RaftOptions.electionDoublingsMax)
+        let doublings = min(max(0, election.leaderlessTerms - 1), RaftOptions.electionDoublingsMax)
         let timeout = random(options.electionTimeoutMin, options.electionTimeoutMax)
         let longer = Instant.Span(nanoseconds: timeout.nanoseconds << UInt64(doublings))
-        election.deadline = max(now + longer + patience, election.notBefore)
+        election.deadline = max(now + longer + priorityDelay, election.notBefore)
     }
 
-    /// Waits only long enough that two nodes rarely begin together: there is no leader for sure.
+    /// Sets a short random election timeout, for when the leader is known to be gone.
     mutating func armQuickElection() {
         let timeout = random(.milliseconds(10), .milliseconds(50))
-        election.deadline = max(now + timeout + patience, election.notBefore)
+        election.deadline = max(now + timeout + priorityDelay, election.notBefore)
     }
 
-    /// Adopts `term` if it is newer, and is a follower in it.
+    /// Becomes a follower, and persists `term` if it is newer.
     mutating func follow(term: Term, leader: NodeID?, _ effects: inout [Effect]) {
         adopt(term: term, leader: leader, &effects)
         persist(&effects)
         report(&effects)
     }
 
-    /// Adopts `term` without a word to the disk yet: a vote may follow.
+    /// Becomes a follower without persisting yet, so that a vote can share the write.
     mutating func adopt(term: Term, leader: NodeID?, _ effects: inout [Effect]) {
+        if Mutant.voteCleared.isOn, term <= currentTerm { hardState.votedFor = .zero }
         if term > currentTerm {
             hardState = HardState(term: term)
             verifiedIndex = .zero
             acknowledgedIndex = .zero
-            election.vainTerms += 1
-        } else if Mutant.voteCleared.isOn {
-            hardState.votedFor = .zero
+            election.leaderlessTerms += 1
         }
-        if leader != nil { election.vainTerms = 0 }
+        if leader != nil { election.leaderlessTerms = 0 }
         endLeadership(hasSuccessor: true, &effects)
         role = .follower
         self.leader = leader
         leaderHeard = now
-        isLeaderLaneEnded = false
+        isLeaderLinkEnded = false
         election.clearVotes()
         armElection()
     }
 
-    /// Whether the leader was heard from within `span`, by this group or by its node's beats.
+    /// When the leader's last message or heartbeat arrived, or `nil` if not within `span`.
     ///
-    /// A node that is no voter any more lives on without leading: only its own word counts then.
-    func isLeaderFresh(within span: Instant.Span, _ liveness: Liveness) -> Instant? {
+    /// Heartbeats count only while the leader is a voter, because a removed leader still sends
+    /// them.
+    func lastLeaderContact(within span: Instant.Span, _ liveness: Liveness) -> Instant? {
         guard let leader else { return nil }
         var heard = leaderHeard
-        if !isLeaderLaneEnded, configuration.isVoter(leader), let beat = liveness[leader] {
-            heard = max(heard, beat)
-        } else if isLeaderLaneEnded {
+        if !isLeaderLinkEnded, configuration.isVoter(leader), let heartbeat = liveness[leader] {
+            heard = max(heard, heartbeat)
+        } else if isLeaderLinkEnded {
             return nil
         }
         return heard + span > now ? heard : nil
@@ -116,8 +115,8 @@ extension Raft {
         guard now >= election.deadline, isPromotable else { return }
         guard awaitedFavorite(liveness) == nil else { return armElection() }
         let timeout = random(options.electionTimeoutMin, options.electionTimeoutMax)
-        if let heard = isLeaderFresh(within: timeout, liveness) {
-            election.deadline = heard + timeout + patience
+        if let heard = lastLeaderContact(within: timeout, liveness) {
+            election.deadline = heard + timeout + priorityDelay
             return
         }
         preCampaign(&effects)
@@ -125,7 +124,7 @@ extension Raft {
 
     mutating func candidacyTimedOut(_ liveness: Liveness, _ effects: inout [Effect]) {
         if now >= election.deadline {
-            // Votes may still be on their way to the disks of others: a new term would void them.
+            // Voters may still be syncing their votes, and a new term would invalidate those.
             let isOpen = role == .candidate && election.refused.isEmpty && !election.isTransfer
             guard isOpen || awaitsSlowVoters(liveness) else {
                 guard awaitedFavorite(liveness) != nil else { return preCampaign(&effects) }
@@ -143,7 +142,7 @@ extension Raft {
         guard isPromotable, role == .follower || role == .preCandidate, leader == nil else {
             return
         }
-        // Nobody's leader can be disturbed in a group that has never had one.
+        // A new group has no leader to disrupt, so the pre-vote is unnecessary.
         if currentTerm == .zero, lastIndex == .zero {
             campaign(isTransfer: false, &effects)
         } else {
@@ -151,12 +150,11 @@ extension Raft {
         }
     }
 
-    /// Asks whether an election could be won.
+    /// Starts a pre-vote, or the election itself if this node is the sole voter.
     mutating func preCampaign(_ effects: inout [Effect]) {
         guard isPromotable else { return }
-        if configuration.isSoleVoter(id) || Mutant.preVoteSkipped.isOn {
-            return campaign(isTransfer: false, &effects)
-        }
+        if Mutant.preVoteSkipped.isOn { return campaign(isTransfer: false, &effects) }
+        if configuration.isSoleVoter(id) { return campaign(isTransfer: false, &effects) }
         role = .preCandidate
         leader = nil
         election.clearVotes()
@@ -166,7 +164,7 @@ extension Raft {
         requestVotes(&effects)
     }
 
-    /// Stands for election in a new term: term and own vote first go to the disk.
+    /// Starts a new term and persists the node's own vote, before any votes are requested.
     mutating func campaign(isTransfer: Bool, _ effects: inout [Effect]) {
         hardState = HardState(term: nextTerm, votedFor: id)
         verifiedIndex = .zero
@@ -175,8 +173,9 @@ extension Raft {
         leader = nil
         election.clearVotes()
         election.isTransfer = isTransfer
-        election.vainTerms += 1
-        // Until its own vote is durable, another term would only begin the wait for the disk again.
+        election.leaderlessTerms += 1
+        // No timeout runs until the vote is durable, because a new term would only need another
+        // sync.
         election.resend = .distantFuture
         election.deadline = .distantFuture
         persist(&effects)
@@ -187,7 +186,7 @@ extension Raft {
         }
     }
 
-    /// Term and own vote are durable: the vote counts, and others may be asked for theirs.
+    /// Counts the node's own vote now that it is durable, and requests the other votes.
     mutating func candidacyDurable(_ effects: inout [Effect]) {
         guard !election.granted.contains(id) else { return }
         election.granted.append(id)
@@ -199,7 +198,7 @@ extension Raft {
         requestVotes(&effects)
     }
 
-    /// Asks every voter that has not answered.
+    /// Sends a request to every voter that has not replied.
     mutating func requestVotes(_ effects: inout [Effect]) {
         election.resend = now + options.voteRetryInterval
         for node in configuration.voters { requestVote(node, &effects) }

@@ -1,10 +1,10 @@
 package import WiberBase
 
-/// For a simulator, which makes silence without waiting for it.
+/// Controls that let a test simulate a silent leader without advancing the clock.
 extension Raft {
-    /// Nothing was heard from the leader, as far as this node knows.
+    /// Forgets when the leader last sent a message.
     package mutating func forgetContact() { leaderHeard = .zero }
 
-    /// An election is due at a certain time.
+    /// Sets the election deadline.
     package mutating func expectElection(at time: Instant) { election.deadline = time }
 }

@@ -32,14 +32,16 @@ extension Raft {
         }
     }
 
-    /// The candidate that this node has backed, while a slow disk may still be delaying its election.
+    /// The candidate that this node has backed, while a slow disk may still be delaying its
+    /// election.
     func awaitedFavorite(_ liveness: Liveness) -> NodeID? {
         leader == nil ? election.favorite?.awaited(configuration.voters, disks(liveness)) : nil
     }
 
     /// Discards the pre-votes that waited behind a slow write of the hard state.
     ///
-    /// They would leave together with the vote, and start a new term just as this one gets a leader.
+    /// They would leave together with the vote, and start a new term just as this one gets a
+    /// leader.
     mutating func discardStalePreVotes() {
         persistence.held.removeAll { $0.message.belongsToPreVote }
         guard role == .preCandidate || role == .follower && leader == nil else { return }
@@ -71,7 +73,7 @@ extension Raft {
 extension Election {
     /// Doubles with each term without a leader, and allows for this node's own slow sync.
     fileprivate func slowVoterWait(ownSync: Instant.Span?) -> Instant.Span {
-        let doublings = UInt64(min(max(0, vainTerms - 1), 5))
+        let doublings = UInt64(min(max(0, leaderlessTerms - 1), 5))
         let wait = max(.seconds(2 << doublings), ownSync?.scaled(by: 4) ?? .seconds(0))
         return min(wait, .seconds(64))
     }

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Who gets this node's vote, and what becomes of those it asked for (Raft §5.2, §5.4.1).
+/// Granting and counting votes (Raft §5.2, §5.4.1).
 extension Raft {
     mutating func voteRequested(
         _ request: VoteRequest,
@@ -12,8 +12,8 @@ extension Raft {
             return answer(request, isGranted: false, to: node, &effects)
         }
         if request.term > currentTerm {
-            // A leader that campaigns leads no more, nor one that was followed by the leader of a later
-            // term, of which the candidate has an entry.
+            // The known leader is obsolete if it is the candidate itself, or if the candidate has
+            // an entry from a later term.
             if leader == node || role != .leader && request.last.term > currentTerm { leader = nil }
             if !request.isTransfer, isSticky(liveness) {
                 return refuseWhileLed(request, node, &effects)
@@ -23,19 +23,21 @@ extension Raft {
         let isFree =
             request.term > currentTerm || hardState.votedFor == node
             || (hardState.votedFor == .zero && leader == nil)
-        let isUpToDate = request.last >= lastEntry || Mutant.upToDateSkipped.isOn
+        var isUpToDate = request.last >= lastEntry
+        if Mutant.upToDateSkipped.isOn { isUpToDate = true }
         let isAwaiting = awaitsSlowVoters(liveness) || awaitedFavorite(liveness) ?? node != node
         let isBusy = role == .leader || request.isPreVote && isAwaiting
         let isGranted = isFree && !isBusy && isUpToDate
         if isGranted, !request.isPreVote {
-            // Who asks again, perhaps because it hears nobody, makes no one wait longer.
+            // Only the first grant resets the timer. A candidate that cannot receive replies would
+            // otherwise delay this node forever.
             if hardState.votedFor != node {
                 hardState.votedFor = node
                 if role == .preCandidate { role = .follower }
                 armElection()
             }
         } else if isGranted {
-            election.restrainedUntil =
+            election.deferUntil =
                 now + Instant.Span(nanoseconds: options.electionTimeoutMin.nanoseconds / 2)
         }
         if isGranted { election.favor(node, by: request, persistence, at: now) }
@@ -44,27 +46,27 @@ extension Raft {
         answer(request, isGranted: isGranted, to: node, &effects)
     }
 
-    /// Whether a leader is alive, so that an election would only disturb (Raft thesis §4.2.3).
+    /// Whether the leader is alive, so that an election would only disrupt it (Raft thesis §4.2.3).
     private func isSticky(_ liveness: Liveness) -> Bool {
         if Mutant.leaderNotSticky.isOn { return false }
         return role == .leader
-            || isLeaderFresh(within: options.electionTimeoutMin, liveness) != nil
+            || lastLeaderContact(within: options.electionTimeoutMin, liveness) != nil
     }
 
-    /// Refuses a pre-vote; a vote is not even answered, so that its term does not spread.
+    /// Rejects a pre-vote, or ignores a vote request, without adopting the candidate's term.
     ///
-    /// A leader also shows itself to the candidate, which either finds its leader again or, if
-    /// its term is ahead, makes this one step down instead of being stuck for ever.
+    /// A leader also probes the candidate. The candidate then follows it again or, if its term is
+    /// higher, makes the leader step down. Otherwise the candidate would be stuck forever.
     private mutating func refuseWhileLed(
         _ request: VoteRequest,
         _ node: NodeID,
         _ effects: inout [Effect]
     ) {
         if request.isPreVote { answer(request, isGranted: false, to: node, &effects) }
-        if role == .leader, let place = peerPlace(node) {
-            peers[place].isReachable = true
+        if role == .leader, let peerIndex = indexOfPeer(node) {
+            peers[peerIndex].isReachable = true
             unreachable.removeAll { $0 == node.node }
-            restartProbe(place, &effects)
+            restartProbe(peerIndex, &effects)
         }
     }
 
@@ -117,16 +119,17 @@ extension Raft {
     }
 
     private mutating func countVotes(_ effects: inout [Effect]) {
-        let isMany = election.granted.count > configuration.voters.count / 2
-        if configuration.isQuorum({ election.granted.contains($0) })
-            || Mutant.anyVoteCounts.isOn && isMany
-        {
+        var isWon = configuration.isQuorum { election.granted.contains($0) }
+        if Mutant.anyVoteCounts.isOn, election.granted.count > configuration.voters.count / 2 {
+            isWon = true
+        }
+        if isWon {
             if role == .candidate { return becomeLeader(&effects) }
             return campaign(isTransfer: false, &effects)
         }
         let isLost = !configuration.isQuorum { !election.refused.contains($0) }
         if isLost, role == .candidate {
-            // A split vote: try again soon, and not together.
+            // The vote is split. Retry soon, after a random pause that separates the candidates.
             let pause = random(.milliseconds(50), .milliseconds(200))
             election.deadline = min(election.deadline, now + pause)
         }

@@ -2,9 +2,9 @@ import WiberBase
 
 /// The candidate that a node with a slow disk has backed (docs/invariants.md, "Slow is not dead").
 ///
-/// A candidate is silent while it syncs its term. On slow disks, rivals would start in that time, and
-/// their terms would depose each new leader. The node therefore neither campaigns nor grants another
-/// pre-vote for a few syncs. Refusing a pre-vote never affects safety.
+/// A candidate is silent while it syncs its term. On slow disks, rivals would start in that time,
+/// and their terms would depose each new leader. The node therefore neither campaigns nor grants
+/// another pre-vote for a few syncs. Refusing a pre-vote never affects safety.
 struct SlowFavorite: Sendable {
     let node: NodeID
     let term: Term
@@ -25,8 +25,8 @@ struct SlowFavorite: Sendable {
 extension Election {
     /// Backs a node whose request was granted, if this node's last sync was slow and recent.
     ///
-    /// Only the first pre-vote and the first vote for a term count, so repeated requests cannot extend
-    /// the wait.
+    /// Only the first pre-vote and the first vote for a term count, so repeated requests cannot
+    /// extend the wait.
     mutating func favor(
         _ node: NodeID,
         by request: VoteRequest,

@@ -1,32 +1,35 @@
 public import WiberBase
 
-/// What the core knows about the log: where each term begins, and the configurations in it.
+/// The terms and configurations of a Raft log, without the entries' contents.
 ///
-/// A log of any length is a handful of runs, since a term's entries lie next to each other.
+/// The entries of one term are consecutive and form a *run*. Only the start of each run is stored,
+/// so a log of any length needs little memory.
 public struct RaftLog: Equatable, Sendable {
-    /// A configuration and the entry that brought it; index zero is what the group started with.
-    struct PlacedConfiguration: Equatable, Sendable {
+    /// A configuration and the index of its entry.
+    ///
+    /// The initial configuration has the index of the log's base.
+    struct IndexedConfiguration: Equatable, Sendable {
         var index: LogIndex
         var configuration: Configuration
     }
 
-    /// The entry before the first one in the log.
+    /// The entry just before the first retained entry.
     public private(set) var base: EntryID
-    /// The first entry of each term, ascending; all above `base`.
+    /// The first retained entry of each term, in ascending order and all after `base`.
     public private(set) var runs: [EntryID]
-    /// The last index; that of `base` if the log is empty.
+    /// The last index, which is that of `base` if the log is empty.
     public private(set) var lastIndex: LogIndex
-    /// Ascending by index, never empty; the last one is in force.
-    private(set) var configurations: [PlacedConfiguration]
+    /// Sorted by index and never empty, with the active configuration last.
+    private(set) var configurations: [IndexedConfiguration]
 
-    /// A log as recovered, or empty.
+    /// Creates an empty or recovered log, and traps if the arguments are inconsistent.
     ///
     /// - Parameters:
-    ///   - base: the entry before the first.
-    ///   - runs: the first entry of each term.
-    ///   - last: the last index.
-    ///   - initial: the configuration before any that is in the log.
-    ///   - configurations: those in the log, ascending by index.
+    ///   - base: The entry just before the first retained entry.
+    ///   - runs: The first retained entry of each term.
+    ///   - last: The last index.
+    ///   - initial: The configuration that was active at `base`.
+    ///   - configurations: The configuration entries in the log, sorted by index.
     public init(
         base: EntryID = .zero,
         runs: [EntryID] = [],
@@ -37,7 +40,7 @@ public struct RaftLog: Equatable, Sendable {
         self.base = base
         self.runs = runs
         self.lastIndex = max(last, base.index)
-        self.configurations = [PlacedConfiguration(index: base.index, configuration: initial)]
+        self.configurations = [IndexedConfiguration(index: base.index, configuration: initial)]
         for (index, configuration) in configurations
         where index > configurationIndex && index <= lastIndex {
             push(configuration, at: index)
@@ -45,65 +48,65 @@ public struct RaftLog: Equatable, Sendable {
         invariant(isConsistent, "a log from \(base) to \(last) with runs \(runs)")
     }
 
-    /// The last entry.
+    /// The last entry, which is `base` if the log is empty.
     public var lastEntry: EntryID {
         EntryID(index: lastIndex, term: runs.last?.term ?? base.term)
     }
 
-    /// The configuration in force.
+    /// The active configuration, which is the last one in the log, committed or not (Raft §6).
     public var configuration: Configuration {
-        let placed = Mutant.configurationAtCommit.isOn ? configurations.first : configurations.last
-        return placed?.configuration ?? Configuration(voters: [])
+        if Mutant.configurationAtCommit.isOn { return configurations[0].configuration }
+        return configurations.last?.configuration ?? Configuration(voters: [])
     }
 
-    /// The configurations from the last committed one on, each with the entry that brought it.
+    /// The last committed configuration and all later ones, each with the index of its entry.
     package var history: [(index: LogIndex, configuration: Configuration)] {
         configurations.map { ($0.index, $0.configuration) }
     }
 
-    /// The entry that brought the configuration in force.
+    /// The index of the active configuration's entry.
     var configurationIndex: LogIndex { configurations.last?.index ?? .zero }
 
-    /// Whether `node` votes in a configuration that is committed last or not at all yet.
+    /// Whether `node` is a voter in the last committed configuration or in a later one.
     func hasVoter(_ node: NodeID) -> Bool {
         configurations.contains { $0.configuration.isVoter(node) }
     }
 
-    /// The term of an entry; `nil` before `base` and after the end.
+    /// The term of the entry at `index`, or `nil` outside `base.index...lastIndex`.
     public func term(at index: LogIndex) -> Term? {
         guard index <= lastIndex, index >= base.index else { return nil }
-        var place = runs.count - 1
-        while place >= 0 {
-            if runs[place].index <= index { return runs[place].term }
-            place -= 1
+        var position = runs.count - 1
+        while position >= 0 {
+            if runs[position].index <= index { return runs[position].term }
+            position -= 1
         }
         return base.term
     }
 
-    /// The entry at an index; `nil` before `base` and after the end.
+    /// The ID of the entry at `index`, or `nil` outside `base.index...lastIndex`.
     public func entry(at index: LogIndex) -> EntryID? {
         term(at: index).map { EntryID(index: index, term: $0) }
     }
 
     /// The last entry at or before `index` whose term is at most `term`.
     ///
-    /// Both sides of a rejection step back with it: an entry of a higher term cannot be where
-    /// the logs agree, so that whole terms are skipped (after etcd-io/raft).
+    /// After a rejected append, both the follower and the leader use this to search backwards. The
+    /// logs cannot agree at an entry of a higher term, so entire terms are skipped, as in
+    /// etcd-io/raft.
     func lastEntry(atOrBefore index: LogIndex, ofTermAtMost term: Term) -> EntryID {
         var index = min(index, lastIndex)
-        var place = runs.count - 1
-        while place >= 0 {
-            let run = runs[place]
+        var position = runs.count - 1
+        while position >= 0 {
+            let run = runs[position]
             if run.index <= index {
                 if run.term <= term { return EntryID(index: index, term: run.term) }
                 index = run.index.previous
             }
-            place -= 1
+            position -= 1
         }
         return EntryID(index: min(index, base.index), term: base.term)
     }
 
-    /// Adds an entry behind the last.
     mutating func append(_ term: Term) {
         lastIndex = lastIndex.next
         if lastEntryTerm != term { runs.append(EntryID(index: lastIndex, term: term)) }
@@ -111,28 +114,27 @@ public struct RaftLog: Equatable, Sendable {
 
     private var lastEntryTerm: Term? { runs.last?.term }
 
-    /// Puts a configuration in force.
+    /// Makes `configuration` the active configuration.
     mutating func push(_ configuration: Configuration, at index: LogIndex) {
-        configurations.append(PlacedConfiguration(index: index, configuration: configuration))
+        configurations.append(IndexedConfiguration(index: index, configuration: configuration))
     }
 
-    /// Drops the entry at `index` and all after it.
+    /// Removes the entry at `index` and all later entries.
     ///
-    /// - Returns: whether another configuration is in force now.
+    /// - Returns: Whether the active configuration changed.
     mutating func truncate(from index: LogIndex) -> Bool {
         invariant(index > base.index, "truncation at \(index), base \(base)")
         while let run = runs.last, run.index >= index { runs.removeLast() }
         lastIndex = min(lastIndex, index.previous)
+        if Mutant.configurationKept.isOn { return false }
         let count = configurations.count
-        while configurations.count > 1, let last = configurations.last, last.index >= index,
-            !Mutant.configurationKept.isOn
-        {
+        while configurations.count > 1, let last = configurations.last, last.index >= index {
             configurations.removeLast()
         }
         return configurations.count != count
     }
 
-    /// Forgets configurations that can never be in force again.
+    /// Drops the configurations that a committed one has superseded.
     mutating func committed(through index: LogIndex) {
         guard configurations.count > 1 else { return }
         while configurations.count > 1, configurations[1].index <= index {
@@ -155,22 +157,24 @@ public struct RaftLog: Equatable, Sendable {
         committed(through: index)
     }
 
-    /// Whether runs and configurations are in order; walks them all.
+    /// Whether the runs and configurations are in order, checked in linear time.
     var isConsistent: Bool {
         guard !configurations.isEmpty, lastIndex >= base.index else { return false }
         var previous = base
-        for (place, run) in runs.enumerated() {
-            let isNext = place > 0 || run.index == base.index.next
+        for (position, run) in runs.enumerated() {
+            let isNext = position > 0 || run.index == base.index.next
             guard isNext, run.index > previous.index, run.index <= lastIndex else { return false }
-            guard place == 0 ? run.term >= previous.term : run.term > previous.term else {
+            guard position == 0 ? run.term >= previous.term : run.term > previous.term else {
                 return false
             }
             previous = run
         }
         guard !runs.isEmpty || lastIndex == base.index else { return false }
-        for place in configurations.indices.dropFirst() {
-            let index = configurations[place].index
-            guard index > configurations[place - 1].index, index <= lastIndex else { return false }
+        for position in configurations.indices.dropFirst() {
+            let index = configurations[position].index
+            guard index > configurations[position - 1].index, index <= lastIndex else {
+                return false
+            }
         }
         return true
     }

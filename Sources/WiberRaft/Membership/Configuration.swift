@@ -1,41 +1,41 @@
 public import WiberBase
 
-/// Who votes in a group, and who only listens (Raft §6).
+/// The voters and learners of a group (Raft §6).
 ///
-/// Joint while `outgoing` is there: then every decision needs a majority of `voters` and one of
-/// `outgoing`. Lists are sorted and without repeats. A voter that becomes a learner is in
-/// `outgoing` and in `learners` while the configuration is joint.
+/// A configuration with `outgoing` voters is *joint*. Every decision then needs a majority of
+/// `voters` and a majority of `outgoing` (docs/invariants.md, "Joint consensus"). A voter that is
+/// being demoted is in both `outgoing` and `learners`. All lists are sorted and free of duplicates.
 ///
 ///     byte  size  field
-///     0     1     voters     how many: 0 ... 15
-///     1     1     outgoing   how many; 255 if the configuration is not joint
-///     2     1     learners   how many
-///     3     8·n   the node ids: voters, outgoing, learners, each list ascending
+///     0     1     voters     count: 0 ... 15
+///     1     1     outgoing   count; 255 if the configuration is not joint
+///     2     1     learners   count
+///     3     8·n   node IDs: voters, outgoing, learners, each list ascending
 public struct Configuration: Equatable, Sendable, CustomStringConvertible {
-    /// What a change of configuration is to lead to.
+    /// The membership that a change should produce.
     public struct Target: Equatable, Sendable {
-        /// Who shall vote.
+        /// The voters after the change.
         public var voters: [NodeID]
-        /// Who shall only listen.
+        /// The learners after the change.
         public var learners: [NodeID]
-        /// A goal; sorts both lists and drops repeats.
+        /// Creates a target, sorting both lists and removing duplicates.
         public init(voters: [NodeID], learners: [NodeID] = []) {
             self.voters = Configuration.normalized(voters)
             self.learners = Configuration.normalized(learners)
         }
     }
 
-    /// The most nodes in a list.
+    /// The maximum number of nodes in each list.
     public static let nodesMax = 15
 
-    /// Who votes, or shall vote once the configuration is joint no more.
+    /// The voters, or the incoming voters if the configuration is joint.
     public var voters: [NodeID]
-    /// Who voted before, while a change is under way; `nil` otherwise.
+    /// The previous voters if the configuration is joint, and otherwise `nil`.
     public var outgoing: [NodeID]?
-    /// Who gets the log without a vote.
+    /// The members that receive the log but do not vote.
     public var learners: [NodeID]
 
-    /// A configuration; sorts the lists and drops repeats.
+    /// Creates a configuration, sorting the lists and removing duplicates.
     public init(voters: [NodeID], outgoing: [NodeID]? = nil, learners: [NodeID] = []) {
         self.voters = Self.normalized(voters)
         self.outgoing = outgoing.map(Self.normalized)
@@ -48,26 +48,26 @@ public struct Configuration: Equatable, Sendable, CustomStringConvertible {
         return result
     }
 
-    /// Whether a change is under way that needs two majorities.
+    /// Whether decisions need a majority of both the old and the new voters.
     public var isJoint: Bool { outgoing != nil }
 
-    /// Every node that has a part, in ascending order.
+    /// All voters, outgoing voters and learners, in ascending order.
     public var members: [NodeID] { Self.normalized(voters + (outgoing ?? []) + learners) }
 
-    /// Whether `node` votes.
+    /// Whether `node` is an incoming or outgoing voter.
     public func isVoter(_ node: NodeID) -> Bool {
         voters.contains(node) || (outgoing?.contains(node) ?? false)
     }
 
-    /// Whether `node` has any part.
+    /// Whether `node` is a voter or a learner.
     public func contains(_ node: NodeID) -> Bool { isVoter(node) || learners.contains(node) }
 
-    /// Whether `node` alone decides.
+    /// Whether `node` is the only voter, and the configuration is not joint.
     public func isSoleVoter(_ node: NodeID) -> Bool {
         voters.count == 1 && voters.first == node && outgoing == nil
     }
 
-    /// `1,2,3`, `2,3,4←1,2,3 learners=5`.
+    /// A summary such as `1,2,3` or `2,3,4←1,2,3 learners=5`.
     public var description: String {
         func list(_ nodes: [NodeID]) -> String {
             nodes.map(\.description).joined(separator: ",")
@@ -78,7 +78,7 @@ public struct Configuration: Equatable, Sendable, CustomStringConvertible {
         return text
     }
 
-    /// Appends the bytes above.
+    /// Appends the encoding that the type's documentation shows.
     public func encode(into bytes: inout [UInt8]) {
         bytes.append(UInt8(clamping: voters.count))
         bytes.append(outgoing.map { UInt8(clamping: $0.count) } ?? .max)
@@ -86,7 +86,10 @@ public struct Configuration: Equatable, Sendable, CustomStringConvertible {
         for node in voters + (outgoing ?? []) + learners { bytes.appendInteger(node.rawValue) }
     }
 
-    /// Reads the bytes above.
+    /// Decodes a configuration.
+    ///
+    /// - Throws: `CodecError` if the input is truncated, or if a list is too long, is not strictly
+    ///   ascending or contains node 0.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> Configuration {
         let voters = try reader.integer(UInt8.self)
         let outgoing = try reader.integer(UInt8.self)

@@ -1,18 +1,18 @@
 package import WiberBase
 
-/// Majorities: of the voters, and of the outgoing ones as well while a change is under way.
+/// A quorum is a majority of the voters and, in a joint configuration, of the outgoing voters too.
 extension Configuration {
-    /// Whether enough voters satisfy `condition` to decide; never in an empty configuration.
+    /// Whether the voters that satisfy `condition` form a quorum; false if there are no voters.
     package func isQuorum(_ condition: (NodeID) -> Bool) -> Bool {
         guard Self.isMajority(of: voters, condition) else { return false }
         guard let outgoing else { return true }
         return Self.isMajority(of: outgoing, condition)
     }
 
-    /// The largest number that a quorum has reached, when each voter has reached `value`.
+    /// The highest number that a quorum has reached, given each voter's `value`.
     func quorumValue(_ value: (NodeID) -> UInt64) -> UInt64 {
-        let counted = Mutant.learnerCounts.isOn ? voters + learners : voters
-        let incoming = Self.majorityValue(of: counted, value)
+        var incoming = Self.majorityValue(of: voters, value)
+        if Mutant.learnerCounts.isOn { incoming = Self.majorityValue(of: voters + learners, value) }
         guard let outgoing else { return incoming }
         return min(incoming, Self.majorityValue(of: outgoing, value))
     }
@@ -23,19 +23,19 @@ extension Configuration {
         return count > nodes.count / 2
     }
 
-    /// Sorts on the stack: at most ``nodesMax`` numbers, and no allocation.
+    /// Sorts at most ``nodesMax`` values on the stack, to avoid an allocation.
     private static func majorityValue(of nodes: [NodeID], _ value: (NodeID) -> UInt64) -> UInt64 {
         let count = nodes.count
         guard count > 0 else { return 0 }
         return withUnsafeTemporaryAllocation(of: UInt64.self, capacity: count) { sorted in
-            for (place, node) in nodes.enumerated() {
+            for (index, node) in nodes.enumerated() {
                 let new = value(node)
-                var slot = place
-                while slot > 0, sorted[slot - 1] < new {
-                    sorted.initializeElement(at: slot, to: sorted[slot - 1])
-                    slot -= 1
+                var position = index
+                while position > 0, sorted[position - 1] < new {
+                    sorted.initializeElement(at: position, to: sorted[position - 1])
+                    position -= 1
                 }
-                sorted.initializeElement(at: slot, to: new)
+                sorted.initializeElement(at: position, to: new)
             }
             return sorted[count / 2]
         }

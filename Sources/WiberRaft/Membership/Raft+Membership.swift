@@ -1,45 +1,51 @@
 import WiberBase
 
-/// Why a change of configuration is not begun.
+/// The reason why a membership change cannot start.
 public enum ChangeRefusal: Equatable, Sendable {
-    /// Another node leads, or none.
+    /// This node is not the leader.
     case notLeader
-    /// Leadership is on its way to another node.
+    /// A leadership transfer is in progress.
     case transferring
-    /// Nothing of this leader's term is committed yet: wait for its no-op.
+    /// The leader has not yet committed the no-op of its term.
     case termNotCommitted
-    /// The last change is not over.
+    /// The previous change has not finished.
     case changeUnderWay
-    /// No voters, too many nodes, node 0, or a voter that is a learner too.
+    /// The target has no voters, too many nodes, node 0, or a node that is both voter and learner.
     case invalidTarget
-    /// The configuration is as wanted.
+    /// The configuration already equals the target.
     case unchanged
 }
 
-/// Changes of who votes: joint consensus, in force as soon as it is in the log (Raft §6).
+extension Configuration.Target {
+    /// The reason why this target cannot replace `current`, or `nil` if it can.
+    fileprivate func refusal(from current: Configuration) -> ChangeRefusal? {
+        let nodes = voters + learners
+        guard !voters.isEmpty, voters.count <= Configuration.nodesMax,
+            learners.count <= Configuration.nodesMax, !nodes.contains(.zero),
+            Configuration.normalized(nodes).count == nodes.count
+        else { return .invalidTarget }
+        return voters == current.voters && learners == current.learners ? .unchanged : nil
+    }
+}
+
+/// Membership changes by joint consensus (Raft §6; docs/invariants.md, "Joint consensus").
 extension Raft {
-    /// Whether the configuration in force is committed, and the last step of its change.
+    /// Whether the active configuration is committed and not joint.
     public var isConfigurationSettled: Bool {
         !configuration.isJoint && log.configurationIndex <= commitIndex
     }
 
-    /// Why a change to `target` would not begin now; `nil` if it would.
+    /// The reason why a change to `target` cannot start now, or `nil` if it can.
     public func refusal(of target: Configuration.Target) -> ChangeRefusal? {
         guard role == .leader else { return .notLeader }
         if transfer != nil { return .transferring }
-        guard isTermCommitted || Mutant.changesOverlap.isOn else { return .termNotCommitted }
-        guard isConfigurationSettled || Mutant.changesOverlap.isOn else { return .changeUnderWay }
-        let nodes = target.voters + target.learners
-        guard !target.voters.isEmpty, target.voters.count <= Configuration.nodesMax,
-            target.learners.count <= Configuration.nodesMax, !nodes.contains(.zero),
-            Configuration.normalized(nodes).count == nodes.count
-        else { return .invalidTarget }
-        let isSame =
-            target.voters == configuration.voters && target.learners == configuration.learners
-        return isSame ? .unchanged : nil
+        if Mutant.changesOverlap.isOn { return target.refusal(from: configuration) }
+        guard isTermCommitted else { return .termNotCommitted }
+        guard isConfigurationSettled else { return .changeUnderWay }
+        return target.refusal(from: configuration)
     }
 
-    /// Begins a change; one of learners only needs no joint configuration.
+    /// Starts a change, which needs a joint configuration only if the voters change.
     mutating func changeConfiguration(
         _ target: Configuration.Target,
         _ effects: inout [Effect]
@@ -51,10 +57,10 @@ extension Raft {
             outgoing: isJoint ? configuration.voters : nil,
             learners: target.learners
         )
-        appendOwn(.configuration(changed), &effects)
+        appendControl(.configuration(changed), &effects)
     }
 
-    /// Another configuration is in force, by an append or a truncation.
+    /// Adapts the leader's or the follower's state to a new active configuration.
     mutating func configurationChanged(_ effects: inout [Effect]) {
         effects.append(.configuration(configuration))
         switch role {
@@ -64,23 +70,23 @@ extension Raft {
             if let transfer, !configuration.voters.contains(transfer.target) {
                 endTransfer(succeeded: false, &effects)
             }
-            finishReads(&effects)  // Whoever has not answered may count no more.
+            finishReads(&effects)  // The new quorum may not need the missing confirmations.
         case .follower, .preCandidate, .candidate:
             if election.deadline < now { armElection() }
         }
     }
 
-    /// The joint configuration is committed: the final one follows by itself.
+    /// Appends the final configuration once the joint configuration is committed.
     mutating func leaveJoint(_ effects: inout [Effect]) {
         let current = configuration
         guard current.isJoint, log.configurationIndex <= commitIndex, isTermCommitted else {
             return
         }
         let final = Configuration(voters: current.voters, learners: current.learners)
-        appendOwn(.configuration(final), &effects)
+        appendControl(.configuration(final), &effects)
     }
 
-    /// A leader that the committed configuration does not name has done its part.
+    /// Steps down once a configuration in which this leader is not a voter is committed.
     mutating func leaveIfRemoved(_ effects: inout [Effect]) {
         guard role == .leader, !configuration.isVoter(id),
             log.configurationIndex <= commitIndex
@@ -88,12 +94,12 @@ extension Raft {
         stepDown(&effects)
     }
 
-    /// The driver has dropped committed entries from the log's front.
+    /// Forgets the committed entries that the driver removed from the head of the log.
     mutating func compacted(_ through: LogIndex) {
         log.compact(through: min(through, commitIndex))
     }
 
-    /// A snapshot has replaced the log up to `entry`; what follows stays if it continues it.
+    /// Installs a snapshot that ends at `entry`, keeping later entries if the log has `entry`.
     mutating func restored(
         _ entry: EntryID,
         _ configuration: Configuration,

@@ -1,17 +1,19 @@
 public import WiberBase
 
-/// What a step asks the driver for, in this order.
+/// An action that the driver must perform, in the order in which a step emitted it.
 public enum Effect: Equatable, Sendable {
-    /// Make durable, then say ``Input/hardStateDurable(_:)``.
+    /// Sync the hard state, then deliver ``Input/hardStateDurable(_:)``.
     case persist(HardState)
-    /// Seal an entry of the leader's own and append it.
+    /// Build and append an entry that Raft itself created: a no-op or a configuration.
     case appendControl(EntryID, EntryKind)
-    /// Append these entries of the message at hand; what the log has from there on goes first.
+    /// Append these entries of the message being handled, after truncating the log at `from`.
     case accept(from: LogIndex, through: LogIndex)
-    /// Send; never an append with entries.
+    /// Send a message, which is never an append with entries.
     case send(RaftMessage, to: NodeID)
-    /// Collect entries from `from`, at most through `through` and about `byteBudget` bytes but at
-    /// least one, send them with `request`, then say ``Input/sent(to:through:bytes:term:)``.
+    /// Send entries with `request`, then deliver ``Input/sent(to:through:bytes:term:)``.
+    ///
+    /// The entries start at `from` and end at `through` at the latest. Send at least one entry, and
+    /// stop at about `byteBudget` bytes.
     case replicate(
         to: NodeID,
         request: AppendRequest,
@@ -19,18 +21,18 @@ public enum Effect: Equatable, Sendable {
         through: LogIndex,
         byteBudget: Int
     )
-    /// Everything up to here is committed.
+    /// All entries up to and including this index are committed.
     case committed(through: LogIndex)
-    /// The node's role, term or leader is new.
+    /// The node's role, term or leader changed.
     case role(RoleChange)
-    /// A read is linearizable once this index is applied.
+    /// The read is linearizable once the driver has applied `index`.
     case readReady(context: UInt64, index: LogIndex)
-    /// A read cannot be confirmed here.
+    /// This node cannot confirm the read, because it is not the leader or too many reads wait.
     case readFailed(context: UInt64)
-    /// The configuration in force is new, by an append or a truncation.
+    /// An append, a truncation or a snapshot changed the active configuration.
     case configuration(Configuration)
-    /// A transfer is over; if it succeeded, this node leads no more.
+    /// A leadership transfer ended; after a success, this node is no longer the leader.
     case transferEnded(succeeded: Bool)
-    /// A follower needs what the log has no more.
+    /// The follower needs entries that the log no longer has, so it must get a snapshot.
     case snapshotNeeded(NodeID)
 }

@@ -1,40 +1,47 @@
 public import WiberBase
 
-/// What happens to a node of a group.
+/// An event or request that the driver delivers to ``Raft``.
 public enum Input: Equatable, Sendable {
     /// ``Raft/nextDeadline`` has passed.
     case deadline
-    /// A message came.
+    /// A message arrived from another member.
     case received(RaftMessage, from: NodeID)
-    /// The driver has put an entry of ``Raft/currentTerm`` behind ``Raft/lastIndex``; at the leader
-    /// only, and after a look at ``Raft/refusal``.
+    /// The driver appended an entry of ``Raft/currentTerm`` after ``Raft/lastIndex``.
+    ///
+    /// Only a leader accepts this input. The driver must check ``Raft/refusal`` first.
     case proposed(kind: EntryKind, bytes: Int)
-    /// Answers ``Effect/replicate(to:request:from:through:byteBudget:)``: sent up to `through`;
-    /// less than its `from` means that nothing could be sent, and the core will ask again.
+    /// The driver completed ``Effect/replicate(to:request:from:through:byteBudget:)``.
+    ///
+    /// `through` is the last entry sent. A value below the effect's `from` means that nothing was
+    /// sent, and Raft will ask again.
     case sent(to: NodeID, through: LogIndex, bytes: Int, term: Term)
-    /// The log is durable up to `through`, as appended while `term` was the current one.
+    /// The log is durable up to `through`, for a write that was issued during `term`.
     case logDurable(through: LogIndex, term: Term)
-    /// That state is durable, and so is everything appended before it was asked for.
+    /// The hard state is durable, and so are all entries appended before it was requested.
     case hardStateDurable(HardState)
-    /// The connection to a node ended without goodbye.
+    /// The peer link to a node closed unexpectedly.
     case laneEnded(NodeID)
-    /// A new connection to that node was refused or reset.
+    /// An attempt to reconnect to a node was refused or reset.
     case laneRefused(NodeID)
-    /// A connection to a node is there; whether it is the same process as before, and whether all that
-    /// it sent meanwhile has come.
+    /// The peer link to a node is open.
+    ///
+    /// `isSameIncarnation` is false if the node has restarted. `isNothingMissed` is true if every
+    /// message that the node sent in the meantime has arrived.
     case laneOpened(NodeID, isSameIncarnation: Bool, isNothingMissed: Bool = false)
-    /// Another process runs on a node: what the one before had acknowledged counts no more.
+    /// A node restarted, so its earlier acknowledgements no longer count.
+    ///
+    /// See docs/invariants.md, "Incarnations".
     case restarted(NodeID)
-    /// Asks for an index at which a read is linearizable; leader only.
+    /// Requests an index at which a read is linearizable, and fails unless this node leads.
     case readIndex(context: UInt64)
-    /// Hands leadership to a node, or to the voter that is most up to date.
+    /// Transfers leadership to a node, or to the most up-to-date voter if the node is `nil`.
     case transfer(to: NodeID?)
-    /// Changes the configuration; ask ``Raft/refusal(of:)`` before.
+    /// Starts a membership change, unless ``Raft/refusal(of:)`` gives a reason against it.
     case changeConfiguration(Configuration.Target)
-    /// Campaigns at once: the first leader that meta has named, or a sole voter.
+    /// Starts an election now, for a sole voter or the first leader that the meta group chose.
     case campaign
-    /// The entries up to here are in the log no more; they must be committed.
+    /// The driver removed the committed entries up to and including this index from the log.
     case compacted(through: LogIndex)
-    /// A snapshot up to that entry has replaced what was before it, and is durable.
+    /// A durable snapshot replaced the log up to and including this entry.
     case restored(EntryID, Configuration)
 }

@@ -1,39 +1,39 @@
 public import WiberBase
 
-/// What an entry is to the core, which never sees its bytes.
+/// The kind of a log entry, which is all that Raft knows about its contents.
 public enum EntryKind: Equatable, Sendable {
-    /// Whatever the group is for.
+    /// Application data.
     case normal
-    /// What a leader begins its term with (Raft §8).
+    /// The empty entry with which a leader begins its term (Raft §8).
     case noOp
-    /// A configuration, in force as soon as it is in the log.
+    /// A configuration, which takes effect as soon as it is in the log (Raft §6).
     case configuration(Configuration)
 }
 
-/// An entry of an append; its bytes travel beside the message.
+/// The metadata of an entry in an append, whose contents the driver sends separately.
 public struct AppendedEntry: Equatable, Sendable {
-    /// The term of the leader that made it.
+    /// The term of the leader that created the entry.
     public var term: Term
-    /// What it is.
+    /// Whether the entry is data, a no-op or a configuration.
     public var kind: EntryKind
-    /// An entry of a term.
+    /// Creates the metadata of one entry.
     public init(term: Term, kind: EntryKind) {
         self.term = term
         self.kind = kind
     }
 }
 
-/// Asks for a vote, or whether one would be given (Raft §5.2; thesis §9.6).
+/// A request for a vote (Raft §5.2) or a pre-vote (Raft thesis §9.6).
 public struct VoteRequest: Equatable, Sendable {
-    /// The term to lead; of a pre-vote: the term that would follow.
+    /// The candidate's term, or for a pre-vote the term in which it would campaign.
     public var term: Term
     /// The candidate's last entry.
     public var last: EntryID
-    /// Only asks: changes no term and no vote.
+    /// Whether this is a pre-vote, which changes neither the voter's term nor its vote.
     public var isPreVote: Bool
-    /// The leader itself wants this election: its being alive is no reason to refuse.
+    /// Whether the leader asked for this election, so that leader stickiness does not apply.
     public var isTransfer: Bool
-    /// A request for a vote.
+    /// Creates a request, by default for a real vote.
     public init(term: Term, last: EntryID, isPreVote: Bool = false, isTransfer: Bool = false) {
         self.term = term
         self.last = last
@@ -42,15 +42,15 @@ public struct VoteRequest: Equatable, Sendable {
     }
 }
 
-/// Answers a ``VoteRequest``.
+/// The reply to a ``VoteRequest``.
 public struct VoteResponse: Equatable, Sendable {
-    /// The term that was asked for if granted, the voter's own if refused.
+    /// The request's term if the vote is granted, and otherwise the voter's term.
     public var term: Term
-    /// Whether the vote is given.
+    /// Whether the voter supports the candidate.
     public var isGranted: Bool
-    /// Whether it was only asked for.
+    /// Whether the request was a pre-vote.
     public var isPreVote: Bool
-    /// An answer to a candidate.
+    /// Creates a reply, by default to a request for a real vote.
     public init(term: Term, isGranted: Bool, isPreVote: Bool = false) {
         self.term = term
         self.isGranted = isGranted
@@ -58,19 +58,22 @@ public struct VoteResponse: Equatable, Sendable {
     }
 }
 
-/// A leader's entries, or news of its commit index, or a question (Raft §5.3).
+/// The leader's AppendEntries request, with entries, a new commit index or a probe (Raft §5.3).
 public struct AppendRequest: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
-    /// The entry before the first one here; zero if that is the first of all.
+    /// The entry just before `entries`, or zero at the start of the log.
     public var previous: EntryID
     /// The leader's commit index.
     public var commit: LogIndex
     /// The entries after `previous`, in order.
     public var entries: [AppendedEntry]
-    /// Wants an answer at once, also if nothing is new; otherwise only durable news are answered.
+    /// Whether the follower must reply at once.
+    ///
+    /// Otherwise the follower replies when more entries become durable, or if the request is a
+    /// duplicate or does not match its log.
     public var isProbe: Bool
-    /// An append.
+    /// Creates a request, by default without entries.
     public init(
         term: Term,
         previous: EntryID,
@@ -86,22 +89,24 @@ public struct AppendRequest: Equatable, Sendable {
     }
 }
 
-/// Answers an ``AppendRequest``.
+/// The reply to an ``AppendRequest``.
 public struct AppendResponse: Equatable, Sendable {
-    /// The follower's term; above the leader's, nothing else here counts.
+    /// The follower's term; if it is above the leader's, the other fields are ignored.
     public var term: Term
-    /// Whether `previous` did not match.
+    /// Whether the follower's log lacks the request's `previous` entry.
     public var isRejected: Bool
-    /// The log is the leader's and durable up to here, as verified in this term.
+    /// The last index that is durable and was matched against the leader's log in this term.
     public var match: LogIndex
-    /// The log is the leader's up to here, durable or not.
+    /// The last index that was matched against the leader's log, durable or not.
     public var verified: LogIndex
-    /// Of a rejection: the index of `previous`, by which old rejections are known.
+    /// In a rejection, the index of the request's `previous`, which identifies stale rejections.
     public var refused: LogIndex
-    /// Of a rejection: the last entry at or before `refused` whose term is not above that of
-    /// `previous`; the first mismatch of every later term is skipped in one step.
+    /// In a rejection, the last entry at which the two logs can still agree.
+    ///
+    /// It is the follower's last entry at or before `refused` whose term is at most that of
+    /// `previous`. The leader can therefore skip all later terms in one step.
     public var hint: EntryID
-    /// An answer to a leader.
+    /// Creates a reply, by default one that accepts the append.
     public init(
         term: Term,
         isRejected: Bool = false,
@@ -119,26 +124,26 @@ public struct AppendResponse: Equatable, Sendable {
     }
 }
 
-/// What nodes of a group say to each other.
+/// A message between members of a group.
 public enum RaftMessage: Equatable, Sendable {
-    /// Asks for a vote.
+    /// A candidate requests a vote or a pre-vote.
     case voteRequest(VoteRequest)
-    /// Answers it.
+    /// A voter replies to a vote request.
     case voteResponse(VoteResponse)
-    /// Entries, or news of the commit index.
+    /// The leader sends entries, its commit index or a probe.
     case append(AppendRequest)
-    /// Answers it.
+    /// A follower replies to an append.
     case appendResponse(AppendResponse)
-    /// Campaign at once, says the leader of that term (Raft thesis §3.10).
+    /// The leader tells the target of a transfer to campaign now (Raft thesis §3.10).
     case timeoutNow(Term)
-    /// I led that term, and lead no more.
+    /// The sender has stopped leading this term.
     case stepDown(Term)
-    /// Am I still the leader of that term? The number says which time this is asked.
+    /// The leader asks a voter to confirm its leadership for a round of reads (Raft thesis §6.4).
     case confirm(Term, round: UInt64)
-    /// Answers it.
+    /// A voter confirms the leadership for that round.
     case confirmed(Term, round: UInt64)
 
-    /// The term that the sender speaks of.
+    /// The term that the message carries.
     public var term: Term {
         switch self {
         case .voteRequest(let request): request.term

@@ -1,27 +1,29 @@
 import WiberBase
 
-/// Reads that wait for proof that this leader still leads.
+/// The reads that wait for a quorum to confirm that this node is still the leader.
 struct PendingReads: Sendable {
     struct Read: Sendable {
         var context: UInt64
-        /// The commit index when its round began.
+        /// The commit index at the start of the read's round.
         var index: LogIndex
     }
-    /// Oldest first; the first `started` of them belong to the round under way.
+    /// The reads, oldest first, of which the first `started` belong to the open round.
     var waiting: [Read] = []
     var started = 0
-    /// The newest round; never goes back while this process lives, so that an answer to an old
-    /// question can never count for a new one.
+    /// The number of the latest round.
+    ///
+    /// It never decreases while the process runs, so a reply to an old round cannot count for a new
+    /// one.
     var round: UInt64 = 0
     var sentAt = Instant.zero
 
     var isRoundOpen: Bool { started > 0 }
 }
 
-/// Linearizable reads without the log: commit index, then a round of confirmations that began
-/// after the request (Raft thesis §6.4).
+/// Linearizable reads by ReadIndex (Raft thesis §6.4; docs/invariants.md, "Linearizable reads").
 ///
-/// All reads that come while a round is under way share the next one.
+/// The leader records its commit index. A quorum then confirms its leadership in a round that
+/// started after the request. All reads that arrive during one round share the next round.
 extension Raft {
     mutating func readIndex(_ context: UInt64, _ effects: inout [Effect]) {
         guard role == .leader, reads.waiting.count < options.readsMax else {
@@ -31,38 +33,39 @@ extension Raft {
         startReads(&effects)
     }
 
-    /// Begins a round if reads wait and none is under way.
+    /// Starts a round if reads are waiting and no round is open.
     ///
-    /// Before an entry of its own term is committed, a leader does not know what is (Raft §8).
+    /// A leader knows the commit index only after it commits an entry of its term (Raft §8).
     mutating func startReads(_ effects: inout [Effect]) {
-        let isCommitKnown = isTermCommitted || Mutant.readBeforeNoOp.isOn
+        var isCommitKnown = isTermCommitted
+        if Mutant.readBeforeNoOp.isOn { isCommitKnown = true }
         guard isCommitKnown, !reads.isRoundOpen, !reads.waiting.isEmpty else { return }
         reads.round += 1
         reads.started = reads.waiting.count
         reads.sentAt = now
-        for place in reads.waiting.indices { reads.waiting[place].index = commitIndex }
-        for place in peers.indices { askConfirmation(place, &effects) }
+        for position in reads.waiting.indices { reads.waiting[position].index = commitIndex }
+        for peerIndex in peers.indices { requestConfirmation(peerIndex, &effects) }
         leadership.retryDeadline = min(leadership.retryDeadline, now + options.retryInterval)
         finishReads(&effects)
     }
 
-    private mutating func askConfirmation(_ place: Int, _ effects: inout [Effect]) {
-        let peer = peers[place]
+    private mutating func requestConfirmation(_ peerIndex: Int, _ effects: inout [Effect]) {
+        let peer = peers[peerIndex]
         guard peer.confirmedRound < reads.round, peer.isReachable, configuration.isVoter(peer.node)
         else { return }
         send(.confirm(currentTerm, round: reads.round), to: peer.node, &effects)
     }
 
-    /// Asks one peer again, after its connection came back.
-    mutating func confirmAgain(_ place: Int, _ effects: inout [Effect]) {
-        if reads.isRoundOpen { askConfirmation(place, &effects) }
+    /// Repeats the request for a confirmation after a peer link reopened.
+    mutating func confirmAgain(_ peerIndex: Int, _ effects: inout [Effect]) {
+        if reads.isRoundOpen { requestConfirmation(peerIndex, &effects) }
     }
 
     mutating func retryReads(_ effects: inout [Effect]) {
         guard reads.isRoundOpen else { return }
         if now >= reads.sentAt + options.retryInterval {
             reads.sentAt = now
-            for place in peers.indices { askConfirmation(place, &effects) }
+            for peerIndex in peers.indices { requestConfirmation(peerIndex, &effects) }
         }
         leadership.retryDeadline = min(
             leadership.retryDeadline,
@@ -71,19 +74,22 @@ extension Raft {
     }
 
     mutating func confirmed(_ round: UInt64, _ node: NodeID, _ effects: inout [Effect]) {
-        guard role == .leader, let place = peerPlace(node), round <= reads.round else { return }
-        peers[place].confirmedRound = max(peers[place].confirmedRound, round)
+        guard role == .leader, let peerIndex = indexOfPeer(node), round <= reads.round else {
+            return
+        }
+        peers[peerIndex].confirmedRound = max(peers[peerIndex].confirmedRound, round)
         finishReads(&effects)
     }
 
-    /// Ends the round if a quorum has confirmed it, and begins the next.
+    /// Completes the open round if a quorum has confirmed it, and starts the next round.
     mutating func finishReads(_ effects: inout [Effect]) {
         guard reads.isRoundOpen else { return }
-        let reached = configuration.quorumValue { node in
+        var reached = configuration.quorumValue { node in
             if node == id { return .max }
-            return peerPlace(node).map { peers[$0].confirmedRound } ?? 0
+            return indexOfPeer(node).map { peers[$0].confirmedRound } ?? 0
         }
-        guard reached >= reads.round || Mutant.readWithoutQuorum.isOn else { return }
+        if Mutant.readWithoutQuorum.isOn { reached = reads.round }
+        guard reached >= reads.round else { return }
         for read in reads.waiting[..<reads.started] {
             effects.append(.readReady(context: read.context, index: read.index))
         }

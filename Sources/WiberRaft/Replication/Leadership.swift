@@ -1,26 +1,27 @@
 import WiberBase
 
-/// What only a leader has, besides its peers.
+/// The state that only a leader has, apart from its followers' progress.
 struct Leadership: Sendable {
-    /// The no-op that the term began with; nothing before it is committed by counting.
+    /// The index of this term's no-op.
+    ///
+    /// Earlier entries are never committed by counting replicas (Raft §5.4.2).
     var termStart = LogIndex.zero
-    /// When to look whether a quorum is alive.
+    /// When to check next that a quorum is alive.
     var quorumDeadline = Instant.distantFuture
-    /// When to look who has not answered.
+    /// When to check next for followers that have not replied.
     var retryDeadline = Instant.distantFuture
-    /// When the replication last got on, or began.
+    /// When replication last made progress, or started after an idle period.
     var progressed = Instant.zero
-    /// The bytes of proposals that are not committed.
+    /// The sizes of the uncommitted entries.
     var uncommitted = InflightWindow()
 
-    /// What an entry of the leader's own counts, in bytes.
+    /// The size in bytes that is charged for a no-op or a configuration entry.
     static let controlBytes = 256
 }
 
-/// Becoming a leader, and ceasing to be one.
+/// Taking and giving up leadership.
 extension Raft {
-    /// Whether something of this leader's own term is committed: until then it does not know the
-    /// commit index (Raft §8).
+    /// Whether this leader has committed an entry of its term, and so knows the commit index.
     public var isTermCommitted: Bool { role == .leader && commitIndex >= leadership.termStart }
 
     mutating func becomeLeader(_ effects: inout [Effect]) {
@@ -32,20 +33,20 @@ extension Raft {
         leadership.progressed = now
         leadership.quorumDeadline = now + options.electionTimeoutMax
         election.clearVotes()
-        election.vainTerms = 0
+        election.leaderlessTerms = 0
         refreshPeers(next: lastIndex.next)
         report(&effects)
-        appendOwn(.noOp, &effects)
+        appendControl(.noOp, &effects)
     }
 
-    /// Appends an entry that the core itself wants.
-    mutating func appendOwn(_ kind: EntryKind, _ effects: inout [Effect]) {
+    /// Appends a no-op or a configuration entry.
+    mutating func appendControl(_ kind: EntryKind, _ effects: inout [Effect]) {
         let entry = EntryID(index: lastIndex.next, term: currentTerm)
         effects.append(.appendControl(entry, kind))
         entryAppended(kind, bytes: Leadership.controlBytes, &effects)
     }
 
-    /// Takes an entry that the driver has appended.
+    /// Records and replicates an entry that the driver has appended.
     mutating func proposed(_ kind: EntryKind, _ bytes: Int, _ effects: inout [Effect]) {
         invariant(role == .leader, "a proposal at \(id), a \(role)")
         entryAppended(kind, bytes: max(0, bytes), &effects)
@@ -63,10 +64,10 @@ extension Raft {
             log.push(configuration, at: lastIndex)
             configurationChanged(&effects)
         }
-        for place in peers.indices { replicate(place, &effects) }
+        for peerIndex in peers.indices { replicate(peerIndex, &effects) }
     }
 
-    /// Leads no more, by its own decision, and says so.
+    /// Gives up leadership without changing the term, and tells the followers.
     mutating func stepDown(_ effects: inout [Effect]) {
         for peer in peers { send(.stepDown(currentTerm), to: peer.node, &effects) }
         endLeadership(hasSuccessor: false, &effects)
@@ -76,7 +77,7 @@ extension Raft {
         report(&effects)
     }
 
-    /// Gives up what only a leader has.
+    /// Fails the pending reads, ends any transfer and clears the leader's state.
     mutating func endLeadership(hasSuccessor: Bool, _ effects: inout [Effect]) {
         guard role == .leader else { return }
         failReads(&effects)
@@ -94,15 +95,15 @@ extension Raft {
         if role == .leader, now >= leadership.retryDeadline { retry(&effects) }
     }
 
-    /// Steps down without a quorum of fresh beats, or when the log makes no progress though the
-    /// others' disks are well (docs/invariants.md, "Heartbeats").
+    /// Steps down if a quorum's heartbeats are missing, or if replication stalls although a quorum
+    /// has healthy disks (docs/invariants.md, "Heartbeats").
     private mutating func checkQuorum(_ liveness: Liveness, _ effects: inout [Effect]) {
         let limit = options.electionTimeoutMax
         let oldest = configuration.quorumValue { node in
             node == id ? .max : liveness[node]?.nanoseconds ?? 0
         }
-        let expiry =
-            Mutant.quorumNotChecked.isOn ? now + limit : Instant(nanoseconds: oldest) + limit
+        var expiry = Instant(nanoseconds: oldest) + limit
+        if Mutant.quorumNotChecked.isOn { expiry = now + limit }
         guard expiry > now else { return stepDown(&effects) }
         leadership.quorumDeadline = expiry
         guard lastIndex > commitIndex, !configuration.isSoleVoter(id) else {

@@ -1,38 +1,38 @@
 public import WiberBase
 
-/// What a leader knows about another node's log.
+/// The leader's view of one follower's log.
 public struct Progress: Sendable {
-    /// How a leader sends to a node.
+    /// The mode in which the leader replicates to a follower.
     public enum State: Equatable, Sendable {
-        /// One append at a time, until one is taken.
+        /// The leader sends one append at a time until the follower accepts one.
         case probe
-        /// Appends follow each other without waiting.
+        /// The leader pipelines appends without waiting for replies.
         case replicate
-        /// The node needs what the leader's log has no more.
+        /// The follower needs entries that the leader's log no longer has.
         case snapshot
     }
 
-    /// Whose progress this is.
+    /// The follower's member ID.
     public let node: NodeID
-    /// How it is sent to.
+    /// The current replication mode.
     public internal(set) var state = State.probe
-    /// Its log is the leader's, and durable, up to here.
+    /// The last index that the follower has matched and synced (`matchIndex` in the Raft paper).
     public internal(set) var match = LogIndex.zero
-    /// The next entry to send.
+    /// The next index to send (`nextIndex` in the Raft paper).
     public internal(set) var next: LogIndex
-    /// Whether there is a connection, as far as is known.
+    /// Whether the peer link is believed to be up.
     public internal(set) var isReachable: Bool
-    /// A probe is on its way.
+    /// Whether a probe is awaiting its reply.
     var isPaused = false
-    /// The driver is collecting entries for it.
+    /// Whether the driver is still collecting entries for a `replicate` effect.
     var isCollecting = false
-    /// What is on its way in state `replicate`.
+    /// The unacknowledged appends that were sent in the state `replicate`.
     var inflight = InflightWindow()
-    /// When it last answered, or when the first thing after a silence was sent.
+    /// When the follower last replied, or when the leader resumed sending after an idle period.
     var lastActive: Instant
-    /// The highest commit index that was sent to it.
+    /// The highest commit index sent to the follower.
     var sentCommit = LogIndex.zero
-    /// The newest round of confirmation that it answered.
+    /// The latest round of reads that the follower confirmed.
     var confirmedRound: UInt64 = 0
 
     init(node: NodeID, next: LogIndex, isReachable: Bool, now: Instant) {
@@ -42,7 +42,7 @@ public struct Progress: Sendable {
         self.lastActive = now
     }
 
-    /// Whether entries may be sent now, as far as limits and state go.
+    /// Whether the state and the in-flight limits allow another append now.
     func mayReceive(_ options: RaftOptions) -> Bool {
         guard isReachable, !isCollecting, !isPaused else { return false }
         switch state {
@@ -54,17 +54,17 @@ public struct Progress: Sendable {
         }
     }
 
-    /// Whether something was sent that has not been answered.
+    /// Whether a probe or an append is awaiting its reply.
     var isOutstanding: Bool { isPaused || !inflight.isEmpty }
 
-    /// Starts over from `next`, one append at a time.
+    /// Switches to probing, starting at `next`.
     mutating func probe(from next: LogIndex) {
         state = .probe
         self.next = max(next, match.next)
         isPaused = false
     }
 
-    /// Sends without waiting, from behind what the node holds already.
+    /// Switches to pipelining, starting after the entries that the follower already has.
     mutating func replicate(after verified: LogIndex) {
         state = .replicate
         isPaused = false

@@ -1,8 +1,8 @@
 import WiberBase
 
-/// A follower's side of replication (Raft §5.3).
+/// The follower's side of replication (Raft §5.3).
 extension Raft {
-    /// Takes what the leader of this term sends, if it fits behind what is here.
+    /// Appends the current leader's entries if the entry before them matches the local log.
     mutating func appendRequested(
         _ request: AppendRequest,
         _ node: NodeID,
@@ -10,18 +10,17 @@ extension Raft {
     ) {
         guard request.isPlausible else { return }
         let last = LogIndex(request.previous.index.rawValue + UInt64(request.entries.count))
-        if request.previous.index >= log.base.index,
-            log.term(at: request.previous.index) != request.previous.term,
-            !Mutant.previousTermIgnored.isOn || request.previous.index > lastIndex
-        {
-            return reject(request, node, &effects)
-        }
-        // What lies at or below the base is committed, and so the leader's (Raft §5.4.3).
+        let previous = request.previous
+        var isMatch =
+            previous.index < log.base.index || log.term(at: previous.index) == previous.term
+        if Mutant.previousTermIgnored.isOn { isMatch = previous.index <= lastIndex }
+        guard isMatch else { return reject(request, node, &effects) }
+        // Entries up to the base are committed, so they match the leader's (Raft §5.4.3).
         let first = firstNewIndex(of: request, through: last)
         if first <= last {
-            guard first > max(commitIndex, verifiedIndex) || Mutant.appendTruncates.isOn else {
-                return
-            }
+            var isReplaceable = first > max(commitIndex, verifiedIndex)
+            if Mutant.appendTruncates.isOn { isReplaceable = true }
+            guard isReplaceable else { return }
             accept(request, from: first, through: last, &effects)
         }
         verifiedIndex = max(verifiedIndex, min(last, lastIndex))
@@ -32,13 +31,13 @@ extension Raft {
         }
     }
 
-    /// The first entry of the request that the log does not hold.
+    /// The index of the request's first entry that the log does not have.
     private func firstNewIndex(of request: AppendRequest, through last: LogIndex) -> LogIndex {
         var index = max(request.previous.index, log.base.index).next
+        if Mutant.appendTruncates.isOn { return index }
         while index <= last, index <= lastIndex {
-            let place = Int(index.rawValue - request.previous.index.rawValue) - 1
-            let isHeld = log.term(at: index) == request.entries[place].term
-            guard isHeld, !Mutant.appendTruncates.isOn else { return index }
+            let offset = Int(index.rawValue - request.previous.index.rawValue) - 1
+            guard log.term(at: index) == request.entries[offset].term else { return index }
             index = index.next
         }
         return index
@@ -55,8 +54,8 @@ extension Raft {
             isConfigurationNew = log.truncate(from: first)
             forgetDurable(from: first)
         }
-        let place = Int(first.rawValue - request.previous.index.rawValue) - 1
-        for entry in request.entries[place...] {
+        let offset = Int(first.rawValue - request.previous.index.rawValue) - 1
+        for entry in request.entries[offset...] {
             log.append(entry.term)
             if case .configuration(let configuration) = entry.kind {
                 log.push(configuration, at: lastIndex)
@@ -69,7 +68,8 @@ extension Raft {
     }
 
     private mutating func commitAsFollower(_ index: LogIndex, _ effects: inout [Effect]) {
-        let reached = min(index, Mutant.commitBeyondVerified.isOn ? lastIndex : verifiedIndex)
+        var reached = min(index, verifiedIndex)
+        if Mutant.commitBeyondVerified.isOn { reached = min(index, lastIndex) }
         guard reached > commitIndex else { return }
         commitIndex = reached
         log.committed(through: reached)
@@ -77,12 +77,12 @@ extension Raft {
         effects.append(.committed(through: reached))
     }
 
-    /// What of the leader's log is durable here.
+    /// The last index that is both durable and matched against the leader's log.
     private var acknowledgeable: LogIndex {
-        Mutant.acknowledgedBeforeSync.isOn ? verifiedIndex : min(durableIndex, verifiedIndex)
+        if Mutant.acknowledgedBeforeSync.isOn { return verifiedIndex }
+        return min(durableIndex, verifiedIndex)
     }
 
-    /// Tells the leader what is durable of its log here.
     mutating func acknowledge(to node: NodeID, _ effects: inout [Effect]) {
         acknowledgedIndex = max(acknowledgedIndex, acknowledgeable)
         let response = AppendResponse(
@@ -112,7 +112,9 @@ extension Raft {
 }
 
 extension AppendRequest {
-    /// Whether a leader could have made it: terms that never fall, and none above its own.
+    /// Whether a correct leader could have sent this request.
+    ///
+    /// The terms of its entries must not decrease or exceed the request's term.
     var isPlausible: Bool {
         guard previous.index.rawValue < 1 << 62, previous.term <= term,
             previous.index > .zero || previous.term == .zero

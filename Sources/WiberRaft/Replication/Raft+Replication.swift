@@ -1,14 +1,13 @@
 import WiberBase
 
-/// A leader's side of replication: probe, pipeline, retry, commit (Raft §5.3, §5.4.2).
+/// The leader's side of replication: probing, pipelining, retries and commits (Raft §5.3, §5.4.2).
 extension Raft {
-    /// The place of a peer in ``peers``.
-    func peerPlace(_ node: NodeID) -> Int? {
-        for place in peers.indices where peers[place].node == node { return place }
+    func indexOfPeer(_ node: NodeID) -> Int? {
+        for peerIndex in peers.indices where peers[peerIndex].node == node { return peerIndex }
         return nil
     }
 
-    /// Follows the configuration: new members start with `next`, others are forgotten.
+    /// Rebuilds ``peers`` from the configuration, starting new members at `next`.
     mutating func refreshPeers(next: LogIndex) {
         var fresh: [Progress] = []
         for node in configuration.members where node != id {
@@ -25,35 +24,37 @@ extension Raft {
         peers = fresh
     }
 
-    /// Asks the driver to send what a peer may get now, if anything.
-    mutating func replicate(_ place: Int, _ effects: inout [Effect]) {
-        guard peers[place].mayReceive(options), peers[place].next <= lastIndex else { return }
-        let from = peers[place].next
-        guard let previous = log.entry(at: from.previous) else {
-            return requestSnapshot(place, &effects)
+    /// Asks the driver to send a follower its next entries, if flow control allows it.
+    mutating func replicate(_ peerIndex: Int, _ effects: inout [Effect]) {
+        guard peers[peerIndex].mayReceive(options), peers[peerIndex].next <= lastIndex else {
+            return
         }
-        peers[place].isCollecting = true
-        peers[place].sentCommit = commitIndex
-        armRetry(place)
+        let from = peers[peerIndex].next
+        guard let previous = log.entry(at: from.previous) else {
+            return requestSnapshot(peerIndex, &effects)
+        }
+        peers[peerIndex].isCollecting = true
+        peers[peerIndex].sentCommit = commitIndex
+        armRetry(peerIndex)
         let request = AppendRequest(
             term: currentTerm,
             previous: previous,
             commit: commitIndex,
-            isProbe: peers[place].state == .probe
+            isProbe: peers[peerIndex].state == .probe
         )
-        let room = options.inflightBytesMax - peers[place].inflight.bytes
+        let freeBytes = options.inflightBytesMax - peers[peerIndex].inflight.bytes
         effects.append(
             .replicate(
-                to: peers[place].node,
+                to: peers[peerIndex].node,
                 request: request,
                 from: from,
                 through: lastIndex,
-                byteBudget: min(options.appendBytesMax, max(0, room))
+                byteBudget: min(options.appendBytesMax, max(0, freeBytes))
             )
         )
     }
 
-    /// The driver has sent entries, or could not.
+    /// Records which entries the driver sent for a `replicate` effect, if any.
     mutating func sent(
         _ node: NodeID,
         _ through: LogIndex,
@@ -61,76 +62,78 @@ extension Raft {
         _ term: Term,
         _ effects: inout [Effect]
     ) {
-        guard role == .leader, term == currentTerm, let place = peerPlace(node),
-            peers[place].isCollecting
+        guard role == .leader, term == currentTerm, let peerIndex = indexOfPeer(node),
+            peers[peerIndex].isCollecting
         else { return }
-        peers[place].isCollecting = false
-        guard through >= peers[place].next, through <= lastIndex else { return armRetry(place) }
-        armRetry(place)
-        switch peers[place].state {
-        case .probe: peers[place].isPaused = true
+        peers[peerIndex].isCollecting = false
+        guard through >= peers[peerIndex].next, through <= lastIndex else {
+            return armRetry(peerIndex)
+        }
+        armRetry(peerIndex)
+        switch peers[peerIndex].state {
+        case .probe: peers[peerIndex].isPaused = true
         case .replicate:
-            peers[place].inflight.append(through: through, bytes: max(0, bytes))
-            peers[place].next = through.next
-            replicate(place, &effects)
+            peers[peerIndex].inflight.append(through: through, bytes: max(0, bytes))
+            peers[peerIndex].next = through.next
+            replicate(peerIndex, &effects)
         case .snapshot: break
         }
     }
 
-    /// Makes sure that the peer is looked at again if it does not answer.
-    mutating func armRetry(_ place: Int) {
-        if !peers[place].isOutstanding { peers[place].lastActive = now }
-        let deadline = peers[place].lastActive + options.retryInterval
+    /// Sets the retry timer in case the follower does not reply.
+    mutating func armRetry(_ peerIndex: Int) {
+        if !peers[peerIndex].isOutstanding { peers[peerIndex].lastActive = now }
+        let deadline = peers[peerIndex].lastActive + options.retryInterval
         leadership.retryDeadline = min(leadership.retryDeadline, max(deadline, now))
     }
 
-    private mutating func requestSnapshot(_ place: Int, _ effects: inout [Effect]) {
-        peers[place].state = .snapshot
-        peers[place].isPaused = false
-        peers[place].inflight.removeAll()
-        effects.append(.snapshotNeeded(peers[place].node))
-        armRetry(place)
+    private mutating func requestSnapshot(_ peerIndex: Int, _ effects: inout [Effect]) {
+        peers[peerIndex].state = .snapshot
+        peers[peerIndex].isPaused = false
+        peers[peerIndex].inflight.removeAll()
+        effects.append(.snapshotNeeded(peers[peerIndex].node))
+        armRetry(peerIndex)
     }
 
-    /// Asks a peer where it stands, with an append without entries.
-    mutating func restartProbe(_ place: Int, _ effects: inout [Effect]) {
-        if peers[place].state == .replicate { peers[place].probe(from: .zero) }
-        var previous = log.entry(at: peers[place].next.previous)
+    /// Sends an empty append to find out how far the follower's log matches.
+    mutating func restartProbe(_ peerIndex: Int, _ effects: inout [Effect]) {
+        if peers[peerIndex].state == .replicate { peers[peerIndex].probe(from: .zero) }
+        var previous = log.entry(at: peers[peerIndex].next.previous)
         if previous == nil {
-            requestSnapshot(place, &effects)
+            requestSnapshot(peerIndex, &effects)
             previous = log.base
         }
-        guard let previous, peers[place].isReachable else { return }
-        peers[place].isPaused = true
-        peers[place].lastActive = now
-        armRetry(place)
+        guard let previous, peers[peerIndex].isReachable else { return }
+        peers[peerIndex].isPaused = true
+        peers[peerIndex].lastActive = now
+        armRetry(peerIndex)
         let request = AppendRequest(
             term: currentTerm,
             previous: previous,
             commit: commitIndex,
             isProbe: true
         )
-        send(.append(request), to: peers[place].node, &effects)
+        send(.append(request), to: peers[peerIndex].node, &effects)
     }
 
-    /// Probes who has been silent for too long with something unanswered, or not durable: word of that
-    /// can be lost with the connection on which the peer answers.
+    /// Probes each silent follower that has an unanswered request or unacknowledged entries,
+    /// because its reply may have been lost with a connection.
     mutating func retry(_ effects: inout [Effect]) {
         leadership.retryDeadline = .distantFuture
-        for place in peers.indices {
+        for peerIndex in peers.indices {
             let hasWork =
-                peers[place].isOutstanding || peers[place].isCollecting
-                || peers[place].state == .snapshot || peers[place].match < lastIndex
-            guard hasWork, peers[place].isReachable else { continue }
-            let isDue = now >= peers[place].lastActive + options.retryInterval
-            if isDue, peers[place].isCollecting {
-                peers[place].lastActive = now
+                peers[peerIndex].isOutstanding || peers[peerIndex].isCollecting
+                || peers[peerIndex].state == .snapshot || peers[peerIndex].match < lastIndex
+            guard hasWork, peers[peerIndex].isReachable else { continue }
+            let isDue = now >= peers[peerIndex].lastActive + options.retryInterval
+            if isDue, peers[peerIndex].isCollecting {
+                peers[peerIndex].lastActive = now
             } else if isDue {
-                restartProbe(place, &effects)
+                restartProbe(peerIndex, &effects)
             }
             leadership.retryDeadline = min(
                 leadership.retryDeadline,
-                peers[place].lastActive + options.retryInterval
+                peers[peerIndex].lastActive + options.retryInterval
             )
         }
         retryReads(&effects)
@@ -141,87 +144,92 @@ extension Raft {
         _ node: NodeID,
         _ effects: inout [Effect]
     ) {
-        guard role == .leader, let place = peerPlace(node), response.match <= lastIndex,
+        guard role == .leader, let peerIndex = indexOfPeer(node), response.match <= lastIndex,
             response.verified <= lastIndex, response.match <= response.verified
         else { return }
-        peers[place].lastActive = now
+        peers[peerIndex].lastActive = now
         if response.isRejected {
-            appendRejected(response, place, &effects)
+            appendRejected(response, peerIndex, &effects)
         } else {
-            appendTaken(response, place, &effects)
+            appendAccepted(response, peerIndex, &effects)
         }
     }
 
     private mutating func appendRejected(
         _ response: AppendResponse,
-        _ place: Int,
+        _ peerIndex: Int,
         _ effects: inout [Effect]
     ) {
-        switch peers[place].state {
+        switch peers[peerIndex].state {
         case .snapshot:
-            peers[place].isPaused = false
+            peers[peerIndex].isPaused = false
             return
         case .replicate: break
-        case .probe: guard response.refused == peers[place].next.previous else { return }
+        case .probe: guard response.refused == peers[peerIndex].next.previous else { return }
         }
-        // What it has acknowledged it cannot lack: that is an old answer, or a node that makes no sense
-        // and is asked again only when a retry is due.
-        guard response.refused > peers[place].match else { return }
-        peers[place].inflight.removeAll()
+        // A follower cannot lack an entry that it acknowledged. Such a rejection is stale or
+        // invalid, so wait for the next retry.
+        guard response.refused > peers[peerIndex].match else { return }
+        peers[peerIndex].inflight.removeAll()
         let agreed = log.lastEntry(
             atOrBefore: min(response.hint.index, response.refused.previous),
             ofTermAtMost: response.hint.term
         )
-        peers[place].probe(from: agreed.index.next)
-        replicate(place, &effects)
-        // Nothing to send behind what was refused: ask all the same.
-        if !peers[place].isOutstanding, !peers[place].isCollecting { restartProbe(place, &effects) }
+        peers[peerIndex].probe(from: agreed.index.next)
+        replicate(peerIndex, &effects)
+        // If there were no entries to send, probe with an empty append.
+        if !peers[peerIndex].isOutstanding, !peers[peerIndex].isCollecting {
+            restartProbe(peerIndex, &effects)
+        }
     }
 
-    private mutating func appendTaken(
+    private mutating func appendAccepted(
         _ response: AppendResponse,
-        _ place: Int,
+        _ peerIndex: Int,
         _ effects: inout [Effect]
     ) {
-        let node = peers[place].node
-        let isNews = response.match > peers[place].match
-        if isNews {
-            // Who is ahead of what can be committed next brings that no further.
+        let node = peers[peerIndex].node
+        let hasAdvanced = response.match > peers[peerIndex].match
+        if hasAdvanced {
+            // A voter that already had the next entry to commit does not bring that commit closer.
             let wanted = max(commitIndex.next, leadership.termStart)
-            if configuration.isVoter(node), peers[place].match < wanted {
+            if configuration.isVoter(node), peers[peerIndex].match < wanted {
                 leadership.progressed = now
             }
-            peers[place].match = response.match
+            peers[peerIndex].match = response.match
         }
-        peers[place].inflight.release(through: peers[place].match)
-        switch peers[place].state {
-        case .probe: peers[place].replicate(after: response.verified)
-        case .replicate: peers[place].next = max(peers[place].next, peers[place].match.next)
+        peers[peerIndex].inflight.release(through: peers[peerIndex].match)
+        switch peers[peerIndex].state {
+        case .probe: peers[peerIndex].replicate(after: response.verified)
+        case .replicate:
+            peers[peerIndex].next = max(peers[peerIndex].next, peers[peerIndex].match.next)
         case .snapshot:
-            peers[place].isPaused = false
-            // What it has acknowledged before may be ahead of where its snapshot was to begin.
-            peers[place].next = max(peers[place].next, peers[place].match.next)
+            peers[peerIndex].isPaused = false
+            // The follower may have acknowledged entries beyond the point where it needed a
+            // snapshot.
+            peers[peerIndex].next = max(peers[peerIndex].next, peers[peerIndex].match.next)
             if response.verified >= log.base.index {
-                peers[place].replicate(after: response.verified)
+                peers[peerIndex].replicate(after: response.verified)
             }
         }
-        if isNews { advanceCommit(&effects) }
-        // The commit may have ended this leadership, or the peer's membership.
-        guard role == .leader, let place = peerPlace(node) else { return }
-        replicate(place, &effects)
-        pushCommit(place, &effects)
-        if isNews { continueTransfer(&effects) }
+        if hasAdvanced { advanceCommit(&effects) }
+        // The commit may have ended this leadership or removed the follower.
+        guard role == .leader, let peerIndex = indexOfPeer(node) else { return }
+        replicate(peerIndex, &effects)
+        pushCommit(peerIndex, &effects)
+        if hasAdvanced { continueTransfer(&effects) }
     }
 
-    /// Commits what a quorum holds durably, if it is of this term (Raft §5.4.2, figure 8).
+    /// Commits the last entry that a quorum has synced, if it is from this term (Raft §5.4.2).
     mutating func advanceCommit(_ effects: inout [Effect]) {
         let value = configuration.quorumValue { node in
-            if node == id, Mutant.ownLogBeforeSync.isOn { return lastIndex.rawValue }
+            if Mutant.ownLogBeforeSync.isOn, node == id { return lastIndex.rawValue }
             if node == id { return durableIndex.rawValue }
-            return peerPlace(node).map { peers[$0].match.rawValue } ?? 0
+            return indexOfPeer(node).map { peers[$0].match.rawValue } ?? 0
         }
         let index = LogIndex(value)
-        let isOwnTerm = index >= leadership.termStart || Mutant.oldTermCommitted.isOn
+        var isOwnTerm = index >= leadership.termStart
+        if Mutant.oldTermCommitted.isOn { isOwnTerm = true }
         guard index > commitIndex, isOwnTerm else { return }
         commitIndex = index
         leadership.progressed = now
@@ -230,19 +238,19 @@ extension Raft {
         if Mutant.configurationAtCommit.isOn { configurationChanged(&effects) }
         leaveJoint(&effects)
         effects.append(.committed(through: index))
-        for place in peers.indices { pushCommit(place, &effects) }
+        for peerIndex in peers.indices { pushCommit(peerIndex, &effects) }
         startReads(&effects)
         leaveIfRemoved(&effects)
     }
 
-    /// Tells a peer that waits for nothing else about the commit index.
-    private mutating func pushCommit(_ place: Int, _ effects: inout [Effect]) {
-        let peer = peers[place]
+    /// Sends the commit index to a follower that has no other append coming.
+    private mutating func pushCommit(_ peerIndex: Int, _ effects: inout [Effect]) {
+        let peer = peers[peerIndex]
         guard peer.sentCommit < commitIndex, peer.match >= commitIndex, peer.isReachable,
             peer.state == .replicate, peer.inflight.isEmpty, !peer.isCollecting,
             let previous = log.entry(at: peer.match)
         else { return }
-        peers[place].sentCommit = commitIndex
+        peers[peerIndex].sentCommit = commitIndex
         let request = AppendRequest(term: currentTerm, previous: previous, commit: commitIndex)
         send(.append(request), to: peer.node, &effects)
     }

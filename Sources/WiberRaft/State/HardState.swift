@@ -1,18 +1,20 @@
 public import WiberBase
 
-/// What must be on disk before it is told to anybody: the term and the vote in it (Raft §5.1).
+/// The term and vote, which a node must sync before it sends any message in that term.
+///
+/// See Raft §5.1 and docs/invariants.md, "Durable before sent".
 public struct HardState: Equatable, Sendable, CustomStringConvertible {
-    /// The newest term that this node has seen.
+    /// The highest term that this node has seen.
     public var term: Term
-    /// Who got this node's vote in that term; zero is nobody.
+    /// The candidate that got this node's vote in `term`, or zero if the node has not voted.
     public var votedFor: NodeID
 
-    /// A term and the vote in it.
+    /// Creates a hard state, by default that of a new replica.
     public init(term: Term = .zero, votedFor: NodeID = .zero) {
         self.term = term
         self.votedFor = votedFor
     }
 
-    /// `term=3 vote=2`.
+    /// A summary such as `term=3 vote=2`.
     public var description: String { "term=\(term) vote=\(votedFor)" }
 }

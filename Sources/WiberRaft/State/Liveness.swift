@@ -1,9 +1,10 @@
 public import WiberBase
 
-/// When each node was last heard from, by beats or by anything else that is fresh.
+/// The time at which each node was last heard from, and the state of its disk.
 ///
-/// Beats go between nodes, not between groups, so that an idle group sends nothing: its followers
-/// ask here whether their leader's node lives. Copying costs a reference count.
+/// Nodes exchange heartbeats, but groups do not, so an idle group sends nothing. Followers look
+/// here to see whether their leader's node is alive (docs/invariants.md, "Heartbeats"). A copy
+/// costs one reference count.
 public struct Liveness: Sendable {
     private struct Entry {
         var node: NodeID
@@ -16,25 +17,25 @@ public struct Liveness: Sendable {
     /// The last time at which a write to this node's own disk was overdue.
     public var ownDiskStalledAt: Instant?
 
-    /// Nobody was heard from yet.
+    /// Creates a table in which no node has been heard from.
     public init() {}
 
-    /// When `node` was last heard from; `nil` if never, or if its last word is void.
+    /// When `node` was last heard from, or `nil` if never or if the driver has cleared the time.
     public subscript(_ node: NodeID) -> Instant? {
         get {
             for entry in entries where entry.node == node.node { return entry.heard }
             return nil
         }
         set {
-            if let place = entries.firstIndex(where: { $0.node == node.node }) {
-                entries[place].heard = newValue
+            if let index = entries.firstIndex(where: { $0.node == node.node }) {
+                entries[index].heard = newValue
             } else {
                 entries.append(Entry(node: node.node, heard: newValue, isDiskStalled: false))
             }
         }
     }
 
-    /// Whether `node` last said that its disk makes no progress.
+    /// Whether the last heartbeat of `node` reported a stalled disk.
     public func isDiskStalled(_ node: NodeID) -> Bool {
         for entry in entries where entry.node == node.node { return entry.isDiskStalled }
         return false
@@ -52,11 +53,13 @@ public struct Liveness: Sendable {
         ownDiskStalledAt.map { now.since($0) <= span } ?? false
     }
 
-    /// Notes what `node` says about its disk.
+    /// Records the disk state that `node` reported in a heartbeat.
+    ///
+    /// Set the time of that heartbeat first, because it becomes the time of the stall.
     public mutating func setDiskStalled(_ isStalled: Bool, for node: NodeID) {
-        if let place = entries.firstIndex(where: { $0.node == node.node }) {
-            entries[place].isDiskStalled = isStalled
-            if isStalled { entries[place].stalledAt = entries[place].heard }
+        if let index = entries.firstIndex(where: { $0.node == node.node }) {
+            entries[index].isDiskStalled = isStalled
+            if isStalled { entries[index].stalledAt = entries[index].heard }
         } else {
             entries.append(Entry(node: node.node, heard: nil, isDiskStalled: isStalled))
         }

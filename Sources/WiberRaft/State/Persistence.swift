@@ -1,28 +1,32 @@
 import WiberBase
 
-/// What of the hard state is on disk, and what waits for that.
+/// Tracks writes of the hard state, and holds the messages that wait for them.
 struct Persistence: Sendable {
-    /// A hard state on its way to the disk.
+    /// A write of the hard state that has not completed.
     struct Request: Sendable {
         var state: HardState
-        /// Entries up to here were appended before it and have not been replaced since.
+        /// The last entry that was appended before this write and has not been replaced since.
         var through: LogIndex
     }
 
-    /// The most messages that wait; others come again by themselves.
+    /// The maximum number of held messages.
+    ///
+    /// Further messages are dropped, and the protocol's retries replace them.
     static let heldMax = 64
-    /// The most requests that are told apart; a newer one covers an older.
+    /// The maximum number of tracked writes.
+    ///
+    /// The oldest can be forgotten, because a newer write covers it.
     static let requestsMax = 16
 
-    /// On disk.
+    /// The hard state that is on disk.
     var durable: HardState
-    /// The newest that was asked for.
+    /// The hard state of the most recent write.
     var requested: HardState
     var requestedAt = Instant.zero
     /// How long the last write took, if that was longer than an election timeout.
     var slowSync: Instant.Span?
     var requests: [Request] = []
-    /// Messages of the current term, which is not durable yet.
+    /// Messages that wait until the current term and vote are durable.
     var held: [(message: RaftMessage, node: NodeID)] = []
 
     init(durable: HardState) {
@@ -31,12 +35,11 @@ struct Persistence: Sendable {
     }
 }
 
-/// Durable before told: hard state and log (Raft §5.1).
+/// Durability of the hard state and the log (Raft §5.1; docs/invariants.md, "Durable before sent").
 extension Raft {
-    /// Whether term and vote are on disk.
     var isHardStateDurable: Bool { persistence.durable == hardState }
 
-    /// Asks for a new hard state to be made durable; what waited for an older one is void.
+    /// Requests a write if the hard state changed, and drops the messages held for the old state.
     mutating func persist(_ effects: inout [Effect]) {
         guard persistence.requested != hardState else { return }
         persistence.requested = hardState
@@ -49,7 +52,7 @@ extension Raft {
         effects.append(.persist(hardState))
     }
 
-    /// Sends a message, once term and vote are durable.
+    /// Sends a message now if the term and vote are durable, and otherwise holds it until they are.
     mutating func send(_ message: RaftMessage, to node: NodeID, _ effects: inout [Effect]) {
         if isHardStateDurable {
             effects.append(.send(message, to: node))
@@ -59,11 +62,11 @@ extension Raft {
     }
 
     mutating func hardStateDurable(_ state: HardState, _ effects: inout [Effect]) {
-        guard let place = persistence.requests.lastIndex(where: { $0.state == state }) else {
+        guard let requestIndex = persistence.requests.lastIndex(where: { $0.state == state }) else {
             return
         }
-        let through = persistence.requests[place].through
-        persistence.requests.removeSubrange(...place)
+        let through = persistence.requests[requestIndex].through
+        persistence.requests.removeSubrange(...requestIndex)
         persistence.durable = state
         if isHardStateDurable {
             let took = now.since(persistence.requestedAt)
@@ -76,7 +79,7 @@ extension Raft {
         advanceDurable(through, &effects)
     }
 
-    /// Takes note that the log is on disk up to `through`.
+    /// Records that the log is durable up to `through`, and commits or acknowledges accordingly.
     mutating func advanceDurable(_ through: LogIndex, _ effects: inout [Effect]) {
         let reached = min(through, lastIndex)
         guard reached > durableIndex else { return }
@@ -86,12 +89,12 @@ extension Raft {
         acknowledge(to: leader, &effects)
     }
 
-    /// Takes note that entries from `index` on are gone from the log.
+    /// Records that the entries from `index` on were truncated, so they no longer count as durable.
     mutating func forgetDurable(from index: LogIndex) {
         durableIndex = min(durableIndex, index.previous)
-        for place in persistence.requests.indices {
-            persistence.requests[place].through =
-                min(persistence.requests[place].through, index.previous)
+        for requestIndex in persistence.requests.indices {
+            persistence.requests[requestIndex].through =
+                min(persistence.requests[requestIndex].through, index.previous)
         }
     }
 }

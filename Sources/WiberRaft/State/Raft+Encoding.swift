@@ -1,9 +1,11 @@
 import WiberBase
 
-/// What of a node decides what it does next, without clocks and chance: for an explorer, to which
-/// two nodes that differ only in their deadlines are one.
+/// Encodes the state that determines a node's next steps, for the exhaustive explorer.
+///
+/// Times and the random source are left out, so two nodes that differ only in their deadlines have
+/// the same encoding.
 extension Raft {
-    /// Writes the state down; of a deadline only whether there is one, where that decides.
+    /// Encodes the state, reducing the retry deadline to whether it is set.
     package func encode(into encoder: inout StateEncoder) {
         encoder.number(id.rawValue)
         hardState.encode(into: &encoder)
@@ -13,7 +15,7 @@ extension Raft {
         for index in [commitIndex, durableIndex, verifiedIndex, acknowledgedIndex] {
             encoder.number(index.rawValue)
         }
-        encoder.flag(isLeaderLaneEnded)
+        encoder.flag(isLeaderLinkEnded)
         encoder.nodes(unreachable.sorted())
         encoder.flag(election.isTransfer)
         encoder.nodes(election.granted.sorted())
@@ -22,7 +24,7 @@ extension Raft {
         encodeLeadership(into: &encoder)
     }
 
-    /// Whether a leader wants to look later who has not answered.
+    /// Whether the leader's retry timer is set.
     package var isRetryAwaited: Bool { leadership.retryDeadline != .distantFuture }
 
     private func encodeLeadership(into encoder: inout StateEncoder) {
@@ -38,12 +40,12 @@ extension Raft {
             encoder.number(read.index.rawValue)
         }
         encoder.number(transfer?.target.rawValue ?? 0)
-        encoder.flag(transfer?.isTold ?? false)
+        encoder.flag(transfer?.isTimeoutNowSent ?? false)
     }
 }
 
 extension RaftMessage {
-    /// Writes the message down.
+    /// Encodes every field of the message.
     package func encode(into encoder: inout StateEncoder) {
         encoder.number(code)
         encoder.number(term.rawValue)
@@ -77,7 +79,7 @@ extension RaftMessage {
 }
 
 extension HardState {
-    /// Writes term and vote down.
+    /// Encodes the term and the vote.
     package func encode(into encoder: inout StateEncoder) {
         encoder.number(term.rawValue)
         encoder.number(votedFor.rawValue)
@@ -85,7 +87,7 @@ extension HardState {
 }
 
 extension EntryKind {
-    /// Writes the kind down.
+    /// Encodes the kind, including any configuration.
     package func encode(into encoder: inout StateEncoder) {
         switch self {
         case .normal: encoder.number(0)
@@ -138,9 +140,9 @@ extension RaftLog {
         encoder.count(runs.count)
         for run in runs { run.encode(into: &encoder) }
         encoder.count(configurations.count)
-        for placed in configurations {
-            encoder.number(placed.index.rawValue)
-            placed.configuration.encode(into: &encoder)
+        for indexed in configurations {
+            encoder.number(indexed.index.rawValue)
+            indexed.configuration.encode(into: &encoder)
         }
     }
 }

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// What a step may not change, remembered across it.
+/// The values from before a step that the invariant checks compare with those after it.
 struct Fingerprint {
     let hardState: HardState
     let role: Role
@@ -15,9 +15,9 @@ struct Fingerprint {
     }
 }
 
-/// What always holds, looked at after every step.
+/// Node-local invariants, checked after every step (docs/invariants.md, "Raft safety").
 extension Raft {
-    /// Two states: the term never falls, a vote never moves, what is committed stays so.
+    /// Checks that the term and commit index never decrease, and a vote never changes in its term.
     func checkTransition(from before: Fingerprint) {
         let term = hardState.term
         invariant(term >= before.hardState.term, "term \(before.hardState.term) → \(term)")
@@ -32,11 +32,11 @@ extension Raft {
         invariant(persistence.requested == hardState, "\(hardState) was not asked to be durable")
         checkIndices()
         #if DEBUG || Testable
-        checkState()
+        ConsistencyCheck(raft: self).run()
         #endif
     }
 
-    /// One state, in constant time.
+    /// Runs the constant-time checks, which stay on in release builds.
     private func checkIndices() {
         invariant(commitIndex <= lastIndex, "commit \(commitIndex), last \(lastIndex)")
         invariant(log.base.index <= commitIndex, "base \(log.base), commit \(commitIndex)")
@@ -45,39 +45,5 @@ extension Raft {
         invariant(lastEntry.term <= currentTerm, "entry \(lastEntry) in term \(currentTerm)")
         let isElected = role != .leader || (hardState.votedFor == id && isHardStateDurable)
         invariant(isElected, "\(id) leads with \(hardState)")
-    }
-
-    /// One state, all of it.
-    func checkState() {
-        invariant(log.isConsistent, "the runs \(log.runs) from \(log.base) to \(lastIndex)")
-        switch role {
-        case .follower: invariant(leader != id, "\(id) follows itself")
-        case .preCandidate: invariant(leader == nil, "a pre-candidate under \(leader ?? .zero)")
-        case .candidate:
-            invariant(hardState.votedFor == id, "a candidate that votes \(hardState.votedFor)")
-            invariant(leader == nil, "a candidate under \(leader ?? .zero)")
-        case .leader: checkLeader()
-        }
-        invariant(role == .leader || peers.isEmpty, "a \(role) with peers")
-        invariant(role == .leader || transfer == nil, "a \(role) that transfers")
-        invariant(role == .leader || reads.waiting.isEmpty, "a \(role) with reads")
-    }
-
-    private func checkLeader() {
-        invariant(leader == id, "\(id) leads under \(leader ?? .zero)")
-        let start = log.term(at: leadership.termStart)
-        let isTermBegun = start == currentTerm || leadership.termStart <= log.base.index
-        invariant(isTermBegun, "term \(currentTerm) did not begin at \(leadership.termStart)")
-        let members = configuration.members.filter { $0 != id }
-        invariant(peers.map(\.node) == members, "peers \(peers.map(\.node)), members \(members)")
-        for peer in peers {
-            invariant(peer.match <= lastIndex, "\(peer.node) matches \(peer.match)")
-            invariant(peer.next > peer.match, "\(peer.node) gets \(peer.next) next")
-            invariant(peer.next <= lastIndex.next, "\(peer.node) gets \(peer.next) next")
-            invariant(
-                peer.inflight.count <= options.inflightAppendsMax,
-                "\(peer.inflight.count) appends on their way to \(peer.node)"
-            )
-        }
     }
 }

@@ -1,10 +1,12 @@
 import WiberBase
 
-/// Messages of other nodes, which may say anything: what makes no sense is dropped, never trapped.
+/// Handles messages from other nodes.
+///
+/// Their contents are untrusted: an invalid message is dropped and never causes a trap.
 extension Raft {
-    /// No honest term is as high: one more must always be possible.
+    /// The highest valid term, chosen so that incrementing a term cannot overflow.
     static let termMax = Term(1 << 62)
-    /// No honest term is as far ahead of any other.
+    /// The furthest that a valid message's term can be ahead of this node's term.
     private static let termLeapMax: UInt64 = 1 << 40
 
     mutating func receive(
@@ -24,7 +26,7 @@ extension Raft {
             appendRequested(request, node, &effects)
         case .appendResponse(let response):
             guard response.term <= currentTerm else {
-                return giveWay(to: response.term, &effects)
+                return followNewerTerm(response.term, &effects)
             }
             if response.term == currentTerm { appendAnswered(response, node, &effects) }
         case .timeoutNow(let term):
@@ -35,15 +37,17 @@ extension Raft {
             guard followLeader(node, term, &effects) else { return }
             send(.confirmed(term, round: round), to: node, &effects)
         case .confirmed(let term, let round):
-            guard term <= currentTerm else { return giveWay(to: term, &effects) }
+            guard term <= currentTerm else { return followNewerTerm(term, &effects) }
             if term == currentTerm { confirmed(round, node, &effects) }
         }
     }
 
-    /// Takes `node` for the leader of `term`, unless this node knows better.
+    /// Accepts `node` as the leader of `term`, unless the term is stale or has another leader.
     ///
-    /// - Returns: whether it is the leader of the current term. The sender of an older term is
-    ///   told, which frees a candidate whose term is ahead of a leader's that everybody sticks to.
+    /// A stale leader gets a rejection with the current term. Otherwise leader stickiness would
+    /// lock out a node whose term is ahead of the leader's.
+    ///
+    /// - Returns: Whether `node` is the leader of the current term.
     private mutating func followLeader(
         _ node: NodeID,
         _ term: Term,
@@ -67,15 +71,16 @@ extension Raft {
             follow(term: term, leader: node, &effects)
         }
         leaderHeard = now
-        isLeaderLaneEnded = false
+        isLeaderLinkEnded = false
         return true
     }
 
-    /// Follows into a term that nobody leads yet, as far as is known: an election may begin soon.
-    private mutating func giveWay(to term: Term, _ effects: inout [Effect]) {
+    /// Becomes a follower in a newer term that has no known leader.
+    private mutating func followNewerTerm(_ term: Term, _ effects: inout [Effect]) {
         let wasLeader = role == .leader
         if wasLeader {
-            // They would stick to this one, whose new term may take long to reach its disk.
+            // Tell the followers before the term changes, because the new term may take long to
+            // sync. Until then, leader stickiness would make them refuse votes.
             for peer in peers { send(.stepDown(currentTerm), to: peer.node, &effects) }
         }
         follow(term: term, leader: nil, &effects)

@@ -1,47 +1,52 @@
 public import WiberBase
 
-/// A node of a Raft group, as a value: inputs and the time in, effects out.
+/// One member of a Raft group, as a state machine that turns inputs into effects.
 ///
-/// It does no I/O, and reads no clock. What a message promises is durable before the message is
-/// an effect: term and vote by ``Persistence``, entries by ``durableIndex``. The driver performs
-/// the effects of a step in order; it may step again while it does.
+/// It does no I/O and reads no clock. It emits a message only after the state that the message
+/// promises is durable (docs/invariants.md, "Durable before sent"). ``Persistence`` tracks the term
+/// and vote, and ``durableIndex`` tracks the entries.
+///
+/// The *driver* is the code that calls ``step(_:now:liveness:effects:)``. It must perform the
+/// effects of a step in order, and may call `step` again while it does.
 public struct Raft: Sendable {
-    /// This node.
+    /// This member's ID.
     public let id: NodeID
-    /// Times and limits.
+    /// Timeouts and limits.
     public let options: RaftOptions
-    /// Term and vote, durable or on their way there.
+    /// The current term and vote, which may not be durable yet.
     public internal(set) var hardState: HardState
-    /// What this node is.
+    /// The current role, which is always follower at startup.
     public internal(set) var role = Role.follower
-    /// The leader of the current term; `nil` until one is heard from.
+    /// The leader of the current term, or `nil` until this node hears from one.
     public internal(set) var leader: NodeID?
-    /// Where terms begin, and the configurations.
+    /// The terms and configurations of the log's entries.
     public internal(set) var log: RaftLog
-    /// Everything up to here is committed, and never changes.
+    /// The highest index known to be committed, which never decreases.
     public internal(set) var commitIndex: LogIndex
-    /// This node's log is on its disk up to here.
+    /// The highest index that is synced to this node's disk.
     public internal(set) var durableIndex: LogIndex
 
-    /// Whether each term belongs to one voter, which alone may stand in it: in a group whose voters
-    /// may vote twice, since a lost disk is not told from a new one yet.
+    /// Whether each term is assigned to one voter, and only that voter may campaign in it.
+    ///
+    /// This keeps elections safe while a voter could vote twice, because a wiped disk cannot yet be
+    /// told from a new one (decision 6).
     public var areTermsDivided = false
 
-    /// The moment of this step.
+    /// The time of the current step.
     var now: Instant
     var persistence: Persistence
-    /// The log is the current leader's up to here: set by its appends, void in another term.
+    /// The last index known to match the current leader's log; zero again in each new term.
     var verifiedIndex = LogIndex.zero
-    /// What the current leader was told to be durable.
+    /// The highest durable index that this node has acknowledged to the current leader.
     var acknowledgedIndex = LogIndex.zero
-    /// When the current leader last sent something to this group.
+    /// When the current leader last sent a message to this group.
     var leaderHeard = Instant.zero
-    /// The connection to the leader ended, and it has not been heard from since.
-    var isLeaderLaneEnded = false
-    /// Nodes without a connection, as far as is known.
+    /// Whether the link to the leader closed and the leader has not been heard from since.
+    var isLeaderLinkEnded = false
+    /// Nodes whose peer link is known to be down.
     var unreachable: [NodeID] = []
     var election: Election
-    /// The other members' progress in ascending order of their ids; empty unless leader.
+    /// The progress of the other members, sorted by ID; empty unless this node leads.
     var peers: [Progress] = []
     var leadership = Leadership()
     var reads = PendingReads()
@@ -49,15 +54,15 @@ public struct Raft: Sendable {
     var reported: RoleChange
     var random: RandomSource
 
-    /// A node as it starts.
+    /// Creates a follower from the state that was recovered at startup.
     ///
     /// - Parameters:
-    ///   - id: this node.
-    ///   - options: times and limits.
-    ///   - hardState: what the disk holds.
-    ///   - log: what the disk holds; all of it durable.
-    ///   - commit: what is known to be committed.
-    ///   - now: the time.
+    ///   - id: This member's ID.
+    ///   - options: Timeouts and limits.
+    ///   - hardState: The term and vote on disk.
+    ///   - log: The log on disk, all of which must be durable.
+    ///   - commit: The highest index known to be committed.
+    ///   - now: The current monotonic time.
     public init(
         id: NodeID,
         options: RaftOptions,
@@ -70,7 +75,8 @@ public struct Raft: Sendable {
         self.options = options
         self.log = log
         self.now = now
-        // Entries of a term without its hard state were never acknowledged, but the term is known.
+        // The log can reach the disk before the hard state of its last term. Those entries were
+        // never acknowledged, but the node must still adopt their term.
         let isTermKnown = hardState.term >= log.lastEntry.term
         self.hardState = isTermKnown ? hardState : HardState(term: log.lastEntry.term)
         persistence = Persistence(durable: hardState)
@@ -84,23 +90,23 @@ public struct Raft: Sendable {
         if log.configuration.isSoleVoter(id) { election.deadline = now }
     }
 
-    /// The newest term that this node knows.
+    /// The highest term that this node has seen.
     public var currentTerm: Term { hardState.term }
     /// The last entry in the log, durable or not.
     public var lastEntry: EntryID { log.lastEntry }
     /// The last index in the log, durable or not.
     public var lastIndex: LogIndex { log.lastIndex }
-    /// The configuration in force: the last one in the log, committed or not.
+    /// The active configuration, which is the last one in the log, committed or not (Raft §6).
     public var configuration: Configuration { log.configuration }
 
-    /// Term and vote as they are on the disk.
+    /// The term and vote that are on disk.
     package var durableHardState: HardState { persistence.durable }
-    /// Those on their way there, each with the last entry that was appended before.
+    /// The pending writes of the hard state, each with the last index appended before it.
     package var hardStatesOnTheirWay: [(state: HardState, through: LogIndex)] {
         persistence.requests.map { ($0.state, $0.through) }
     }
 
-    /// When ``Input/deadline`` is due.
+    /// When the driver must next deliver ``Input/deadline``.
     public var nextDeadline: Instant {
         switch role {
         case .follower: isPromotable ? election.deadline : .distantFuture
@@ -113,25 +119,25 @@ public struct Raft: Sendable {
         }
     }
 
-    /// Why no proposal is taken now; `nil` if one is.
+    /// The reason why a proposal would be refused now, or `nil` if it would be accepted.
     public var refusal: ProposalRefusal? {
         guard role == .leader else { return .notLeader }
         if transfer != nil { return .transferring }
         return leadership.uncommitted.bytes >= options.uncommittedBytesMax ? .uncommittedLimit : nil
     }
 
-    /// What this node, as the leader, knows about another one; `nil` if it does not lead.
+    /// The replication progress of another member, or `nil` unless this node is its leader.
     public func progress(of node: NodeID) -> Progress? {
-        peerPlace(node).map { peers[$0] }
+        indexOfPeer(node).map { peers[$0] }
     }
 
-    /// Takes an input and appends what follows from it to `effects`.
+    /// Handles one input.
     ///
     /// - Parameters:
-    ///   - input: what happened.
-    ///   - now: the time, which never goes back.
-    ///   - liveness: when each node was last heard from.
-    ///   - effects: gets what is to be done, in order.
+    ///   - input: The event or request.
+    ///   - now: The current monotonic time, which must never decrease.
+    ///   - liveness: When each node was last heard from.
+    ///   - effects: Receives the actions that the driver must perform, in order.
     public mutating func step(
         _ input: Input,
         now: Instant,
@@ -158,9 +164,8 @@ public struct Raft: Sendable {
         case .sent(let node, let through, let bytes, let term):
             sent(node, through, bytes, term, &effects)
         case .logDurable(let through, let term):
-            if term == currentTerm || Mutant.staleCompletionTrusted.isOn {
-                advanceDurable(through, &effects)
-            }
+            if Mutant.staleCompletionTrusted.isOn { return advanceDurable(through, &effects) }
+            if term == currentTerm { advanceDurable(through, &effects) }
         case .hardStateDurable(let state): hardStateDurable(state, &effects)
         case .laneEnded(let node): laneEnded(node)
         case .laneRefused(let node): laneRefused(node, &effects)
@@ -184,7 +189,7 @@ public struct Raft: Sendable {
         }
     }
 
-    /// Announces role, term and leader if one of them is new.
+    /// Emits a role change if the role, term or leader changed since the last one.
     mutating func report(_ effects: inout [Effect]) {
         guard reported.role != role || reported.term != currentTerm || reported.leader != leader
         else { return }
@@ -192,7 +197,7 @@ public struct Raft: Sendable {
         effects.append(.role(reported))
     }
 
-    /// A length of time between `shortest` and `longest`.
+    /// Returns a random duration from `shortest` up to, but not including, `longest`.
     mutating func random(
         _ shortest: Instant.Span,
         _ longest: Instant.Span

@@ -1,40 +1,44 @@
 public import WiberBase
 
-/// Times and limits of a group's consensus.
+/// The timeouts and limits of a Raft group.
 public struct RaftOptions: Sendable {
-    /// The shortest time without a leader before a node asks for a pre-vote.
+    /// The minimum time without contact to a leader before a follower starts a pre-vote.
     public var electionTimeoutMin = Instant.Span.milliseconds(400)
-    /// The longest such time, and the time a leader goes on without a quorum.
+    /// The maximum election timeout, which is also how long a leader stays without a quorum.
     public var electionTimeoutMax = Instant.Span.milliseconds(800)
-    /// A node of a lower priority waits longer before it campaigns; at most ``priorityMax``.
+    /// The election priority, from 0 to ``priorityMax``.
     ///
-    /// It never refuses its vote because of it.
+    /// Each step below the maximum delays a campaign by half of ``electionTimeoutMin``. Priority
+    /// never affects how a node votes.
     public var priority = Self.priorityMax
-    /// After this time without an answer a voter is asked again, for one that has only now heard
-    /// of a new group.
+    /// How long a candidate waits for a voter's reply before it repeats the request.
+    ///
+    /// The interval is short because the voter may not have opened a new group yet.
     public var voteRetryInterval = Instant.Span.milliseconds(50)
-    /// After this time without an answer a follower is probed again.
+    /// How long a leader waits for a follower's reply before it probes the follower again.
     public var retryInterval = Instant.Span.milliseconds(250)
-    /// A leader whose log makes no progress for this long steps down, and waits as long again.
+    /// How long replication may stall before the leader steps down.
+    ///
+    /// The former leader then waits for the same time before it campaigns.
     public var stallTimeout = Instant.Span.seconds(2)
-    /// The most appends on their way to a follower.
+    /// The maximum number of unacknowledged appends per follower.
     public var inflightAppendsMax = 64
-    /// The most bytes on their way to a follower; the last append may go over it.
+    /// The maximum unacknowledged bytes per follower, which the last append may exceed.
     public var inflightBytesMax = 8 << 20
-    /// The most bytes that one append asks for.
+    /// The byte budget of one append, which a single large entry may exceed.
     public var appendBytesMax = 1 << 20
-    /// The most bytes of proposals that wait for their commit.
+    /// The size of uncommitted entries, in bytes, at which the leader refuses proposals.
     public var uncommittedBytesMax = 32 << 20
-    /// The most reads that wait for a confirmation.
+    /// The maximum number of reads that wait for a quorum's confirmation.
     public var readsMax = 4_096
-    /// What the random part of every timeout depends on.
+    /// The seed for the randomized timeouts.
     public var seed: UInt64
 
-    /// How often the election timeout is doubled at most while terms go by without a leader.
+    /// How many times the election timeout can double while terms pass without a leader.
     public static let electionDoublingsMax = 3
-    /// The highest priority, which waits for no one.
+    /// The highest priority, which adds no delay to a campaign.
     public static let priorityMax: UInt8 = 3
 
-    /// The defaults, with `seed` for what is random.
+    /// Creates the default options.
     public init(seed: UInt64) { self.seed = seed }
 }

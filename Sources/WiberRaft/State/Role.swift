@@ -1,45 +1,45 @@
 public import WiberBase
 
-/// What a node is in its group (Raft §5.1; pre-candidate: Raft thesis §9.6).
+/// A node's role in its group (Raft §5.1).
 public enum Role: Equatable, Sendable {
-    /// Takes entries from a leader, or waits for one.
+    /// Accepts entries from a leader, or waits for a leader.
     case follower
-    /// Asks whether an election could be won, without changing any term.
+    /// Asks whether it could win an election, without changing any term (Raft thesis §9.6).
     case preCandidate
-    /// Asks for votes in a term of its own.
+    /// Has started a new term and requests votes.
     case candidate
-    /// Makes the entries of its term.
+    /// Appends entries and replicates them.
     case leader
 }
 
-/// What a node is now, and who leads as far as it knows.
+/// A node's role, term and known leader, reported whenever one of them changes.
 public struct RoleChange: Equatable, Sendable, CustomStringConvertible {
-    /// What the node is.
+    /// The new role.
     public var role: Role
-    /// The term in which it is that.
+    /// The node's current term.
     public var term: Term
-    /// `nil` until a leader of this term is heard from.
+    /// The leader of the term, or `nil` until the node hears from one.
     public var leader: NodeID?
 
-    /// A role in a term, under a leader.
+    /// Creates a report from its fields.
     public init(role: Role, term: Term, leader: NodeID?) {
         self.role = role
         self.term = term
         self.leader = leader
     }
 
-    /// `follower term=3 leader=2`.
+    /// A summary such as `follower term=3 leader=2`.
     public var description: String {
         "\(role) term=\(term) leader=\(leader.map(\.description) ?? "none")"
     }
 }
 
-/// Why a leader, or a node that is none, takes no proposals now.
+/// The reason why a node does not accept proposals now.
 public enum ProposalRefusal: Equatable, Sendable {
-    /// Another node leads, or none.
+    /// This node is not the leader.
     case notLeader
-    /// Leadership is on its way to another node.
+    /// A leadership transfer is in progress.
     case transferring
-    /// Too many bytes wait for their commit.
+    /// Uncommitted entries have reached ``RaftOptions/uncommittedBytesMax``.
     case uncommittedLimit
 }

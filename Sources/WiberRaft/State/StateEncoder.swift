@@ -1,14 +1,15 @@
-/// Writes down what a state consists of, so that equal states have equal bytes.
+/// Serializes a state so that equal states have equal bytes.
 ///
-/// Numbers have seven bits a byte, lowest first; whoever writes a list writes its length first.
+/// Numbers are varints with seven bits per byte, lowest first. The caller must write a list's
+/// length before its elements.
 package struct StateEncoder: Sendable {
-    /// What was written.
+    /// The output so far.
     package private(set) var bytes: [UInt8] = []
 
-    /// Nothing yet.
+    /// Creates an empty encoder.
     package init() {}
 
-    /// Writes a number of any size.
+    /// Writes a number as a varint.
     package mutating func number(_ value: UInt64) {
         var rest = value
         while rest >= 0x80 {
@@ -18,9 +19,9 @@ package struct StateEncoder: Sendable {
         bytes.append(UInt8(truncatingIfNeeded: rest))
     }
 
-    /// Writes a count, which is never negative.
+    /// Writes a count, treating a negative value as zero.
     package mutating func count(_ value: Int) { number(UInt64(max(0, value))) }
 
-    /// Writes yes or no.
+    /// Writes a Boolean as one byte.
     package mutating func flag(_ value: Bool) { bytes.append(value ? 1 : 0) }
 }

@@ -1,17 +1,19 @@
 import WiberBase
 
-/// Leadership on its way to another voter.
+/// A leadership transfer in progress.
 struct Transfer: Sendable {
     var target: NodeID
     let began: Instant
-    /// When it is given up.
+    /// When the leader aborts the transfer.
     var deadline: Instant
-    /// The target was told to campaign.
-    var isTold = false
+    /// Whether the leader has told the target to campaign.
+    var isTimeoutNowSent = false
 }
 
-/// Leadership transfer: no proposals, the target catches up, then campaigns without waiting
-/// (Raft thesis §3.10).
+/// Leadership transfer (Raft thesis §3.10).
+///
+/// The leader refuses proposals until the target has caught up, and then tells the target to
+/// campaign at once.
 extension Raft {
     mutating func beginTransfer(
         _ wanted: NodeID?,
@@ -23,15 +25,14 @@ extension Raft {
         }
         if let transfer, wanted == nil || wanted == transfer.target { return }
         guard let target = wanted ?? mostUpToDateVoter(liveness), target != id,
-            configuration.voters.contains(target), peerPlace(target) != nil
+            configuration.voters.contains(target), indexOfPeer(target) != nil
         else { return effects.append(.transferEnded(succeeded: false)) }
         endTransfer(succeeded: false, &effects)
         transfer = Transfer(target: target, began: now, deadline: now + options.electionTimeoutMax)
         continueTransfer(&effects)
     }
 
-    /// The reachable voter with the longest durable log, whose disk is well; the lowest id among
-    /// equals.
+    /// The live voter with a healthy disk and the longest durable log; the lowest ID wins a tie.
     private func mostUpToDateVoter(_ liveness: Liveness) -> NodeID? {
         var best: Progress?
         for peer in peers where configuration.voters.contains(peer.node) && peer.isReachable {
@@ -43,12 +44,13 @@ extension Raft {
         return best?.node
     }
 
-    /// Tells the target to campaign once it holds the whole log.
+    /// Tells the target to campaign once it has synced the entire log.
     mutating func continueTransfer(_ effects: inout [Effect]) {
-        guard let transfer, !transfer.isTold, let place = peerPlace(transfer.target),
-            peers[place].match == lastIndex
+        guard let transfer, !transfer.isTimeoutNowSent,
+            let peerIndex = indexOfPeer(transfer.target),
+            peers[peerIndex].match == lastIndex
         else { return }
-        self.transfer?.isTold = true
+        self.transfer?.isTimeoutNowSent = true
         send(.timeoutNow(currentTerm), to: transfer.target, &effects)
     }
 

@@ -1,21 +1,21 @@
 public import WiberBase
 
-/// What a topic's leader is asked to do with its messages.
+/// An administrative request that a topic's leader carries out.
 ///
-/// The first byte is the format's version, the second says which command; then its fields,
-/// little-endian.
+/// The encoding is one byte for the format version, one byte for the command, and then the
+/// command's fields in little-endian order.
 public enum TopicCommand: Equatable, Sendable {
-    /// The messages before a sequence go; all that there are if the topic does not reach so far.
+    /// Deletes the messages before a sequence, or all messages if the topic ends earlier.
     case purge(before: Sequence)
-    /// All but the newest messages go.
+    /// Deletes all messages except the given number of newest ones.
     case keep(newest: UInt64)
-    /// Messages of some subjects go.
+    /// Deletes the messages of matching subjects.
     case purgeSubject(SubjectPurge)
-    /// One message goes.
+    /// Deletes one message.
     case remove(Sequence)
-    /// One message goes, if it is there, and each replica erases its body.
+    /// Deletes one message if it still exists, and makes every replica erase its body.
     case erase(Sequence)
-    /// A block of the backup that the topic is being restored from.
+    /// Imports one block of the backup from which the topic is being restored.
     case importBlock([UInt8])
 
     private static let version: UInt8 = 1
@@ -29,7 +29,7 @@ public enum TopicCommand: Equatable, Sendable {
         case importBlock = 20
     }
 
-    /// The command's bytes.
+    /// The encoded command.
     public var encoded: [UInt8] {
         var bytes: [UInt8] = [Self.version]
         switch self {
@@ -57,9 +57,9 @@ public enum TopicCommand: Equatable, Sendable {
         return bytes
     }
 
-    /// Reads a command.
+    /// Decodes a command.
     ///
-    /// - Throws: ``CodecError`` for a version, a command or a field that this code does not know.
+    /// - Throws: ``CodecError`` for an unknown version or command, or for missing or extra bytes.
     public static func decode(_ bytes: [UInt8]) throws(CodecError) -> TopicCommand {
         var result: Result<TopicCommand, CodecError> = .failure(.truncated(offset: 0))
         bytes.withUnsafeBytes { raw in

@@ -1,29 +1,30 @@
-/// The memory that message ids may take on this node, shared by all its topics.
+/// The memory for message IDs, shared by all topics of a shard.
 ///
-/// Leaders refuse publishes with an id once it is spent; followers only count, because what is in
-/// the log must be remembered. A reference, so that every topic of a shard draws on the same
-/// number: it belongs to that shard alone, and a copy of a ``TopicState`` counts nothing twice only
-/// as long as just one of the copies goes on.
+/// When the budget is used up, leaders refuse publishes with an ID. Followers may exceed it,
+/// because they must remember every ID in the log.
+///
+/// Copies of a ``TopicState`` share this object. The count stays correct only if at most one of the
+/// copies is changed afterwards.
 public final class DedupBudget {
-    /// What a node has unless told otherwise, in bytes (`dedup_memory`).
+    /// The default limit, in bytes, of the setting `dedup_memory`.
     public static let limitDefault = 256 << 20
 
-    /// The most bytes.
+    /// The limit, in bytes.
     public let limit: Int
-    /// The bytes in use, all topics together.
+    /// The bytes that all topics use together.
     public private(set) var used = 0
-    /// Mixed into the place of each digest, so that nobody outside can aim at one place.
+    /// The seed for hashing digests, which keeps clients from forcing collisions.
     let seed: UInt64
 
-    /// Nothing used yet.
+    /// Creates an unused budget of `limit` bytes.
     public init(limit: Int = DedupBudget.limitDefault, seed: UInt64 = 0) {
         self.limit = limit
         self.seed = seed
     }
 
-    /// Whether one more id fits.
-    var hasRoom: Bool { used + DedupTable.entrySize <= limit }
+    /// Whether one more ID fits the budget.
+    var hasSpace: Bool { used + DedupTable.entrySize <= limit }
 
-    func take() { used += DedupTable.entrySize }
-    func give() { used -= DedupTable.entrySize }
+    func charge() { used += DedupTable.entrySize }
+    func release() { used -= DedupTable.entrySize }
 }

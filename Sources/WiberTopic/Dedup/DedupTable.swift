@@ -1,17 +1,18 @@
 import WiberBase
 
-/// Which messages the topic remembers, in the order of its log.
+/// The digests of a topic's recent messages, in log order (docs/invariants.md, "Deduplication").
 ///
-/// Follows the *appended* log, so that it includes what is not committed yet: a new leader knows the
-/// ids in its uncommitted tail without a replay, and a truncation takes them back. Memory is given
-/// back by *committed* log time only, which no truncation can turn back; whether a message is still
-/// within the window is asked at each look-up. So the same id may be here twice, once expired and
-/// once stored anew in the uncommitted tail; the newer one answers.
+/// The table follows the *appended* log, including uncommitted entries. A new leader therefore
+/// knows the IDs in its uncommitted tail without a replay, and a truncation removes them.
 ///
-/// `entries` is the order; `slots` finds a digest in it by linear probing: 0 is free, otherwise bit
-/// 31 and the low bits of the entry's number.
+/// Entries expire only by *committed* log time, which a truncation cannot turn back. Each lookup
+/// checks the window itself. An ID can therefore appear twice: once outside the window, and once
+/// stored again in the uncommitted tail. A lookup finds the newer entry.
+///
+/// `slots` is a hash table with linear probing over `entries`. A free slot is 0. An occupied slot
+/// has bit 31 set, and the low bits of the entry's number in the rest.
 struct DedupTable {
-    struct Place: Equatable {
+    struct Location: Equatable {
         var sequence: Sequence
         var index: LogIndex
     }
@@ -20,45 +21,45 @@ struct DedupTable {
         var sequence: Sequence
         var time: Timestamp
         var index: LogIndex
-        /// Whether an entry with the same digest was here when it came.
+        /// Whether the table already had an entry with this digest when this one was inserted.
         var isRepeat: Bool
     }
 
     private static let occupied: UInt32 = 1 << 31
     private static let slotsMin = 16
-    /// The bytes that one id costs at most: the ring and the slots have just doubled.
+    /// The worst-case memory per ID in bytes, just after the ring and the slots have doubled.
     static let entrySize = 112
 
     private let budget: DedupBudget
     private var entries = RingBuffer<Entry>()
     private var slots: [UInt32] = []
-    /// How many entries have left at the front: the number of the first one.
-    private var departed: UInt32 = 0
+    /// The number of entries that have expired, which is also the number of the first entry.
+    private var expiredCount: UInt32 = 0
 
     init(budget: DedupBudget) { self.budget = budget }
 
     var count: Int { entries.count }
-    /// The memory that the ids take, about.
+    /// The approximate memory in use, in bytes.
     var byteCount: Int { entries.count * Self.entrySize }
-    /// The log entry of the oldest id.
+    /// The log index of the oldest ID.
     var firstIndex: LogIndex? { entries.first?.index }
-    /// The log entry of the newest id.
+    /// The log index of the newest ID.
     var lastIndex: LogIndex? { entries.last?.index }
-    /// The log time of the oldest id.
+    /// The timestamp of the oldest ID.
     var firstTime: Timestamp? { entries.first?.time }
-    /// The log time of the newest id.
+    /// The timestamp of the newest ID.
     var lastTime: Timestamp? { entries.last?.time }
 
     /// The newest message with this digest, unless it is older than `limit`.
-    func place(of digest: Digest128, since limit: Timestamp) -> Place? {
+    func location(of digest: Digest128, since limit: Timestamp) -> Location? {
         guard !slots.isEmpty else { return nil }
         let slot = slots[find(digest)]
         guard slot != 0 else { return nil }
         let entry = entries[offset(slot)]
-        return entry.time < limit ? nil : Place(sequence: entry.sequence, index: entry.index)
+        return entry.time < limit ? nil : Location(sequence: entry.sequence, index: entry.index)
     }
 
-    /// Whether a message of a range is remembered.
+    /// Whether the table has an entry for a message in `start..<end`.
     func remembers(from start: Sequence, to end: Sequence) -> Bool {
         var low = 0
         var high = entries.count
@@ -82,56 +83,56 @@ struct DedupTable {
         if (entries.count + 1) * 2 > slots.count { grow() }
         let slot = find(digest)
         let isRepeat = slots[slot] != 0
-        slots[slot] = name(entries.count)
+        slots[slot] = slotValue(entries.count)
         entries.append(
             Entry(digest: digest, sequence: sequence, time: time, index: index, isRepeat: isRepeat)
         )
-        budget.take()
+        budget.charge()
     }
 
-    /// Gives back the memory of what is older than `limit`, which must never fall again.
+    /// Frees the entries older than `limit`, which must never decrease.
     mutating func expire(before limit: Timestamp) {
         while let first = entries.first, first.time < limit {
             let slot = find(first.digest)
-            if slots[slot] == name(0) { free(slot) }
+            if slots[slot] == slotValue(0) { free(slot) }
             entries.popFirst()
-            departed &+= 1
-            budget.give()
+            expiredCount &+= 1
+            budget.release()
         }
         shrink()
     }
 
-    /// Takes back the entries from `index` on, and uncovers what they had replaced.
+    /// Removes the entries from `index` on, and restores any older entries that they had hidden.
     mutating func truncate(from index: LogIndex) {
         while let last = entries.last, last.index >= index {
             let slot = find(last.digest)
             if last.isRepeat, let older = olderEntry(last.digest) {
-                slots[slot] = name(older)
+                slots[slot] = slotValue(older)
             } else {
                 free(slot)
             }
             entries.popLast()
-            budget.give()
+            budget.release()
         }
     }
 
-    /// What was admitted and not sealed has the index `open` until it has its own.
+    /// Replaces the placeholder index `open` with the index of the sealed chunk.
     mutating func seal(_ index: LogIndex, open: LogIndex) {
-        var place = entries.count - 1
-        while place >= 0, entries[place].index == open {
-            entries[place].index = index
-            place -= 1
+        var position = entries.count - 1
+        while position >= 0, entries[position].index == open {
+            entries[position].index = index
+            position -= 1
         }
     }
 
     // MARK: Slots
 
-    private func name(_ offset: Int) -> UInt32 {
-        (departed &+ UInt32(truncatingIfNeeded: offset)) | Self.occupied
+    private func slotValue(_ offset: Int) -> UInt32 {
+        (expiredCount &+ UInt32(truncatingIfNeeded: offset)) | Self.occupied
     }
 
     private func offset(_ slot: UInt32) -> Int {
-        Int((slot &- departed) & (Self.occupied - 1))
+        Int((slot &- expiredCount) & (Self.occupied - 1))
     }
 
     private func home(_ digest: Digest128) -> Int {
@@ -140,7 +141,7 @@ struct DedupTable {
         return Int(truncatingIfNeeded: mixed >> 32) & (slots.count - 1)
     }
 
-    /// The slot that has the digest, or the free one where it belongs.
+    /// The slot that holds the digest, or the free slot in which to insert it.
     private func find(_ digest: Digest128) -> Int {
         var slot = home(digest)
         while slots[slot] != 0, entries[offset(slots[slot])].digest != digest {
@@ -165,30 +166,34 @@ struct DedupTable {
         slots[hole] = 0
     }
 
-    /// The newest entry but the last with this digest.
+    /// The newest entry with this digest, apart from the last entry.
     ///
-    /// Looks at all of them, because it is rare.
+    /// A linear search is enough, because this case is rare.
     private func olderEntry(_ digest: Digest128) -> Int? {
-        var place = entries.count - 2
-        while place >= 0 {
-            if entries[place].digest == digest { return place }
-            place -= 1
+        var position = entries.count - 2
+        while position >= 0 {
+            if entries[position].digest == digest { return position }
+            position -= 1
         }
         return nil
     }
 
     private mutating func grow() {
         slots = Array(repeating: 0, count: max(Self.slotsMin, slots.count * 2))
-        for place in 0..<entries.count { slots[find(entries[place].digest)] = name(place) }
+        for position in 0..<entries.count {
+            slots[find(entries[position].digest)] = slotValue(position)
+        }
     }
 
-    /// Gives memory back once an eighth of it would do.
+    /// Shrinks the table once fewer than an eighth of its slots are in use.
     private mutating func shrink() {
         guard slots.count > 1_024, entries.count * 8 < slots.count else { return }
         var fewer = RingBuffer<Entry>()
-        for place in 0..<entries.count { fewer.append(entries[place]) }
+        for position in 0..<entries.count { fewer.append(entries[position]) }
         entries = fewer
         slots = Array(repeating: 0, count: slots.count / 4)
-        for place in 0..<entries.count { slots[find(entries[place].digest)] = name(place) }
+        for position in 0..<entries.count {
+            slots[find(entries[position].digest)] = slotValue(position)
+        }
     }
 }

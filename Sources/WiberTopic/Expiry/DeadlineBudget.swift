@@ -1,21 +1,21 @@
-/// The memory that the ends of messages may take on this node, shared by all its topics.
+/// The memory for tracking message TTLs, shared by all topics of a shard.
 ///
-/// Leaders refuse messages with a time to live once it is spent; followers only count, because what is
-/// in the log is there. It belongs to one shard, as ``DedupBudget`` does.
+/// When the budget is used up, leaders refuse messages with a TTL. Followers may exceed it, because
+/// they must track everything in the log.
 public final class DeadlineBudget {
-    /// What a node has unless told otherwise, in bytes: for five million messages.
+    /// The default limit in bytes, which is enough for five million messages.
     public static let limitDefault = 256 << 20
 
-    /// The most bytes.
+    /// The limit, in bytes.
     public let limit: Int
-    /// The bytes in use, all topics together.
+    /// The bytes that all topics use together.
     public private(set) var used = 0
 
-    /// Nothing used yet.
+    /// Creates an unused budget of `limit` bytes.
     public init(limit: Int = DeadlineBudget.limitDefault) { self.limit = limit }
 
-    /// Whether one more message fits.
-    var hasRoom: Bool { used + Deadlines.entrySize <= limit }
+    /// Whether one more message fits the budget.
+    var hasSpace: Bool { used + Deadlines.entrySize <= limit }
 
     func change(from before: Int, to after: Int) { used += after - before }
 }

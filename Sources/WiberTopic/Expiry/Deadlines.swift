@@ -1,17 +1,18 @@
 import WiberBase
 
-/// When messages leave that have a time to live, the earliest first.
+/// The expiry times of messages with a TTL, earliest first.
 ///
-/// It knows what was appended; who owns it says which messages are gone. What the leader has decided to
-/// let go is kept aside until it is gone for good, and comes back if the decision is given up.
+/// This type sees only appends, so its owner must tell it which messages were deleted. An expired
+/// entry is set aside until its deletion is committed. It becomes due again if the leader abandons
+/// the deletion.
 struct Deadlines {
     struct Entry: Comparable {
-        /// The message goes once log time is past this.
+        /// The message expires once log time is past this time.
         var time: Timestamp
         var sequence: Sequence
-        /// The size of its body, in bytes.
+        /// The size of the message's body, in bytes.
         var length: UInt32
-        /// Its time to live in seconds, rounded up, which fits the struct's padding.
+        /// The TTL in seconds, rounded up so that it fits the struct's padding.
         var seconds: UInt32
 
         /// The message's timestamp, or up to a second earlier.
@@ -24,63 +25,70 @@ struct Deadlines {
         }
     }
 
-    /// What a message costs at most, in bytes: the array has just doubled.
+    /// The worst-case memory per message in bytes, just after the array has doubled.
     static let entrySize = 48
-    /// With fewer, nobody looks for those that are gone.
-    private static let lookMin = 1_024
+    /// The number of entries up to which no full scan for deleted messages runs.
+    private static let scanMin = 1_024
 
-    /// The message that comes next; what is before it is here, from where this began.
+    /// The sequence of the next message to append.
     private(set) var next: Sequence
     private var waiting = Heap<Entry>()
-    /// Due by the topic's newest time, but stored before a clock step and not due by their own.
+    /// Entries that are due by the topic's latest time, but not by their own aging time, because
+    /// they were stored before a clock step.
     private var postponed = Heap<Entry>()
-    /// Due, and kept by the topic's floor.
+    /// Entries that are due, but under the retention hold.
     private var held: [Entry] = []
-    /// Due, and on their way out.
+    /// Entries that are due, and whose deletion is not committed yet.
     private var decided = RingBuffer<Entry>()
-    /// How many there were after all were last looked at.
-    private var countAtLook = 0
+    /// The number of entries after the last full scan.
+    private var countAtScan = 0
 
     init(from start: Sequence) { next = start }
 
-    /// The messages that are known to have an end.
+    /// The number of tracked messages.
     var count: Int { waiting.count + postponed.count + held.count + decided.count }
-    /// The memory in use, about, in bytes.
+    /// The approximate memory in use, in bytes.
     var byteCount: Int { count * Self.entrySize }
 
-    // MARK: The log
+    // MARK: Following the log
 
-    /// Adds the next message, if it has an end: `time` is that of the message.
-    mutating func append(_ sequence: Sequence, _ time: Timestamp, _ life: UInt64?, _ length: UInt32)
-    {
-        invariant(sequence == next, "\(sequence) in place of \(next)")
+    /// Advances past the next message, whose timestamp is `time`, and tracks it if it has a TTL.
+    mutating func append(
+        _ sequence: Sequence,
+        _ time: Timestamp,
+        _ timeToLive: UInt64?,
+        _ length: UInt32
+    ) {
+        invariant(sequence == next, "\(sequence) in position of \(next)")
         next = sequence.next
-        guard let life else { return }
-        let (end, isOver) = time.rawValue.addingReportingOverflow(life)
+        guard let timeToLive else { return }
+        let (end, didOverflow) = time.rawValue.addingReportingOverflow(timeToLive)
         waiting.insert(
             Entry(
-                time: Timestamp(isOver ? .max : end),
+                time: Timestamp(didOverflow ? .max : end),
                 sequence: sequence,
                 length: length,
-                seconds: UInt32(clamping: life / 1_000_000_000 + min(1, life % 1_000_000_000))
+                seconds: UInt32(
+                    clamping: timeToLive / 1_000_000_000 + min(1, timeToLive % 1_000_000_000)
+                )
             )
         )
     }
 
-    /// There are no messages before `sequence` that are not here and have an end.
+    /// Advances to `sequence`, past messages that have no TTL.
     mutating func skip(to sequence: Sequence) { next = max(next, sequence) }
 
-    /// The log ends before `end` now: later messages were never there, and what was decided may not be.
+    /// Forgets the messages from `end` on, and abandons the deletions that were in progress.
     mutating func truncate(from end: Sequence) {
         next = min(next, end)
-        giveUp()
+        abandonDeletions()
         held.removeAll { $0.sequence >= end }
         keep { $0.sequence < end }
     }
 
-    // MARK: What is due
+    // MARK: Expiry
 
-    /// Takes out a message that was due before `time`, and also by the time that it ages against.
+    /// Removes and returns a message that expired before both `time` and its own aging time.
     mutating func popDue(
         before time: Timestamp,
         agingTime: (Timestamp) -> Timestamp = { _ in Timestamp(.max) }
@@ -96,33 +104,33 @@ struct Deadlines {
         return nil
     }
 
-    /// A message that is due stays, as long as the floor is where it is.
+    /// Sets a due message aside until the retention hold changes.
     mutating func hold(_ entry: Entry) { held.append(entry) }
 
-    /// The floor has moved: what it kept is looked at again.
+    /// Reconsiders the held messages, because the retention hold may have changed.
     mutating func release() {
         let entries = held
         held = []
         for entry in entries { waiting.insert(entry) }
     }
 
-    /// A message that is due goes, as soon as the log says so.
+    /// Sets a due message aside until its deletion is committed.
     mutating func decide(_ entry: Entry) { decided.append(entry) }
 
-    /// What was decided and is not gone is due again.
-    mutating func giveUp() {
+    /// Makes the messages whose deletion was not committed due again.
+    mutating func abandonDeletions() {
         while let entry = decided.popFirst() { waiting.insert(entry) }
         if Mutant.deadlinesForgotten.isOn { waiting = Heap() }
     }
 
-    /// Forgets messages that are gone for good: those that come first, and all once there are many.
+    /// Forgets deleted messages at the start of each queue, and everywhere once the count doubles.
     mutating func prune(_ isGone: (Sequence) -> Bool) {
         while let entry = decided.first, isGone(entry.sequence) { decided.popFirst() }
         while let entry = waiting.first, isGone(entry.sequence) { waiting.popFirst() }
-        guard count - decided.count > max(Self.lookMin, 2 * countAtLook) else { return }
+        guard count - decided.count > max(Self.scanMin, 2 * countAtScan) else { return }
         held.removeAll { isGone($0.sequence) }
         keep { !isGone($0.sequence) }
-        countAtLook = count - decided.count
+        countAtScan = count - decided.count
     }
 
     private mutating func keep(_ isKept: (Entry) -> Bool) {

@@ -1,32 +1,32 @@
 public import WiberBase
 import WiberSubject
 
-/// Messages that say how long they stay: the leader lets them go, as it does with limits of subjects.
+/// Expiry of messages with a TTL, which the leader decides and records in the log as removals.
 ///
-/// When each of them goes is known from the log, like the index of subjects and read with it.
+/// The expiry times are rebuilt from the log, in the same pass as the subject index.
 extension TopicState {
-    /// The shortest time to live, in nanoseconds.
+    /// The shortest allowed TTL, in nanoseconds.
     public static let timeToLiveMin: UInt64 = 1_000_000_000
 
-    /// Whether the ends of messages are to be known.
+    /// Whether the topic needs to track message TTLs.
     public var wantsDeadlines: Bool {
         !configuration.isRestoring
             && (configuration.allowsTimeToLive || configuration.timeToLiveDefault != nil)
     }
-    /// Whether they are known for every message of the log, and those that are open.
+    /// Whether the TTLs of all messages are tracked, including those in the open chunk.
     public var areDeadlinesComplete: Bool { deadlines?.next == openNext }
-    /// The messages that are known to have an end.
+    /// The number of tracked messages with a TTL.
     public var deadlineCount: Int { deadlines?.count ?? 0 }
 
-    /// Lets messages go whose time is over at the log time `time`, as the leader.
+    /// Queues the deletion of messages that expired before log time `time`, on the leader.
     ///
-    /// One that is as old as it may be stays. Those that are decided before all are known are right,
-    /// too: a message's end depends on nothing else.
+    /// A message whose age equals its TTL is kept. Tracking need not be complete, because a
+    /// message's expiry depends on no other message.
     ///
-    /// After a clock step, older messages age against an earlier time. `agingTime` returns that time
-    /// for a timestamp.
+    /// After a clock step, older messages age against an earlier time. `agingTime` returns that
+    /// time for a timestamp.
     ///
-    /// - Returns: how many go.
+    /// - Returns: The number of messages queued for deletion.
     public mutating func expireMessages(
         at time: Timestamp,
         agingTime: (Timestamp) -> Timestamp = { _ in Timestamp(.max) }
@@ -37,7 +37,9 @@ extension TopicState {
             let entry = deadlines?.popDue(before: time, agingTime: agingTime)
         {
             if isRemoved(entry.sequence) { continue }
-            if entry.sequence >= floor, !Mutant.floorIgnored.isOn {
+            var isHeld = entry.sequence >= floor
+            if Mutant.floorIgnored.isOn { isHeld = false }
+            if isHeld {
                 deadlines?.hold(entry)
                 continue
             }
@@ -51,7 +53,7 @@ extension TopicState {
         return count
     }
 
-    /// Takes in the ends of messages of a chunk of this log that come next.
+    /// Tracks the TTLs in a chunk, if it contains the next untracked message.
     mutating func feedDeadlines(_ chunk: Chunk) {
         guard let next = deadlines?.next, chunk.header.kind == .messages,
             chunk.header.baseSequence <= next, next < chunk.header.nextSequence
@@ -62,7 +64,7 @@ extension TopicState {
         }
         chunk.forEachMessage { message in
             if message.sequence >= next {
-                deadlines?.skip(to: message.sequence)  // What is erased is not missed.
+                deadlines?.skip(to: message.sequence)  // Skip erased messages.
                 deadlines?.append(
                     message.sequence,
                     message.time,
@@ -76,7 +78,7 @@ extension TopicState {
         pruneDeadlines()
     }
 
-    /// Forgets the ends of messages that are gone for good.
+    /// Forgets the TTLs of messages whose deletion is committed.
     mutating func pruneDeadlines() {
         guard deadlines != nil else { return }
         let (gone, first) = (removals.committed, committed.firstSequence)
@@ -84,13 +86,13 @@ extension TopicState {
         noteDeadlineMemory()
     }
 
-    /// What is open is given up, and what the leader had decided.
+    /// Forgets the open chunk's TTLs, and abandons the uncommitted expiries.
     mutating func discardDeadlines() {
         guard let next = deadlines?.next else { return }
         if next > tail.nextSequence {
             deadlines?.truncate(from: tail.nextSequence)
         } else {
-            deadlines?.giveUp()
+            deadlines?.abandonDeletions()
         }
         noteDeadlineMemory()
     }

@@ -1,22 +1,22 @@
 public import WiberBase
 
-/// Messages whose bodies this replica is to erase from its disk, by what is committed.
+/// A committed request to erase message bodies from this replica's disk (decision 15).
 public struct Erasure: Equatable, Sendable {
-    /// The first one.
+    /// The first sequence of the range.
     public var first: Sequence
-    /// The message after the last one; what lies between and is not gone stays.
+    /// The sequence after the range, in which only deleted messages are erased.
     public var end: Sequence
-    /// The entry that says so.
+    /// The index of the log entry that requested the erasure.
     public var entry: LogIndex
 
-    /// Messages in a row.
+    /// Creates an erasure of `first..<end`.
     public init(first: Sequence, end: Sequence, entry: LogIndex) {
         self.first = first
         self.end = end
         self.entry = entry
     }
 
-    /// Makes one of two: where much is to be erased, more files are looked at than need be.
+    /// Widens the range to cover `other` too, at the cost of checking the segments in between.
     public mutating func join(_ other: Erasure) {
         first = min(first, other.first)
         end = max(end, other.end)
@@ -24,9 +24,9 @@ public struct Erasure: Equatable, Sendable {
     }
 }
 
-/// What the log has asked to erase, until somebody takes it.
+/// The committed erasures that the node has not collected yet.
 struct Erasures {
-    /// The most that are kept apart.
+    /// The maximum number of separate erasures; further ones are merged into the last.
     static let countMax = 4_096
     private var list: [Erasure] = []
     var isEmpty: Bool { list.isEmpty }

@@ -1,54 +1,55 @@
 import WiberBase
 import WiberSubject
 
-/// What leaves a topic from its middle.
+/// The messages that are deleted from the middle of a topic (decision 10).
 ///
-/// The leader decides, and the log says so: a message waits in the queue until a chunk takes it, and is
-/// gone for readers once that chunk is committed.
+/// The leader queues a removal until a chunk records it in the log. Readers stop seeing the message
+/// once that chunk is committed.
 struct Removals {
     typealias Row = MessageIndex.Row
 
-    /// What the first rows of both queues come to, as long as none of them leaves.
+    /// Cached totals of the first rows of both queues, valid until a row is dequeued.
     private struct Counted {
         var first = Sequence.zero
-        var alongs = 0
+        var rollupRows = 0
         var rows = 0
         var messages: UInt64 = 0
         var bytes: UInt64 = 0
     }
 
-    /// Gone as far as the log is committed.
+    /// The removals in the committed log.
     private(set) var committed = SequenceSet()
-    /// Gone once what is in the log is committed.
+    /// The removals in the uncommitted part of the log.
     private(set) var sealed = SequenceSet()
-    /// Not in the log yet.
+    /// The removals that are not in the log yet.
     private(set) var queued = SequenceSet()
-    /// Not in the log yet, and to be erased.
+    /// The queued removals whose bodies must also be erased.
     private var queuedErasures: Set<Sequence> = []
-    /// What each replica is to erase, by what is committed.
+    /// The committed erasures, which each replica carries out itself.
     private(set) var erasures = Erasures()
     private var queue = RingBuffer<Row>()
-    /// What open messages take along: before the rest of the queue, since it goes in the chunk that has
-    /// them.
-    private var takenAlong = RingBuffer<Row>()
+    /// The removals caused by rollups in the open chunk.
+    ///
+    /// They come before the rest of the queue, so that they are logged in the same chunk.
+    private var rollupQueue = RingBuffer<Row>()
     private var counted = Counted()
     private var inLog = RingBuffer<(index: LogIndex, removals: [Removal])>()
 
-    var queueCount: Int { takenAlong.count + queue.count }
+    var queueCount: Int { rollupQueue.count + queue.count }
     var byteCount: Int { committed.byteCount + sealed.byteCount + queued.byteCount }
 
-    /// Whether a message is gone, or will be as far as this leader has decided.
+    /// Whether a message's removal is queued or in the log.
     func isGone(_ sequence: Sequence) -> Bool { isTaken(sequence) || queued.contains(sequence) }
 
-    /// Whether a chunk of the log has taken the message: its header counts it no more.
+    /// Whether a message's removal is in the log, so that chunk headers no longer count it.
     func isTaken(_ sequence: Sequence) -> Bool {
         committed.contains(sequence) || sealed.contains(sequence)
     }
 
-    /// What the set takes about when messages in a row join it, in bytes.
+    /// The approximate memory, in bytes, that `count` consecutive removals need.
     static func cost(ofRow count: UInt64) -> UInt64 { (count >> 12 &+ 2) &* 576 }
 
-    /// The first message from `start` on that no chunk of the log has taken.
+    /// The first sequence from `start` on whose removal is not in the log.
     func firstKept(from start: Sequence) -> Sequence {
         var first = start
         while true {
@@ -58,24 +59,24 @@ struct Removals {
         }
     }
 
-    /// How many messages chunks of the log have taken.
+    /// The number of removals in `start..<end` that are in the log.
     func takenCount(from start: Sequence, to end: Sequence) -> UInt64 {
         committed.count(from: start, to: end) + sealed.count(from: start, to: end)
     }
 
-    /// How many messages are gone, or will be as far as this leader has decided.
+    /// The number of removals in `start..<end` that are queued or in the log.
     ///
-    /// Never less than there are: what is decided twice may count twice for a while.
+    /// This is an upper bound, because a message that was queued twice can count twice for a while.
     func goneCount(from start: Sequence, to end: Sequence) -> UInt64 {
         takenCount(from: start, to: end) + queued.count(from: start, to: end)
     }
 
-    /// What waits to be named by a chunk, from `first` on; each row is looked at once.
+    /// The totals of the queued removals from `first` on, computed incrementally.
     mutating func queuedTotals(from first: Sequence) -> (messages: UInt64, bytes: UInt64) {
         if counted.first != first { counted = Counted(first: first) }
-        while counted.alongs < takenAlong.count {
-            count(takenAlong[counted.alongs])
-            counted.alongs += 1
+        while counted.rollupRows < rollupQueue.count {
+            count(rollupQueue[counted.rollupRows])
+            counted.rollupRows += 1
         }
         while counted.rows < queue.count {
             count(queue[counted.rows])
@@ -90,44 +91,44 @@ struct Removals {
         counted.bytes += UInt64(row.length)
     }
 
-    /// Whether somebody's wish to have a message erased is not committed yet.
+    /// Whether a request to erase the message is still uncommitted.
     func isErasureOpen(_ sequence: Sequence) -> Bool {
         guard !queuedErasures.contains(sequence) else { return true }
-        for place in 0..<inLog.count {
-            for removal in inLog[place].removals where removal.isErasing {
+        for position in 0..<inLog.count {
+            for removal in inLog[position].removals where removal.isErasing {
                 if removal.first <= sequence, sequence < removal.end { return true }
             }
         }
         return false
     }
 
-    /// A message that goes, or is erased, with the last of what is not committed yet; 0: there is none.
+    /// A message of the last uncommitted removal or erasure, or 0 if there is none.
     var lastOpen: Sequence {
-        queue.last?.sequence ?? takenAlong.last?.sequence ?? inLog.last?.removals.last?.first
+        queue.last?.sequence ?? rollupQueue.last?.sequence ?? inLog.last?.removals.last?.first
             ?? .zero
     }
 
-    // MARK: Deciding
+    // MARK: Queueing
 
-    /// Decides that a message goes.
+    /// Queues the removal of a message.
     mutating func add(_ row: Row) {
         guard queued.insert(row.sequence) else { return }
         queue.append(row)
     }
 
-    /// Decides that a message goes with one that is open.
-    mutating func addTakenAlong(_ row: Row) {
+    /// Queues a removal that a rollup in the open chunk causes.
+    mutating func addRolledUp(_ row: Row) {
         guard queued.insert(row.sequence) else { return }
-        takenAlong.append(row)
+        rollupQueue.append(row)
     }
 
-    /// Decides that a message's body is erased, which goes or is gone.
+    /// Queues the erasure of a message, which may already be deleted.
     mutating func addErasure(_ row: Row) {
         queuedErasures.insert(row.sequence)
         add(row)
     }
 
-    /// Takes what a chunk shall say; what is before `first` is gone by itself.
+    /// Dequeues up to `most` ranges for a chunk; messages before `first` need no removal.
     mutating func take(
         most: Int,
         from first: Sequence
@@ -136,10 +137,10 @@ struct Removals {
         var removals: [Removal] = []
         var messages: UInt64 = 0
         var bytes: UInt64 = 0
-        while let row = takenAlong.first ?? queue.first {
+        while let row = rollupQueue.first ?? queue.first {
             let isErasing = queuedErasures.contains(row.sequence)
-            let isHere = row.sequence >= first && !isTaken(row.sequence)
-            if isHere || isErasing {
+            let isRetained = row.sequence >= first && !isTaken(row.sequence)
+            if isRetained || isErasing {
                 if let last = removals.last, last.end == row.sequence,
                     last.isErasing == isErasing, last.count < Removal.countMax
                 {
@@ -150,37 +151,37 @@ struct Removals {
                     removals.append(removal)
                 }
             }
-            if isHere {
+            if isRetained {
                 messages += 1
                 bytes += UInt64(row.length)
                 sealed.insert(row.sequence)
             }
-            if takenAlong.popFirst() == nil { queue.popFirst() }
+            if rollupQueue.popFirst() == nil { queue.popFirst() }
             queued.remove(row.sequence)
             queuedErasures.remove(row.sequence)
         }
         return (removals, messages, bytes)
     }
 
-    /// Gives up what is not in the log.
+    /// Discards the removals that are not in the log.
     ///
-    /// - Returns: whether there was something.
+    /// - Returns: Whether there were any uncommitted removals.
     mutating func discard() -> Bool {
         let hadSome = !queued.isEmpty || !sealed.isEmpty
-        guard !Mutant.removalsNotUndone.isOn else { return hadSome }
+        if Mutant.removalsNotUndone.isOn { return hadSome }
         counted = Counted()
         queued = SequenceSet()
         queue = RingBuffer()
-        takenAlong = RingBuffer()
+        rollupQueue = RingBuffer()
         queuedErasures = []
         sealed = SequenceSet()
-        for place in 0..<inLog.count {
-            for removal in inLog[place].removals { seal(removal) }
+        for position in 0..<inLog.count {
+            for removal in inLog[position].removals { seal(removal) }
         }
         return hadSome
     }
 
-    /// What is to be erased may be gone already.
+    /// Adds a removal to `sealed`, except for erased messages that were already deleted.
     private mutating func seal(_ removal: Removal) {
         guard removal.isErasing else { return sealed.insert(removal) }
         for value in removal.first.rawValue..<removal.end.rawValue
@@ -189,10 +190,10 @@ struct Removals {
         }
     }
 
-    /// Whatever is to be erased so far is known to somebody else.
+    /// Hands the committed erasures to the caller, and forgets them.
     mutating func takeErasures() -> [Erasure] { erasures.take() }
 
-    // MARK: The log
+    // MARK: Following the log
 
     mutating func appended(_ chunk: Chunk) {
         guard chunk.header.removalCount > 0 else { return }
@@ -202,11 +203,12 @@ struct Removals {
         for removal in removals { seal(removal) }
     }
 
-    /// The chunk is known to be committed.
+    /// Replays a chunk that is known to be committed.
     mutating func recovered(_ chunk: Chunk) {
         for removal in chunk.removals {
             committed.insert(removal)
-            if !Mutant.eraseForgottenAtStart.isOn { erasures.add(removal, chunk.header.index) }
+            if Mutant.eraseForgottenAtStart.isOn { continue }
+            erasures.add(removal, chunk.header.index)
         }
         committed.drop(before: chunk.header.firstSequence)
     }
@@ -216,7 +218,7 @@ struct Removals {
         _ = discard()
     }
 
-    /// - Returns: whether messages went.
+    /// Commits the removals up to this chunk, and returns whether there were any.
     mutating func applied(_ header: ChunkHeader) -> Bool {
         var hasGone = false
         while let entry = inLog.first, entry.index <= header.index {

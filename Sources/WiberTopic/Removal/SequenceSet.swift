@@ -1,10 +1,11 @@
 import WiberBase
 
-/// A set of sequences that are mostly near each other: 4,096 in a row share a block of bits, and a block
-/// of which all are in the set has none.
+/// A set of mostly clustered sequences, stored as bitmaps of 4,096 sequences each.
+///
+/// A block that is completely full needs no bitmap.
 struct SequenceSet {
     fileprivate struct Block {
-        /// Empty if none or all are in the set.
+        /// The bitmap, which is empty if the block is empty or full.
         var words: [UInt64] = []
         var count = 0
 
@@ -12,18 +13,18 @@ struct SequenceSet {
             words.isEmpty ? count > 0 : words[bit / 64] & (1 << (bit % 64)) != 0
         }
 
-        /// The first from one on that is in the set, or is not; `nil` if there is none in the block.
-        func first(from bit: Int, isThere: Bool = true) -> Int? {
-            guard !words.isEmpty else { return (count > 0) == isThere ? bit : nil }
-            let flip = isThere ? 0 : UInt64.max
-            var place = bit / 64
-            var word = (words[place] ^ flip) & (.max << (bit % 64))
+        /// The first bit from `bit` on that has the wanted value, or `nil` if the block has none.
+        func first(from bit: Int, isMember: Bool = true) -> Int? {
+            guard !words.isEmpty else { return (count > 0) == isMember ? bit : nil }
+            let flip = isMember ? 0 : UInt64.max
+            var wordIndex = bit / 64
+            var word = (words[wordIndex] ^ flip) & (.max << (bit % 64))
             while word == 0 {
-                place += 1
-                guard place < words.count else { return nil }
-                word = words[place] ^ flip
+                wordIndex += 1
+                guard wordIndex < words.count else { return nil }
+                word = words[wordIndex] ^ flip
             }
-            return place * 64 + word.trailingZeroBitCount
+            return wordIndex * 64 + word.trailingZeroBitCount
         }
 
         mutating func insert(_ bit: Int) -> Bool {
@@ -45,13 +46,12 @@ struct SequenceSet {
     private static let shift: UInt64 = 12
     fileprivate static let size = 1 << 12
     private var blocks: [UInt64: Block] = [:]
-    /// Nothing is here before this.
+    /// The set contains no sequence before this one.
     private var floor = Sequence.zero
-    /// How many sequences are in the set.
     private(set) var count: UInt64 = 0
 
     var isEmpty: Bool { count == 0 }
-    /// The memory that it takes, about, in bytes.
+    /// The approximate memory in use, in bytes.
     var byteCount: Int { blocks.count * (64 + Self.size / 8) }
 
     func contains(_ sequence: Sequence) -> Bool {
@@ -59,7 +59,7 @@ struct SequenceSet {
         return block.contains(Self.bit(sequence))
     }
 
-    /// - Returns: whether it was not there.
+    /// Adds a sequence, and returns whether it is new.
     @discardableResult
     mutating func insert(_ sequence: Sequence) -> Bool {
         guard sequence >= floor else { return false }
@@ -115,7 +115,7 @@ struct SequenceSet {
         }
     }
 
-    /// Forgets what is before `first`; nothing before it may be added any more.
+    /// Removes the sequences before `first`, and ignores later attempts to insert them.
     mutating func drop(before first: Sequence) {
         guard first > floor else { return }
         defer { floor = first }
@@ -138,7 +138,7 @@ struct SequenceSet {
         var value = start.rawValue
         while let block = blocks[value >> Self.shift] {
             let blockStart = value - value % UInt64(Self.size)
-            if let bit = block.first(from: Self.bit(Sequence(value)), isThere: false) {
+            if let bit = block.first(from: Self.bit(Sequence(value)), isMember: false) {
                 return Sequence(blockStart + UInt64(bit))
             }
             value = blockStart + UInt64(Self.size)
@@ -146,7 +146,7 @@ struct SequenceSet {
         return Sequence(value)
     }
 
-    /// What is in the set from `start` on and before `end`, in order: the first `most` runs of it.
+    /// The first `most` ranges of consecutive members within `start..<end`, in order.
     func runs(from start: Sequence, to end: Sequence, most: Int) -> [Range<Sequence>] {
         var runs: [Range<Sequence>] = []
         var next = start.rawValue
@@ -166,7 +166,7 @@ struct SequenceSet {
         return runs
     }
 
-    /// How many are in the set from `start` on, and before `end`.
+    /// The number of members in `start..<end`.
     func count(from start: Sequence, to end: Sequence) -> UInt64 {
         guard !isEmpty, start < end else { return 0 }
         var found: UInt64 = 0
@@ -189,7 +189,7 @@ struct SequenceSet {
 }
 
 extension SequenceSet.Block {
-    /// How many of a part of the block are in the set.
+    /// The number of members in `start..<end`, which must lie within this block.
     fileprivate func ones(from start: UInt64, to end: UInt64) -> UInt64 {
         var found: UInt64 = 0
         var value = start

@@ -1,19 +1,19 @@
-/// The memory that the subjects of messages may take on this node, shared by all its topics.
+/// The memory for subject indexes, shared by all topics of a shard.
 ///
-/// Leaders refuse new subjects once it is spent; followers only count, because what is in the log is
-/// there. It belongs to one shard, as ``DedupBudget`` does.
+/// When the budget is used up, leaders refuse new subjects. Followers may exceed it, because they
+/// must index everything in the log.
 public final class SubjectBudget {
-    /// What a node has unless told otherwise, in bytes.
+    /// The default limit, in bytes.
     public static let limitDefault = 1 << 30
 
-    /// The most bytes.
+    /// The limit, in bytes.
     public let limit: Int
-    /// The bytes in use, all topics together.
+    /// The bytes that all topics use together.
     public private(set) var used = 0
-    /// Mixed into the places of subjects, so that nobody outside can aim at one place.
+    /// The seed for hashing subjects, which keeps clients from forcing collisions.
     let seed: UInt64
 
-    /// Nothing used yet.
+    /// Creates an unused budget of `limit` bytes.
     public init(limit: Int = SubjectBudget.limitDefault, seed: UInt64 = 0) {
         self.limit = limit
         self.seed = seed

@@ -1,11 +1,9 @@
 public import WiberBase
 import WiberSubject
 
-/// Single messages that somebody asks for by subject, as far as the log is committed.
-///
-/// What this leader has decided and not stored yet changes nothing here.
+/// Lookups by subject, which see only the committed log and ignore pending deletions.
 extension TopicState {
-    /// The newest message of a subject; `nil` if there is none.
+    /// The sequence of a subject's newest message, or `nil` if it has none.
     ///
     /// - Precondition: ``isIndexComplete``.
     public func newest(of subject: [UInt8]) -> Sequence? {
@@ -18,7 +16,7 @@ extension TopicState {
         )?.sequence
     }
 
-    /// The first message of a subject from `start` on; `nil` if there is none.
+    /// The sequence of a subject's first message from `start` on, or `nil` if it has none.
     ///
     /// - Precondition: ``isIndexComplete``.
     public func first(of subject: [UInt8], from start: Sequence) -> Sequence? {

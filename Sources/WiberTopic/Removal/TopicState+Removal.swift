@@ -1,43 +1,42 @@
 public import WiberBase
 import WiberSubject
 
-/// Messages that leave from the middle.
+/// Deletion of messages from the middle of a topic (decision 10).
 extension TopicState {
-    /// Whether a message is gone, from the front or the middle, as far as the log is committed.
+    /// Whether the committed log has deleted a message, from the head or from the middle.
     public func isRemoved(_ sequence: Sequence) -> Bool {
         sequence < committed.firstSequence || removals.committed.contains(sequence)
     }
 
-    /// Whether all that a purge lets go is gone, as far as the log is committed.
+    /// Whether all deletions of a subject purge are committed.
     public func hasEnded(_ purge: SubjectPurge.Progress) -> Bool {
         purge.isDecided && purge.fence.first <= committed.firstSequence
             && isRemoved(purge.fence.last) && !isErasureOpen(purge.fence.last)
     }
 
-    /// Whether something has left the topic.
+    /// Whether the committed log has deleted any message.
     public var hasGone: Bool {
         committed.firstSequence > Sequence(1) || !removals.committed.isEmpty
     }
 
-    /// How many messages of a range are there, as far as the log is committed.
+    /// The number of retained messages in `start..<end`, according to the committed log.
     public func liveCount(from start: Sequence, to end: Sequence) -> UInt64 {
         let start = max(start, committed.firstSequence)
         guard start < end else { return 0 }
         return end.rawValue - start.rawValue - goneCount(from: start, to: end)
     }
 
-    /// How many messages of a range are gone from the middle, as far as the log is committed.
+    /// The number of committed removals in `start..<end`, not counting those before the head.
     public func goneCount(from start: Sequence, to end: Sequence) -> UInt64 {
         removals.committed.count(from: max(start, committed.firstSequence), to: end)
     }
 
-    /// The first message from `start` on that is there, as far as the log is committed; the next
-    /// message's sequence if there is none.
+    /// The first sequence from `start` on that the committed log has not deleted.
     public func firstKept(from start: Sequence) -> Sequence {
         removals.committed.firstAbsent(from: max(start, committed.firstSequence))
     }
 
-    /// Where the newest messages begin, as far as the log is committed.
+    /// The sequence at which the newest `count` committed messages begin.
     public func start(ofNewest count: UInt64) -> Sequence {
         start(ofNewest: count, in: committed) { removals.committed.count(from: $0, to: $1) }
     }
@@ -49,7 +48,7 @@ extension TopicState {
     ) -> Sequence {
         var end = tail.nextSequence
         var missing = count
-        // Looks further back at a time while little is there.
+        // Take larger steps backwards while the range is sparse.
         var reach: UInt64 = 1
         while missing > 0, end > tail.firstSequence {
             let most = end.rawValue - tail.firstSequence.rawValue
@@ -67,62 +66,65 @@ extension TopicState {
         return end
     }
 
-    /// The messages between the first and the last that are gone.
+    /// The number of deleted messages between the first and the last sequence.
     public var removedCount: UInt64 { removals.committed.count }
-    /// The memory that knows of messages that are gone, in bytes.
+    /// The memory used to track removed messages, in bytes.
     public var removalByteCount: Int { removals.byteCount }
-    /// The messages that shall go and are not in the log yet.
+    /// The number of removals that are not in the log yet.
     public var removalQueueCount: Int { removals.queueCount }
 
-    /// Whether a message is there, as far as this leader has decided.
+    /// Whether a message exists, taking into account the open chunk and pending deletions.
     public func isLive(_ sequence: Sequence) -> Bool {
         sequence >= openFirst && sequence < openNext && !removals.isGone(sequence)
     }
 
-    /// The first message that is there once what is open is stored.
+    /// The topic's first sequence once the open chunk is stored.
     var openFirst: Sequence { max(tail.firstSequence, openRollup?.sequence ?? .zero) }
 
-    /// Lets one message go, whose body has `length` bytes, unless it is gone.
+    /// Queues the removal of a message whose body has `length` bytes, unless it is already deleted.
     public mutating func remove(_ sequence: Sequence, length: UInt32) {
         guard isLive(sequence) else { return }
-        if !Mutant.removedCounts.isOn { index?.goneFromWithin() }
         removals.add(MessageIndex.Row(sequence: sequence, length: length))
+        if Mutant.removedCounts.isOn { return }
+        index?.goneFromWithin()
     }
 
-    /// Lets a message go, whose body has `length` bytes, unless it is gone, and has it erased.
+    /// Queues the erasure of a body of `length` bytes, and deletes its message if necessary.
     public mutating func erase(_ sequence: Sequence, length: UInt32) {
         guard sequence > .zero, sequence < tail.nextSequence else { return }
-        if isLive(sequence), !Mutant.removedCounts.isOn { index?.goneFromWithin() }
+        let wasLive = isLive(sequence)
         removals.addErasure(MessageIndex.Row(sequence: sequence, length: length))
+        if Mutant.removedCounts.isOn { return }
+        if wasLive { index?.goneFromWithin() }
     }
 
-    /// Whether a wish to have a message erased waits for the log.
+    /// Whether a request to erase the message is still uncommitted.
     public func isErasureOpen(_ sequence: Sequence) -> Bool { removals.isErasureOpen(sequence) }
 
-    /// Whether the log has asked to erase something since it was asked last.
+    /// Whether ``takeErasures()`` would return anything.
     public var hasErasures: Bool { !removals.erasures.isEmpty }
 
-    /// What the log has asked to erase, once.
+    /// Returns the erasures that were committed since the last call.
     public mutating func takeErasures() -> [Erasure] { removals.takeErasures() }
 
-    /// Whether a body may be erased: an id that is still remembered is read again at a start.
+    /// Whether a message is deleted, and a restart will not need its body to recover its ID.
     public func mayErase(_ sequence: Sequence) -> Bool {
         isRemoved(sequence) && !dedup.remembers(sequence)
     }
 
-    /// Whether the topic remembers the id of a message in a range.
+    /// Whether the deduplication table has the ID of a message in `start..<end`.
     public func remembersIDs(from start: Sequence, to end: Sequence) -> Bool {
         dedup.remembers(from: start, to: end)
     }
 
-    /// The size of a message's body, in bytes; `nil` if the chunk does not have it.
+    /// The size of a message's body in bytes, or `nil` if the chunk does not contain it.
     public static func length(of sequence: Sequence, in chunk: Chunk) -> UInt32? {
         var length: UInt32?
         chunk.forEachRow { row in if row.sequence == sequence { length = row.length } }
         return length
     }
 
-    /// Takes what waits in the queue into a chunk with this header.
+    /// Dequeues up to `most` removals for a chunk, and updates the statistics in its header.
     mutating func takeRemovals(_ header: inout ChunkHeader, most: Int) -> [Removal] {
         guard removals.queueCount > 0 else { return [] }
         let taken = removals.take(most: most, from: header.firstSequence)

@@ -1,11 +1,11 @@
 public import WiberBase
 import WiberSubject
 
-/// A leader finishes the rollups that an earlier one has acknowledged, and not finished.
+/// Finishes the rollups that an earlier leader acknowledged but did not log completely.
 extension TopicState {
     /// The committed message whose chunk ``finishRollups(in:isRollup:)`` needs next, on the leader.
     ///
-    /// - Returns: `nil` if there is none, or while the index is not complete; it is asked for then.
+    /// - Returns: `nil` if there is none, or until the index that this call requests is complete.
     public mutating func rollupsNeed() -> Sequence? {
         guard configuration.allowsRollup, !configuration.isRestoring, !limitsWait,
             let next = unfinishedRollups.next(from: committed.firstSequence)
@@ -14,9 +14,9 @@ extension TopicState {
         return isIndexComplete ? next : nil
     }
 
-    /// Lets go what the rollups of a committed chunk have left, as far as the floor allows.
+    /// Queues the deletions that a committed chunk's rollups still need, up to the retention hold.
     ///
-    /// - Precondition: ``rollupsNeed()`` names a message of this chunk, or none is between.
+    /// - Precondition: ``rollupsNeed()`` names a message of this chunk, or no message lies between.
     public mutating func finishRollups(in chunk: Chunk, isRollup: (MessageBody) -> Bool) {
         chunk.forEachMessage { message in
             if isRollup(message.body), let number = number(of: message.body) {
@@ -27,7 +27,7 @@ extension TopicState {
         skipRollups(to: chunk.header.nextSequence)
     }
 
-    /// There is no rollup to finish before this message.
+    /// Records that no unfinished rollup precedes `sequence`.
     public mutating func skipRollups(to sequence: Sequence) {
         unfinishedRollups.finished = max(unfinishedRollups.finished, sequence)
     }

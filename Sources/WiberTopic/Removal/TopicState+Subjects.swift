@@ -1,46 +1,45 @@
 public import WiberBase
 import WiberSubject
 
-/// Which messages have which subject: for limits a subject, and for whoever asks by subject.
+/// The subject index, which serves per-subject limits and requests by subject.
 ///
-/// The index is made from the log where it is wanted, while the topic is in use; until it is complete,
-/// limits wait, and what asks by subject is refused.
+/// The index is built from the log on demand, while the topic is in use. Until it is complete,
+/// per-subject limits are not enforced and requests by subject are refused.
 extension TopicState {
-    /// The most messages that wait to go from the middle, but for what a publish takes along.
+    /// The maximum number of queued removals, which only those caused by a publish may exceed.
     public static let removalQueueMax = 1 << 16
-    /// How many messages a publish takes along to keep its subject within the limit.
+    /// The maximum number of messages that one publish deletes to enforce its subject's limit.
     static let excessMax = 64
-    /// How many messages of a subject go when it is looked after, at a time.
+    /// The maximum number of messages that a sweep deletes per visit to a subject.
     private static let sweptExcessMax = 4_096
-    /// How many subjects a purge looks at, at a time.
+    /// The maximum number of subjects that a purge visits per call.
     private static let purgedSubjectsMax = 4_096
 
-    /// Whether the index is to be kept.
+    /// Whether the topic needs a subject index.
     public var wantsIndex: Bool {
         !configuration.isRestoring
-            && (configuration.retention.maxPerSubject != nil || isIndexAskedFor)
+            && (configuration.retention.maxPerSubject != nil || isIndexRequested)
     }
-    /// Whether somebody asked by subject, and there was no room for the index.
-    public var isIndexTooLarge: Bool { !wantsIndex && hadNoRoom }
-    /// Whether it knows every message of the log, and those that are open.
+    /// Whether a request needed the index, but it did not fit the ``SubjectBudget``.
+    public var isIndexTooLarge: Bool { !wantsIndex && wasIndexOverBudget }
+    /// Whether the index covers every message, including those in the open chunk.
     public var isIndexComplete: Bool { index?.next == openNext }
-    /// The subjects that are known; `nil` without a complete index.
+    /// The number of indexed subjects, or `nil` unless the index is complete.
     public var subjectCount: Int? { isIndexComplete ? index?.subjectCount : nil }
 
-    /// Somebody asks by subject.
-    public mutating func askForIndex() { isIndexAskedFor = !hadNoRoom }
+    /// Requests the index, unless it has already proved too large.
+    public mutating func askForIndex() { isIndexRequested = !wasIndexOverBudget }
 
-    /// Whether something is made from the log's messages: the index, or when they go.
+    /// Whether the topic needs to read its messages, for the subject index or for TTLs.
     public var readsMessages: Bool { wantsIndex || wantsDeadlines }
-    /// Whether some of that is not complete.
+    /// Whether the subject index or the TTL tracking is needed and still incomplete.
     public var lacksMessages: Bool {
         wantsIndex && !isIndexComplete || wantsDeadlines && !areDeadlinesComplete
     }
 
-    /// The committed message whose chunk ``feedIndex(_:)`` needs next; `nil` if it has all of them, or
-    /// none are wanted.
+    /// The committed message whose chunk ``feedIndex(_:)`` needs next, or `nil` if it needs none.
     ///
-    /// One reading serves the index and the times to live: whichever is further behind decides.
+    /// One pass serves both the index and the TTLs, starting from the one that is further behind.
     public mutating func indexNeeds() -> Sequence? {
         guard readsMessages else { return nil }
         begin(from: committed.firstSequence)
@@ -51,13 +50,13 @@ extension TopicState {
         return next < committed.nextSequence ? next : nil
     }
 
-    /// Without messages there is nothing to read.
+    /// Creates a complete index for an empty topic, which has nothing to read.
     mutating func beginIndexIfEmpty() {
         guard committed.firstSequence == openNext, lacksMessages else { return }
         begin(from: openNext)
     }
 
-    /// Makes what is wanted; there is nothing before `first`.
+    /// Creates the index and the TTL tracking if needed, and advances both to `first`.
     private mutating func begin(from first: Sequence) {
         if wantsIndex, index == nil { index = MessageIndex(from: first, seed: subjects.seed) }
         if wantsDeadlines, deadlines == nil { deadlines = Deadlines(from: first) }
@@ -65,13 +64,13 @@ extension TopicState {
         deadlines?.skip(to: first)
     }
 
-    /// Nothing of the log is before this.
+    /// Advances the index and the TTL tracking past messages that the log no longer has.
     public mutating func skipIndex(to sequence: Sequence) {
         index?.skip(to: min(sequence, openNext))
         deadlines?.skip(to: min(sequence, openNext))
     }
 
-    /// Takes in the messages of a chunk of this log that come next.
+    /// Adds a chunk to the index and the TTL tracking, if it has the next message that they need.
     public mutating func feedIndex(_ chunk: Chunk) {
         feedDeadlines(chunk)
         guard let next = index?.next, chunk.header.kind == .messages,
@@ -79,7 +78,7 @@ extension TopicState {
         else { return }
         chunk.forEachMessage { message in
             if message.sequence >= next {
-                index?.skip(to: message.sequence)  // What is erased is not missed.
+                index?.skip(to: message.sequence)  // Skip erased messages.
                 addToIndex(
                     message.body,
                     message.sequence,
@@ -105,9 +104,9 @@ extension TopicState {
         return nameBytes.withUnsafeBytes { index?.append($0, row, isNew: isNew) }
     }
 
-    /// Lets the oldest messages of a subject go that are too many, `most` at most.
+    /// Queues the removal of up to `most` of the oldest messages that exceed a subject's limit.
     ///
-    /// - Returns: whether there may be more of them.
+    /// - Returns: Whether the subject may still exceed its limit.
     @discardableResult
     mutating func limit(_ number: Int, most: Int) -> Bool {
         guard let limit = configuration.retention.maxPerSubject, !limitsWait else { return false }
@@ -119,49 +118,48 @@ extension TopicState {
         return rows.count == most
     }
 
-    /// Lets all messages of a subject go that are before one of its messages.
+    /// Queues the removal of all messages of a subject before `sequence`.
     mutating func rollUp(_ number: Int, before sequence: Sequence) {
         let rows = decide { index, isGone in
             index.oldest(number, before: sequence, keep: 0, most: .max, isGone: isGone)
         }
-        for row in rows { removals.addTakenAlong(row) }
+        for row in rows { removals.addRolledUp(row) }
     }
 
-    /// Asks the index what is to go, in the light of what is gone as far as this leader has decided.
+    /// Lets `choose` select messages from the index, with a test that includes pending deletions.
     mutating func decide(
         _ choose: (inout MessageIndex, (Sequence) -> Bool) -> [MessageIndex.Row]
     ) -> [MessageIndex.Row] {
         guard var index else { return [] }
-        self.index = nil  // The only owner changes it in place.
-        // The copies end with this call, too.
+        self.index = nil  // Keep the index uniquely referenced, to avoid a copy.
+        // These copies are released before the next mutation, so they cause no copy on write.
         let (removals, first) = (removals, openFirst)
         let rows = choose(&index) { $0 < first || removals.isGone($0) }
         self.index = index
         return rows
     }
 
-    /// This node leads the topic from now on: what others have let go meanwhile counts no more.
+    /// Prepares this node to lead, by rechecking what earlier leaders deleted or left unfinished.
     public mutating func beginLeading() {
         unfinishedRollups.finished = .zero
         index?.goneFromWithin()
         sweepSubjectsAgain()
     }
 
-    /// Every subject is to be looked at once more: messages have gone, or another limit holds.
+    /// Schedules a sweep of all subjects, because messages were deleted or a limit changed.
     public mutating func sweepSubjectsAgain() { unsweptSubjects = index?.subjectCount ?? 0 }
 
-    /// Looks after some subjects in turn: what is gone is forgotten, and, on the leader, what is too much
-    /// goes.
+    /// Visits up to `most` subjects to prune deleted messages and, on the leader, enforce limits.
     ///
-    /// - Returns: how many were looked at; none if nothing has changed.
+    /// - Returns: The number of subjects visited, which is zero if no sweep is due.
     public mutating func sweepSubjects(most: Int, isLeader: Bool) -> Int {
         guard let count = index?.subjectCount, count > 0, unsweptSubjects > 0 else { return 0 }
         let (gone, first) = (removals.committed, committed.firstSequence)
-        let looked = min(most, unsweptSubjects, count)
-        unsweptSubjects -= looked
+        let visited = min(most, unsweptSubjects, count)
+        unsweptSubjects -= visited
         let mostPerSubject = isLeader ? configuration.retention.maxPerSubject : nil
         var number = min(sweptSubject, count)
-        for _ in 0..<looked {
+        for _ in 0..<visited {
             number = number > 0 ? number - 1 : (index?.subjectCount ?? 1) - 1
             guard number >= 0 else { break }
             if isLeader, isIndexComplete, removals.queueCount < Self.removalQueueMax,
@@ -173,13 +171,13 @@ extension TopicState {
         }
         sweptSubject = max(0, number)
         noteIndexMemory()
-        return looked
+        return visited
     }
 
-    /// Lets messages go whose subject a pattern matches, some at a time.
+    /// Queues the next batch of removals for a purge by subject.
     ///
-    /// Subjects are looked at from the last to the first: the last one takes the number of one that is
-    /// dropped meanwhile, and was looked at before.
+    /// Subjects are visited from last to first. When a subject is dropped between calls, the last
+    /// subject takes its number, and that one has already been visited.
     public mutating func purge(_ purge: SubjectPurge, _ progress: inout SubjectPurge.Progress) {
         guard isIndexComplete, let count = index?.subjectCount else { return }
         purge.pattern.withUnsafeBytes { pattern in
@@ -187,26 +185,26 @@ extension TopicState {
             let literal = Subject.isLiteral(pattern) ? index?.number(of: pattern) ?? -1 : nil
             var left = min(progress.left ?? count, count)
             var found: [MessageIndex.Row] = []
-            var looks = Self.purgedSubjectsMax
-            while left > 0, looks > 0 {
+            var visitsLeft = Self.purgedSubjectsMax
+            while left > 0, visitsLeft > 0 {
                 let number = literal ?? left - 1
-                let room = Self.removalQueueMax - removals.queueCount - found.count
+                let capacity = Self.removalQueueMax - removals.queueCount - found.count
                 if number >= 0, literal != nil || index?.matches(number, pattern) == true {
-                    guard room > 0 else { break }
+                    guard capacity > 0 else { break }
                     let rows = decide { index, isGone in
                         index.oldest(
                             number,
                             before: end,
                             keep: purge.keep,
-                            most: room,
+                            most: capacity,
                             isGone: isGone
                         )
                     }
                     found += rows
-                    if rows.count == room { break }  // There may be more of this subject.
+                    if rows.count == capacity { break }  // This subject may have more messages.
                 }
                 left = literal == nil ? left - 1 : 0
-                looks -= 1
+                visitsLeft -= 1
             }
             progress.left = left
             found.sort { $0.sequence < $1.sequence }
@@ -216,7 +214,7 @@ extension TopicState {
         }
     }
 
-    /// The newest message of a subject, as far as this leader has decided; 0: there is none.
+    /// The sequence of a subject's newest message that is not being deleted, or 0 if it has none.
     ///
     /// - Precondition: ``isIndexComplete``.
     func newestSequence(of subject: [UInt8]? = nil, or body: MessageBody) -> Sequence {
@@ -230,58 +228,60 @@ extension TopicState {
         return nameBytes.withUnsafeBytes { index?.number(of: $0) }
     }
 
-    /// Whether another subject can be taken in.
-    func hasRoom(for body: MessageBody) -> Bool {
+    /// Whether the message's subject is already indexed or fits the ``SubjectBudget``.
+    func hasSpace(for body: MessageBody) -> Bool {
         guard configuration.retention.maxPerSubject != nil, isIndexComplete else { return true }
         return subjects.used < subjects.limit || number(of: body) != nil
     }
 
-    /// An index that somebody asked for must not grow beyond its memory.
+    /// Updates the budget, and drops the index if it is over budget and no limit depends on it.
     mutating func noteIndexMemory() {
         let bytes = index?.byteCount ?? 0
         subjects.change(from: indexBytes, to: bytes)
         indexBytes = bytes
-        guard isIndexAskedFor, configuration.retention.maxPerSubject == nil,
+        guard isIndexRequested, configuration.retention.maxPerSubject == nil,
             subjects.used > subjects.limit
         else { return }
-        hadNoRoom = true
+        wasIndexOverBudget = true
         dropIndex()
     }
 
     mutating func dropIndex() {
         index = nil
-        isIndexAskedFor = false
+        isIndexRequested = false
         subjects.change(from: indexBytes, to: 0)
         indexBytes = 0
     }
 }
 
-/// Messages of some subjects go, because somebody asked for it.
+/// A request to delete the messages of matching subjects.
 public struct SubjectPurge: Equatable, Sendable {
-    /// How far a purge is.
+    /// The progress of a purge that takes several calls.
     public struct Progress: Sendable {
-        /// How many subjects are still to be looked at; `nil` before it has begun.
+        /// The number of subjects left to visit, or `nil` before the first call.
         var left: Int?
-        /// The last message that goes, as far as that is decided; 0: none does.
+        /// The last message that the purge has queued for removal, or 0 if there is none.
         public internal(set) var last = Sequence.zero
-        /// The first message that stays, and the last one that goes, of all that the leader had decided by
-        /// then: others may have let go what this purge did not find any more.
+        /// The first retained sequence and the last pending removal after the latest batch.
+        ///
+        /// The purge must wait for both, because it skips messages that other pending deletions
+        /// cover.
         var fence = (first: Sequence.zero, last: Sequence.zero)
-        /// Whether all that has to go is decided.
+        /// Whether all of the purge's removals have been queued.
         public var isDecided: Bool { left == 0 }
 
-        /// Nothing is decided.
+        /// Creates the progress of a purge that has not started.
         public init() {}
     }
 
-    /// Which subjects; wildcards allowed.
+    /// The subjects to purge, which may contain wildcards.
     public var pattern: [UInt8]
-    /// Only messages before this one go.
+    /// Only messages before this sequence are deleted.
     public var before: Sequence
-    /// So many of each subject stay, the newest of those.
+    /// The number of newest messages before `before` to keep for each subject.
     public var keep: UInt64
 
-    /// What is asked for.
+    /// Creates a request from its fields.
     public init(pattern: [UInt8], before: Sequence, keep: UInt64) {
         self.pattern = pattern
         self.before = before

@@ -1,30 +1,32 @@
 import WiberBase
 
-/// Where the log may have rollups of a subject whose leader did not get to name all that they take along.
+/// The ranges of the log that may contain subject rollups whose removals were not all logged.
 ///
-/// A chunk names some thousand removals; the rest waits in the leader's memory for the next chunks. So
-/// if a term ends with chunks that have no room for another removal, something may be left. Every
-/// replica sees that from committed headers alone, also at a start.
+/// A chunk holds a few thousand removals. The rest wait in the leader's memory for later chunks. If
+/// a term ends with chunks that are full of removals, some may therefore have been lost. Every
+/// replica can tell this from the committed headers alone, even at startup.
 struct UnfinishedRollups {
     private typealias Messages = (start: Sequence, end: Sequence)
 
-    /// Beyond so many ranges the newest one grows, and is more to read.
+    /// The maximum number of ranges.
+    ///
+    /// Beyond it the newest range grows, which costs extra reads.
     private static let rangesMax = 16
 
-    /// The messages of full chunks since the leader's queue was empty last.
+    /// The messages in full chunks since the leader's queue was last empty.
     private var open: (term: Term, messages: Messages)?
-    /// Those whose term has ended, oldest first.
+    /// The ranges whose term has ended, oldest first.
     private var ranges: [Messages] = []
-    /// Before this message all is finished, as far as this leader has decided.
+    /// The sequence before which this leader has queued all missing removals.
     var finished = Sequence.zero
 
-    /// The first message from `first` on that is still to be looked at.
+    /// The first sequence from `first` on that still has to be checked.
     func next(from first: Sequence) -> Sequence? {
         let first = max(first, finished)
         return ranges.first { $0.end > first }.map { max($0.start, first) }
     }
 
-    /// Follows the committed log; chunks that neither have removals nor are full may be left out.
+    /// Tracks a committed chunk; the caller may skip chunks that have no removals and are not full.
     mutating func committed(_ header: ChunkHeader) {
         if let (term, messages) = open, term != header.term {
             open = nil

@@ -1,17 +1,17 @@
 public import WiberBase
 
-/// A message that comes with its sequence and its time, from a backup.
+/// A message from a backup, with its original sequence and timestamp.
 public struct ImportedMessage: Equatable, Sendable {
-    /// Its place in the topic.
+    /// The original sequence.
     public var sequence: Sequence
-    /// Its log time.
+    /// The original timestamp.
     public var time: Timestamp
-    /// Its Lamport value.
+    /// The original Lamport value.
     public var lamport: UInt64
     /// An encoded ``MessageBody``.
     public var body: ArraySlice<UInt8>
 
-    /// A message.
+    /// Creates a message without validating its body.
     public init(sequence: Sequence, time: Timestamp, lamport: UInt64, body: ArraySlice<UInt8>) {
         self.sequence = sequence
         self.time = time
@@ -20,16 +20,16 @@ public struct ImportedMessage: Equatable, Sendable {
     }
 }
 
-/// Why a message of a backup cannot come next.
+/// The reason why a restore cannot import a message.
 public enum ImportError: Error, Equatable, Sendable {
     /// The topic is not being restored.
     case notRestoring
-    /// Sequence or time are not after those of the last message.
+    /// The sequence or timestamp does not follow that of the previous message.
     case outOfOrder(Sequence)
-    /// The body is none, or too long for a chunk.
+    /// The body is malformed or too long for a chunk, or the timestamp is out of range.
     case badBody(Sequence)
-    /// The memory for message ids is full.
+    /// The node's ``DedupBudget`` is used up.
     case dedupMemoryFull
-    /// What is gone before it needs more memory than a topic has for that.
+    /// Tracking the gap before this sequence would exceed ``TopicState/importedRemovalBytesMax``.
     case tooMuchGone(before: Sequence)
 }

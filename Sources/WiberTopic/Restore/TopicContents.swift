@@ -1,14 +1,14 @@
 public import WiberBase
 
-/// Which messages a topic has at a moment, as far as its log is committed; it stays as it is.
+/// An immutable snapshot of which committed messages a topic retains.
 public struct TopicContents {
-    /// The first message.
+    /// The sequence of the oldest retained message.
     public let firstSequence: Sequence
-    /// The sequence after the last message's.
+    /// The sequence after the last message.
     public let nextSequence: Sequence
-    /// The messages.
+    /// The number of retained messages.
     public let liveMessages: UInt64
-    /// The bytes of their bodies.
+    /// The total size of their bodies, in bytes.
     public let liveBytes: UInt64
     private let removed: SequenceSet
 
@@ -20,28 +20,28 @@ public struct TopicContents {
         removed = topic.removals.committed
     }
 
-    /// Whether a message is there.
+    /// Whether the topic retained this message.
     public func has(_ sequence: Sequence) -> Bool {
         sequence >= firstSequence && sequence < nextSequence && !removed.contains(sequence)
     }
 
-    /// Whether a message is gone, from the front or the middle.
+    /// Whether the message was deleted, from the head or from the middle.
     public func isRemoved(_ sequence: Sequence) -> Bool {
         sequence < firstSequence || removed.contains(sequence)
     }
 
-    /// The messages from `start` on that are gone from the middle, in order: the first `most` runs of them.
+    /// The first `most` ranges of messages from `start` on that were deleted from the middle.
     public func removedRuns(from start: Sequence, most: Int) -> [Range<Sequence>] {
         removed.runs(from: max(start, firstSequence), to: nextSequence, most: most)
     }
 
-    /// The first message from `start` on; ``nextSequence`` if there is none.
+    /// The first retained sequence from `start` on, or ``nextSequence`` if there is none.
     public func firstKept(from start: Sequence) -> Sequence {
         min(nextSequence, removed.firstAbsent(from: max(start, firstSequence)))
     }
 }
 
 extension TopicState {
-    /// The messages that there are now.
+    /// A snapshot of the messages that the committed log retains now.
     public var contents: TopicContents { TopicContents(self) }
 }

@@ -1,30 +1,30 @@
 public import WiberBase
 
-/// Messages of a backup, which keep their sequences and times: taken by the leader, while the topic
-/// is being restored.
+/// Restoring a backup on the leader, with the original sequences and timestamps (decision 11).
 ///
-/// Sequences that no message has any more are named as removals in the log, so that whoever reads
-/// it needs no other rule for them: the topic is as if they had been there and gone.
+/// Gaps between sequences are logged as removals. To a reader of the log, the missing messages look
+/// as if they had been stored and then deleted.
 extension TopicState {
-    /// The memory that a topic being restored may spend on what is gone, about, in bytes.
+    /// The approximate memory, in bytes, that a restore may use to track gaps.
     public static let importedRemovalBytesMax: UInt64 = 1 << 30
-    /// No message is of so late a time: those that follow need later ones.
+    /// The limit for imported timestamps, which leaves space for those of later messages.
     static let timeMax = Timestamp(UInt64.max / 4)
-    /// The most removals beside messages; more get a chunk of their own.
+    /// The maximum number of removals in a chunk with messages; more get a separate chunk.
     static let removalsBesideMessages = 64
 
-    /// The next message's sequence, what is in the log and not committed included.
+    /// The next sequence at the end of the log, including uncommitted entries.
     public var importNext: Sequence { tail.nextSequence }
-    /// What the topic holds, what is in the log and not committed included.
+    /// The number and size of the retained messages, including uncommitted entries.
     public var importTotals: (messages: UInt64, bytes: UInt64) {
         (tail.liveMessages, tail.liveBytes)
     }
 
-    /// The next chunk of a restore: as many of `messages` as belong in it, from the first on.
+    /// Builds the next chunk of a restore from as many of the first `messages` as fit.
     ///
-    /// - Returns: the chunk, and how many messages it has: none if only what is gone before the
-    ///   first one fits.
-    /// - Precondition: there are messages, and `entry` comes right after the log.
+    /// - Returns: The chunk and the number of its messages. That number is zero if the gap before
+    ///   the first message needs a chunk of its own.
+    /// - Throws: ``ImportError`` if the messages cannot follow the log.
+    /// - Precondition: `messages` is not empty, and `entry` directly follows the log.
     public func importChunk(
         _ messages: ArraySlice<ImportedMessage>,
         group: GroupID,
@@ -36,12 +36,12 @@ extension TopicState {
         guard first.sequence >= tail.nextSequence, first.time > tail.lastTime,
             first.sequence.rawValue < UInt64.max / 4
         else { throw .outOfOrder(first.sequence) }
-        guard configuration.dedupKey == .none || budget.hasRoom else { throw .dedupMemoryFull }
+        guard configuration.dedupKey == .none || budget.hasSpace else { throw .dedupMemoryFull }
         var header = header(group: group, entry: entry)
-        let gone = try pass(to: first.sequence, &header)
-        let (chunk, bytes) = try collect(messages)
+        let gone = try gapRemovals(to: first.sequence, &header)
+        let (chunk, bytes) = try messages.firstChunk()
         guard gone.count <= min(Self.removalsBesideMessages, chunk.removalsMax) else {
-            return (jump(header, gone), 0)
+            return (gapChunk(header, gone), 0)
         }
         var open = chunk
         header.baseSequence = first.sequence
@@ -52,9 +52,11 @@ extension TopicState {
         return (open.seal(header, removals: gone), count)
     }
 
-    /// The next chunk that lets sequences before `next` be gone; `nil` if the topic is there.
+    /// Builds the next chunk that skips the sequences before `next`.
     ///
-    /// - Precondition: `entry` comes right after the log.
+    /// - Returns: `nil` if the log has already reached `next`.
+    /// - Throws: ``ImportError`` if the log is past `next`, or the gap is too large.
+    /// - Precondition: `entry` directly follows the log.
     public func importGap(
         to next: Sequence,
         group: GroupID,
@@ -67,12 +69,12 @@ extension TopicState {
         guard next > tail.nextSequence else { return nil }
         var header = header(group: group, entry: entry)
         header.baseSequence = next
-        let gone = try pass(to: next, &header)
-        return jump(header, gone)
+        let gone = try gapRemovals(to: next, &header)
+        return gapChunk(header, gone)
     }
 
-    /// What is gone before `sequence`: from the front if the topic holds nothing.
-    private func pass(
+    /// The removals for the gap before `sequence`; an empty topic moves its head instead.
+    private func gapRemovals(
         to sequence: Sequence,
         _ header: inout ChunkHeader
     ) throws(ImportError) -> [Removal] {
@@ -96,8 +98,8 @@ extension TopicState {
         return gone
     }
 
-    /// A chunk that names what is gone, and has no messages.
-    private func jump(_ before: ChunkHeader, _ gone: [Removal]) -> Chunk {
+    /// Builds a chunk that has only removals.
+    private func gapChunk(_ before: ChunkHeader, _ gone: [Removal]) -> Chunk {
         var header = before
         let rows = gone.prefix(ChunkHeader.removalsMax)
         header.kind = .trim
@@ -108,15 +110,15 @@ extension TopicState {
         for removal in rows { removal.encode(into: &bytes) }
         return Chunk.control(header, bytes: bytes)
     }
+}
 
-    /// As many messages in a row as a chunk takes.
-    private func collect(
-        _ messages: ArraySlice<ImportedMessage>
-    ) throws(ImportError) -> (ChunkBuilder, bytes: UInt64) {
+extension ArraySlice<ImportedMessage> {
+    /// Collects as many consecutive messages as fit one chunk.
+    fileprivate func firstChunk() throws(ImportError) -> (ChunkBuilder, bytes: UInt64) {
         var chunk = ChunkBuilder()
         var bytes: UInt64 = 0
         var last: ImportedMessage?
-        for message in messages {
+        for message in self {
             if let last {
                 guard message.sequence > last.sequence, message.time > last.time else {
                     throw .outOfOrder(message.sequence)
@@ -125,8 +127,8 @@ extension TopicState {
                     chunk.fits(length: message.body.count, time: message.time)
                 else { break }
             }
-            guard message.body.count <= Self.bodyLengthMax, message.time < Self.timeMax,
-                let (hasID, hasTimeToLive) = Self.has(message.body)
+            guard message.body.count <= TopicState.bodyLengthMax, message.time < TopicState.timeMax,
+                let (hasID, hasTimeToLive) = Self.fields(of: message.body)
             else { throw .badBody(message.sequence) }
             message.body.withUnsafeBytes {
                 chunk.append(
@@ -142,8 +144,8 @@ extension TopicState {
         return (chunk, bytes)
     }
 
-    /// Whether a body has an id, and a time to live; `nil` if it is no body.
-    private static func has(_ body: ArraySlice<UInt8>) -> (id: Bool, timeToLive: Bool)? {
+    /// Whether a body has an ID and a TTL, or `nil` if it is malformed.
+    private static func fields(of body: ArraySlice<UInt8>) -> (id: Bool, timeToLive: Bool)? {
         body.withUnsafeBytes { bytes in
             (try? MessageBody.decode(bytes)).map { ($0.id != nil, $0.timeToLive != nil) }
         }

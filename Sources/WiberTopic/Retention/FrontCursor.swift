@@ -1,11 +1,11 @@
 import WiberBase
 
-/// The sizes and times of the oldest messages, as far as they are at hand: what retention takes
-/// away first.
+/// The sizes and timestamps of the oldest messages, which retention deletes first.
 ///
-/// `rows` starts at the topic's first message and has no gap but of messages that are gone. What the leader admits joins it
-/// directly; while `rows` does not reach that far (the topic is long, or this leader is new), it
-/// waits in `ahead` until it is committed, since then it can be loaded like everything else.
+/// `rows` starts at the topic's first message, and its only gaps are deleted messages. A newly
+/// admitted message joins `rows` directly if they reach that far. In a long topic, or on a new
+/// leader, the message waits in `ahead` instead. It is dropped from there once it is committed,
+/// because it can then be loaded from the log.
 struct FrontCursor {
     struct Row {
         var sequence: Sequence
@@ -13,7 +13,7 @@ struct FrontCursor {
         var length: UInt32
     }
 
-    /// How many rows are kept at hand; a chunk more at most.
+    /// The number of rows to keep in memory, which one chunk may exceed.
     static let rowsMax = 16_384
 
     private var rows = RingBuffer<Row>()
@@ -23,13 +23,13 @@ struct FrontCursor {
 
     var first: Row? { rows.first }
     var count: Int { rows.count }
-    subscript(place: Int) -> Row { rows[place] }
+    subscript(position: Int) -> Row { rows[position] }
     var aheadCount: Int { ahead.count }
 
-    /// Where the rows go on: at the topic's first sequence, which is `start`, if there are none.
+    /// The next sequence to load, which is at least the topic's first sequence, `start`.
     func end(from start: Sequence) -> Sequence { rows.isEmpty ? start : max(start, next) }
 
-    /// Adds the rows of a chunk, if they join what is there; up to `start` there is nothing to add.
+    /// Adds a chunk's rows from `start` on, if they continue the existing rows.
     mutating func feed(_ chunk: Chunk, from start: Sequence) {
         next = end(from: start)
         guard chunk.header.baseSequence <= next, chunk.header.nextSequence > next else { return }
@@ -48,7 +48,7 @@ struct FrontCursor {
         next = row.sequence.next
     }
 
-    /// Moves what waits in `ahead` as soon as it joins.
+    /// Moves rows from `ahead` to `rows` for as long as they are consecutive.
     private mutating func join() {
         while let row = ahead.first, row.sequence <= next {
             ahead.popFirst()
@@ -61,7 +61,7 @@ struct FrontCursor {
     @discardableResult
     mutating func popFirst() -> Row? { rows.popFirst() }
 
-    /// Drops what is before the topic's first message.
+    /// Drops the rows before the topic's first message.
     mutating func drop(before first: Sequence) {
         while let row = rows.first, row.sequence < first { rows.popFirst() }
         if rows.isEmpty {
@@ -70,36 +70,36 @@ struct FrontCursor {
         }
     }
 
-    /// What is committed can be loaded, and need not wait.
+    /// Drops committed rows from `ahead`, because they can be loaded from the log.
     mutating func dropAhead(before committed: Sequence) {
         while let row = ahead.first, row.sequence < committed { ahead.popFirst() }
     }
 
-    /// Drops what was admitted and is given up, from `end` on.
+    /// Drops the rows of discarded messages, from `end` on.
     mutating func discard(from end: Sequence) {
         while let row = ahead.last, row.sequence >= end { ahead.popLast() }
         while let row = rows.last, row.sequence >= end { rows.popLast() }
         next = min(next, end)
     }
 
-    /// Forgets all: a log that was truncated may have other rows, and an earlier first message.
+    /// Drops all rows, because a truncation can change them and restore an earlier first message.
     mutating func reset() { self = FrontCursor() }
 }
 
 extension Chunk {
-    /// Calls `visit` with sequence, time and size of each message, and does not look at bodies.
+    /// Calls `visit` with each message's sequence, timestamp and size, without reading bodies.
     func forEachRow(_ visit: (FrontCursor.Row) -> Void) {
         guard header.kind == .messages else { return }
         bytes.withUnsafeBytes { raw in
             var reader = ByteReader(raw, at: ChunkHeader.size)
-            for place in 0..<UInt64(header.count) {
+            for offset in 0..<UInt64(header.count) {
                 guard let length = try? reader.integer(UInt32.self),
                     let delta = try? reader.integer(UInt32.self),
                     (try? reader.integer(UInt32.self)) != nil
                 else { return }
                 visit(
                     FrontCursor.Row(
-                        sequence: Sequence(header.baseSequence.rawValue &+ place),
+                        sequence: Sequence(header.baseSequence.rawValue &+ offset),
                         time: Timestamp(header.baseTime.rawValue &+ UInt64(delta)),
                         length: length & ~ChunkHeader.erasedRow
                     )

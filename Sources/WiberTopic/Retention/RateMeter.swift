@@ -1,20 +1,20 @@
 public import WiberBase
 
-/// Messages a second over the last ten, in one-second slots.
+/// Measures a message rate over the last ten seconds, in one-second buckets.
 public struct RateMeter: Sendable {
     private var slots: [UInt64] = Array(repeating: 0, count: 10)
     private var second: UInt64 = 0
 
-    /// Nothing counted yet.
+    /// Creates a meter with a rate of zero.
     public init() {}
 
-    /// Counts messages.
+    /// Counts `count` messages that arrived at `now`.
     public mutating func add(_ count: UInt64, now: Instant) {
         advance(now)
         slots[Int(second % 10)] &+= count
     }
 
-    /// Messages a thousand seconds.
+    /// The rate, in thousandths of a message per second.
     public mutating func thousandths(now: Instant) -> UInt64 {
         advance(now)
         return slots.reduce(0, &+) &* 100

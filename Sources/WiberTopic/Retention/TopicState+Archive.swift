@@ -1,31 +1,33 @@
 public import WiberBase
 
-/// Messages in a row that limits let go, once the archive has them.
+/// A range of messages that retention deletes as soon as they are archived.
 public struct ArchiveRun: Equatable, Sendable {
-    /// The topic's first message, or what was that.
+    /// The topic's first sequence when the run was chosen.
     public let first: Sequence
-    /// The last message.
+    /// The sequence of the run's last message.
     public let last: Sequence
-    /// How many messages are there.
+    /// The number of retained messages in the range.
     public let count: UInt64
-    /// The bytes of their bodies.
+    /// The total size of their bodies, in bytes.
     public let bytes: UInt64
 }
 
-/// Archived topics: limits let a message go only once the archive has it.
+/// Archived topics, in which retention deletes a message only after it is archived (decision 18).
 ///
-/// 1. The leader chooses what limits would let go from the front, has it stored, and says so by
-///    ``archived(_:)``; only then a chunk moves the front past it.
-/// 2. If the leader decides meanwhile that a message of the run goes from the middle, the run is void: what
-///    is in the archive is what is there.
-/// 3. What somebody asks for (a purge, a publish that takes others along) waits for no archive.
+/// 1. The leader chooses the oldest messages that exceed a limit, stores them in the archive, and
+/// calls ``archived(_:)``. Only then does a chunk move the head past them.
+///
+/// 2. If the leader deletes a message of the run in the meantime, the run is invalid, because the
+/// archive must match the topic.
+///
+/// 3. Explicit deletions, such as purges and rollups, do not wait for the archive.
 extension TopicState {
-    /// The bytes from which on a run gets no longer.
+    /// The size in bytes at which a run ends.
     public static let archiveRunBytes: UInt64 = 4 << 20
-    /// The messages from which on a run gets no longer.
+    /// The maximum number of messages in a run.
     public static let archiveRunMessages: UInt64 = 8_192
 
-    /// What is committed and to be archived next; `nil`: nothing is due.
+    /// The committed messages to archive next, or `nil` if none are due at time `expiry`.
     public func dueRun(expiry: Timestamp) -> ArchiveRun? {
         guard configuration.isArchived, mayTrim, purgeTarget <= tail.firstSequence,
             archivedRun == nil
@@ -34,8 +36,8 @@ extension TopicState {
         header.liveMessages = tail.liveMessages
         header.liveBytes = tail.liveBytes
         var (last, count, bytes) = (Sequence.zero, UInt64(0), UInt64(0))
-        for place in 0..<front.count {
-            let row = front[place]
+        for position in 0..<front.count {
+            let row = front[position]
             if row.sequence < tail.firstSequence || removals.isGone(row.sequence) { continue }
             guard row.sequence < committed.nextSequence, bytes < Self.archiveRunBytes,
                 count < Self.archiveRunMessages, isOverLimit(row, header, expiry)
@@ -50,7 +52,7 @@ extension TopicState {
         return ArchiveRun(first: tail.firstSequence, last: last, count: count, bytes: bytes)
     }
 
-    /// Whether the messages of a run are still those that there are.
+    /// Whether the topic still retains exactly the messages of `run`.
     public func isCurrent(_ run: ArchiveRun) -> Bool {
         let start = max(run.first, tail.firstSequence)
         guard run.last >= start, run.last < tail.nextSequence else { return false }
@@ -59,24 +61,24 @@ extension TopicState {
         return span >= gone && span - gone == run.count
     }
 
-    /// Whether a message is there, as far as this leader has decided.
+    /// Whether a message is retained, and this leader has not decided to delete it.
     public func isKept(_ sequence: Sequence) -> Bool {
         sequence >= tail.firstSequence && !removals.isGone(sequence)
     }
 
-    /// The archive has a run: its messages may go.
+    /// Records that the archive has `run`, so that retention may delete its messages.
     public mutating func archived(_ run: ArchiveRun) { archivedRun = run }
 
-    /// Another node may lead now: what this one knows of the archive is over.
+    /// Forgets the archived run, because another node may lead now.
     public mutating func forgetArchived() { archivedRun = nil }
 
-    /// The first message that must be archived before it goes by a limit.
+    /// The first sequence that retention may not delete yet, because it is not archived.
     var archiveEnd: Sequence {
         guard configuration.isArchived else { return Sequence(.max) }
         return archivedRun.map { $0.last.next } ?? .zero
     }
 
-    /// Forgets a run that is gone, or is not what there is any more.
+    /// Forgets the archived run if any of its messages have been deleted.
     public mutating func checkArchived() {
         guard let run = archivedRun, !isCurrent(run) else { return }
         archivedRun = nil

@@ -1,16 +1,17 @@
 import WiberBase
 
-/// The floor: from it on messages stay, whatever limits say and whoever asks.
+/// The retention hold, or *floor*: a sequence from which on no message may be deleted.
 ///
-/// 1. Limits of age, bytes, messages and subjects, and times to live, take what is before it only.
-/// 2. What a person or a publisher asks for is refused if it would take more.
-/// 3. It is what the leader knows of the topic's configuration when it decides: a floor that comes later
-///    brings nothing back.
+/// 1. Limits on age, bytes, messages and subjects, and TTLs, delete only messages before the hold.
+///
+/// 2. A purge, removal or rollup is refused if it would delete a held message.
+///
+/// 3. The leader applies the hold that it knows when it decides. A later hold restores nothing.
 extension TopicState {
-    /// The first message that must stay; no message has the sequence if there is no floor.
+    /// The first held sequence, or the maximum sequence if the topic has no retention hold.
     var floor: Sequence { Sequence(configuration.keepFrom ?? .max) }
 
-    /// Whether a command would take messages that the floor keeps, if they are there.
+    /// Whether a command could delete messages that are under the retention hold.
     public func reachesFloor(_ command: TopicCommand) -> Bool {
         switch command {
         case .purge(let before): min(before, tail.nextSequence) > floor
@@ -23,7 +24,7 @@ extension TopicState {
         }
     }
 
-    /// Whether a publish would take messages along that the floor keeps.
+    /// Whether a rollup would delete messages that are under the retention hold.
     func reachesFloor(_ rollup: PublishConditions.Rollup?, _ body: MessageBody) -> Bool {
         switch rollup {
         case nil: false

@@ -1,35 +1,37 @@
 public import WiberBase
 
-/// Retention, message by message: decided by the leader from the sizes and times of the oldest
-/// messages, as far as they are at hand; what is not at hand yet goes with a later chunk.
+/// Retention at the head of the topic (docs/invariants.md, "Log trimming").
+///
+/// The leader decides message by message, from the sizes and timestamps of the oldest messages. A
+/// message whose row is not loaded yet is deleted by a later chunk.
 extension TopicState {
-    /// The sequence whose chunk the leader should ``feedFront(_:)`` next; `nil`: enough is at hand.
+    /// The sequence whose chunk ``feedFront(_:)`` needs next, or `nil` if enough rows are loaded.
     ///
-    /// May name a message that is not committed yet: it is fed with its commit, or earlier.
+    /// The message may be uncommitted. Its chunk must then be fed no later than its commit.
     public var frontNeeds: Sequence? {
-        guard mayTrim, !isPurgedWhole, front.count < FrontCursor.rowsMax / 2 else {
+        guard mayTrim, !isFullyPurged, front.count < FrontCursor.rowsMax / 2 else {
             return nil
         }
         let next = frontEnd
         return next < tail.nextSequence ? next : nil
     }
 
-    /// Whether limits, times to live or a purge may let something go soon, as the leader.
+    /// Whether the leader may soon delete messages because of a limit, a TTL or a purge.
     public var isBusy: Bool {
         let isShortLived = (configuration.retention.maxAge ?? .max) < Self.longAge
         return removalQueueCount > 0 || deadlines != nil
             || mayTrim && (isShortLived || purgeTarget > tail.firstSequence || frontNeeds != nil)
     }
 
-    /// An age limit from which on a second more or less does not matter, in nanoseconds.
+    /// The age limit, in nanoseconds, from which on expiry may be a second late.
     private static let longAge: UInt64 = 60_000_000_000
 
-    /// The first message that is there and not at hand.
+    /// The first retained message whose row is not loaded.
     private var frontEnd: Sequence {
         removals.firstKept(from: front.end(from: tail.firstSequence))
     }
 
-    /// Takes the rows of a chunk of this log.
+    /// Loads the sizes and timestamps from a chunk of this log.
     public mutating func feedFront(_ chunk: Chunk) {
         guard mayTrim, front.count < FrontCursor.rowsMax else {
             return
@@ -38,10 +40,9 @@ extension TopicState {
         front.feed(chunk, from: frontEnd)
     }
 
-    /// A chunk that only moves the first sequence, or only log time so that expired ids go; `nil`
-    /// if nothing is due.
+    /// Builds a chunk that deletes messages or lets IDs expire, or returns `nil` if none is needed.
     ///
-    /// - Precondition: the open chunk is empty.
+    /// - Precondition: The open chunk is empty.
     public mutating func trimChunk(
         group: GroupID,
         entry: EntryID,
@@ -56,7 +57,7 @@ extension TopicState {
         guard header.firstSequence > before || !removals.isEmpty || areIDsDue(wall) else {
             return nil
         }
-        idsAreShort = false
+        wasIDRefused = false
         header.kind = .trim
         header.baseTime = max(wall, tail.lastTime.next)
         header.removalCount = UInt16(removals.count)
@@ -65,17 +66,17 @@ extension TopicState {
         return Chunk.control(header, bytes: bytes)
     }
 
-    /// Moves the first sequence as far as the limits ask for.
+    /// Advances the header's first sequence as far as the limits and any purge require.
     ///
-    /// `next` is the sequence after the last message of the chunk with this header.
+    /// `next` is the sequence after the chunk's last message.
     mutating func trim(_ header: inout ChunkHeader, next: Sequence, expiry: Timestamp) {
         skipRemoved(&header, next)
         guard mayTrim else { return }
         checkArchived()
         let archiveEnd = archiveEnd
         front.drop(before: header.firstSequence)
-        if isPurgedWhole, next == tail.nextSequence {
-            // Nothing is left: no need to look at what goes.
+        if isFullyPurged, next == tail.nextSequence {
+            // Everything is deleted, so no rows are needed.
             front.drop(before: next)
             header.firstSequence = next
             header.liveMessages = 0
@@ -94,9 +95,9 @@ extension TopicState {
         }
     }
 
-    /// Moves the first sequence to a message that is there.
+    /// Advances the first sequence past removed messages.
     ///
-    /// - Returns: whether it moved.
+    /// - Returns: Whether the first sequence changed.
     @discardableResult
     private func skipRemoved(_ header: inout ChunkHeader, _ next: Sequence) -> Bool {
         guard removals.isTaken(header.firstSequence) else { return false }
@@ -104,15 +105,13 @@ extension TopicState {
         return true
     }
 
-    /// Whether everything that is in the log shall go.
-    private var isPurgedWhole: Bool {
+    /// Whether a purge deletes every message in the log.
+    private var isFullyPurged: Bool {
         purgeTarget >= tail.nextSequence && tail.firstSequence < tail.nextSequence
             && floor >= tail.nextSequence
     }
 
-    /// Whether the oldest message must go.
-    ///
-    /// One that is exactly `max_age` old stays.
+    /// Whether the oldest message must be deleted; one that is exactly `max_age` old is kept.
     private func isDue(
         _ row: FrontCursor.Row,
         _ header: ChunkHeader,
@@ -124,7 +123,7 @@ extension TopicState {
         return row.sequence < archiveEnd && isOverLimit(row, header, expiry)
     }
 
-    /// Whether limits let the oldest message go; what the floor keeps stays.
+    /// Whether the oldest message exceeds a limit and is not under the retention hold.
     func isOverLimit(
         _ row: FrontCursor.Row,
         _ header: ChunkHeader,
@@ -138,11 +137,13 @@ extension TopicState {
         return row.time.rawValue < expiry.rawValue - age
     }
 
-    /// Whether moving log time forward is worth an entry: the last id of an idle topic has expired,
-    /// or one had to be refused and others can go.
+    /// Whether an entry is needed only to advance log time, so that IDs expire.
+    ///
+    /// This is so when an idle topic's last ID has expired, or when an ID was refused and older
+    /// ones have expired.
     private func areIDsDue(_ time: Timestamp) -> Bool {
-        let oldest = idsAreShort ? dedup.firstTime : dedup.lastTime
-        // While limits wait none would go, and each entry would ask for the next one.
+        let oldest = wasIDRefused ? dedup.firstTime : dedup.lastTime
+        // While retention is paused no ID expires, so each entry would cause another one.
         guard let oldest, !limitsWait else { return false }
         return oldest < windowStart(time)
     }

@@ -1,67 +1,72 @@
 public import WiberBase
 
-/// What became of a publish at the leader's door.
+/// The leader's decision about a publish.
 public enum Admission: Equatable, Sendable {
-    /// It is in the open chunk, with this sequence and time.
+    /// The message is in the open chunk, with this sequence and timestamp.
     case accepted(Sequence, Timestamp)
-    /// It was stored before; told once the entry at that index is committed, which is
-    /// ``TopicState/open`` if it is still in the open chunk.
+    /// The message repeats an earlier one, which is in the log entry at this index.
+    ///
+    /// Reply only after that entry is committed. The index is ``TopicState/open`` if the original
+    /// is still in the open chunk.
     case duplicate(of: Sequence, at: LogIndex)
-    /// It is not stored, because another message than the publisher expects is the last one; told once
-    /// all that is in the log or open now is committed.
+    /// The message is not stored, because the last sequence is not the expected one.
+    ///
+    /// Reply only after everything that is now in the log or in the open chunk is committed.
     case conflict(actual: Sequence)
-    /// The same, because the last message, this one, has another id than the publisher expects.
+    /// The message is not stored, because the last message does not have the expected ID.
+    ///
+    /// `actual` is the last message's sequence. Reply as late as for `conflict`.
     case otherID(actual: Sequence)
-    /// It is not stored.
+    /// The message is not stored, and the reply need not wait.
     case refused(AdmissionRefusal)
 }
 
-/// Why a publish is not stored.
+/// The reason why the leader refuses a publish.
 public enum AdmissionRefusal: Equatable, Sendable {
-    /// Another id would not fit the memory for ids.
+    /// The node's ``DedupBudget`` has no space for another message ID.
     case dedupMemoryFull
-    /// Another subject would not fit the memory for subjects.
+    /// The node's ``SubjectBudget`` has no space for another subject, or for the subject index.
     case subjectMemoryFull
-    /// Which messages have which subject is not known yet.
+    /// The publish needs the subject index, which is still being built.
     case subjectsUnknown
-    /// Another message with a time to live would not fit the memory for those.
+    /// The node's ``DeadlineBudget`` has no space for another message with a TTL.
     case deadlineMemoryFull
-    /// The id of the last message is not known yet.
+    /// The publish depends on the last message's ID, which has not been read from the log yet.
     case lastIDUnknown
-    /// Messages would go along that the topic's floor keeps.
+    /// The rollup would delete messages that are under the topic's retention hold.
     case kept
-    /// The message alone is larger than a chunk may be.
+    /// The encoded body is longer than ``TopicState/bodyLengthMax``.
     case tooLarge
-    /// The topic would have more messages than its quota.
+    /// The topic would exceed its quota of messages.
     case quotaOfMessages
-    /// The topic would have more bytes than its quota.
+    /// The topic would exceed its quota of bytes.
     case quotaOfBytes
-    /// Subject or message id are longer than their length field can say.
+    /// The subject or the message ID is longer than 65,535 bytes.
     case fieldTooLong
 }
 
-/// What a publish depends on, and what it takes along.
+/// The preconditions of a publish, and the earlier messages that it deletes.
 public struct PublishConditions: Equatable, Sendable {
-    /// Earlier messages that go with the publish.
+    /// The earlier messages that a publish deletes.
     public enum Rollup: Equatable, Sendable {
-        /// Those of the same subject.
+        /// All earlier messages with the same subject.
         case subject
-        /// All.
+        /// All earlier messages of the topic.
         case all
     }
 
-    /// The topic's last sequence must be this; 0: it has never had a message.
+    /// The expected last sequence of the topic, where 0 means that it never had a message.
     public var lastSequence: UInt64?
-    /// The sequence of the subject's newest message must be this; 0: it has none.
+    /// The expected sequence of the subject's newest message, where 0 means that it has none.
     public var lastSubjectSequence: UInt64?
-    /// The subject that is meant by that; `nil`: the publish's own.
+    /// The subject to which `lastSubjectSequence` applies, or `nil` for the message's own.
     public var subject: [UInt8]?
-    /// The topic's last message must have this id.
+    /// The expected ID of the topic's last message.
     public var lastID: [UInt8]?
-    /// What goes.
+    /// The earlier messages to delete, if any.
     public var rollup: Rollup?
 
-    /// A publish that depends on nothing.
+    /// Creates the conditions of an unconditional publish.
     public init() {}
 
     var needsIndex: Bool { lastSubjectSequence != nil || rollup == .subject }

@@ -1,38 +1,37 @@
 public import WiberBase
 
-/// The id of a topic's last message.
+/// The ID of a topic's last message.
 ///
-/// It is in the log, and not in the statistics of a chunk: whoever begins to read the log behind that
-/// message does not know it until it looks.
+/// Chunk headers do not carry this ID. A replica whose replay started after the last message must
+/// read that message's chunk to learn it.
 struct LastID {
-    /// The message whose id it is.
+    /// The sequence of the message that the ID belongs to.
     private(set) var sequence = Sequence.zero
     private var bytes: [UInt8] = []
-    /// Whether the message has one.
-    private var isThere = false
+    /// Whether the message has an ID.
+    private var hasID = false
 
-    /// Whether the id is these bytes.
-    func `is`(_ other: [UInt8]) -> Bool { isThere && bytes == other }
+    func `is`(_ other: [UInt8]) -> Bool { hasID && bytes == other }
 
     mutating func set(_ id: UnsafeRawBufferPointer?, of sequence: Sequence) {
         self.sequence = sequence
-        isThere = id != nil
+        hasID = id != nil
         bytes.removeAll(keepingCapacity: true)
         if let id { bytes.append(contentsOf: id) }
     }
 
-    /// The last message is another one now, and not known.
+    /// Marks the ID as unknown.
     mutating func forget() { sequence = Sequence(.max) }
 }
 
 extension Chunk {
-    /// Calls `visit` with the last message's id; costs nothing if no message has one.
+    /// Calls `visit` with the last message's ID, and decodes nothing if the chunk has no IDs.
     func withLastID(_ visit: (UnsafeRawBufferPointer?) -> Void) {
         guard header.kind == .messages, header.hasIDs, header.count > 0 else { return visit(nil) }
         bytes.withUnsafeBytes { raw in
             let row = ChunkHeader.size + (Int(header.count) - 1) * ChunkHeader.rowSize
             var table = ByteReader(raw, at: row)
-            // The bodies end with the chunk.
+            // The last body ends at the end of the chunk.
             guard let length = try? table.integer(UInt32.self), length <= raw.count else {
                 return visit(nil)
             }
@@ -43,12 +42,13 @@ extension Chunk {
 }
 
 extension TopicState {
-    /// Whether the id of the last message is known, what is open included.
+    /// Whether the ID of the last message, including the open chunk, is known.
     public var knowsLastID: Bool { openID.sequence == openNext.previous }
 
-    /// Looks the last message's id up in the chunk that has it.
+    /// Learns the last message's ID from the chunk that contains the message.
     ///
-    /// - Parameter chunk: `nil` if no chunk of the log has that message any more: it has no id then.
+    /// - Parameter chunk: That chunk, or `nil` if the log no longer has it. The message then counts
+    ///   as having no ID.
     public mutating func findLastID(in chunk: Chunk?) {
         let last = tail.nextSequence.previous
         guard !knowsLastID, builder.isEmpty else { return }
@@ -63,14 +63,14 @@ extension TopicState {
         openID = tailID
     }
 
-    /// The log goes on with this chunk.
+    /// Updates the last ID for a chunk that was appended to the log.
     mutating func followLastID(_ chunk: Chunk) {
         guard chunk.header.kind == .messages, chunk.header.count > 0 else { return }
         let last = chunk.header.nextSequence.previous
         chunk.withLastID { tailID.set($0, of: last) }
     }
 
-    /// The log ends with this chunk, or is empty.
+    /// Updates the last ID after a truncation that left `last` as the final chunk, if any.
     mutating func truncateLastID(_ last: Chunk?) {
         if let last {
             tailID.forget()

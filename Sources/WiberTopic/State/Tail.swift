@@ -1,30 +1,28 @@
 public import WiberBase
 
-/// The end of a topic's log: all that the next chunk must agree with.
+/// A topic's state at the end of a chunk, from which the next chunk continues.
 public struct Tail: Equatable, Sendable {
-    /// The next message's sequence.
+    /// The sequence that the next message gets.
     public var nextSequence = Sequence(1)
-    /// The first message that is still there.
+    /// The sequence of the oldest retained message.
     public var firstSequence = Sequence(1)
-    /// The last stamp that was given.
+    /// The latest timestamp assigned so far.
     public var lastTime = Timestamp.zero
-    /// The next Lamport time.
+    /// The lowest Lamport value that the next message can get.
     public var nextLamport: UInt64 = 1
-    /// The messages from `firstSequence` on.
+    /// The number of retained messages.
     public var liveMessages: UInt64 = 0
-    /// The bytes of their bodies.
+    /// The total size of the retained messages' bodies, in bytes.
     public var liveBytes: UInt64 = 0
     /// The last chunk's checksum.
     public var checksum: UInt32 = 0
-    /// Whether a message with an event time has no `time` entry after it yet.
+    /// Whether a message with an event time is not yet followed by a `time` entry (decision 24).
     public var awaitsTimeEntry = false
 
-    /// Before the first chunk.
+    /// Creates the state of an empty log.
     public init() {}
 
-    /// After a chunk.
-    ///
-    /// `lastTime` is the chunk's last stamp.
+    /// Creates the state after a chunk whose latest timestamp is `lastTime`.
     init(after header: ChunkHeader, lastTime: Timestamp) {
         nextSequence = header.nextSequence
         firstSequence = header.firstSequence

@@ -1,39 +1,39 @@
 public import WiberBase
 import WiberSubject
 
-/// The leader's door: decide, then log. What is admitted has its sequence and its time at once.
+/// Admission on the leader, which assigns a sequence and a timestamp before the message is logged.
 extension TopicState {
     /// The largest body that fits a chunk by itself, in bytes.
     public static let bodyLengthMax =
         ChunkHeader.lengthMax - ChunkHeader.size - ChunkHeader.rowSize
 
-    /// Whether nothing waits to be sealed.
+    /// Whether the open chunk has no messages.
     public var isBuilderEmpty: Bool { builder.isEmpty }
-    /// The bytes that wait to be sealed.
+    /// The size of the open chunk, in bytes.
     public var builderByteCount: Int { builder.byteCount }
 
-    /// Whether another message fits the open chunk.
+    /// Whether a body of `length` bytes that arrives at time `wall` fits the open chunk.
     public func fits(length: Int, wall: Timestamp) -> Bool {
         builder.fits(length: length, time: max(wall, openTime.next))
     }
 
-    /// Takes a message into the open chunk, unless it is there already.
+    /// Adds a message to the open chunk, unless it is a duplicate, fails a condition or is refused.
     ///
-    /// - Precondition: it ``fits(length:wall:)``; `digest` is ``digest(of:_:)`` of it.
+    /// - Precondition: The message ``fits(length:wall:)``, and `digest` is its ``digest(of:_:)``.
     public mutating func admit(
         _ body: MessageBody,
         digest: Digest128?,
         wall: Timestamp,
         conditions: PublishConditions = PublishConditions()
     ) -> Admission {
-        let isTimeFree = Mutant.timeNotAfterLast.isOn && builder.isEmpty
-        let time = isTimeFree ? wall : max(wall, openTime.next)
+        var time = max(wall, openTime.next)
+        if Mutant.timeNotAfterLast.isOn, builder.isEmpty { time = wall }
         if let digest {
-            if let place = dedup.place(of: digest, since: windowStart(time)) {
-                return .duplicate(of: place.sequence, at: place.index)
+            if let original = dedup.location(of: digest, since: windowStart(time)) {
+                return .duplicate(of: original.sequence, at: original.index)
             }
-            guard budget.hasRoom else {
-                idsAreShort = true
+            guard budget.hasSpace else {
+                wasIDRefused = true
                 return .refused(.dedupMemoryFull)
             }
         }
@@ -78,10 +78,10 @@ extension TopicState {
         } else {
             limit(number, most: Self.excessMax)
         }
-        noteIndexMemory()  // It may give the index up.
+        noteIndexMemory()  // This may drop the index.
     }
 
-    /// What a publish that depends on others gets instead of a sequence.
+    /// Checks the conditions of a publish, and returns the outcome if one of them fails.
     private mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission?
     {
         if conditions.needsIndex, !isIndexComplete {
@@ -95,8 +95,8 @@ extension TopicState {
             let newest = newestSequence(of: conditions.subject, or: body)
             if newest.rawValue != expected { return .conflict(actual: newest) }
         }
-        let last =
-            Mutant.conditionOnCommitted.isOn ? appliedNextSequence.previous : openNext.previous
+        var last = openNext.previous
+        if Mutant.conditionOnCommitted.isOn { last = appliedNextSequence.previous }
         if let expected = conditions.lastSequence, last.rawValue != expected {
             return .conflict(actual: last)
         }
@@ -107,20 +107,20 @@ extension TopicState {
         return reachesFloor(conditions.rollup, body) ? .refused(.kept) : nil
     }
 
-    /// What a message needs more memory for than there is.
+    /// The refusal for a message that a memory budget has no space for.
     private func refusalForMemory(_ body: MessageBody) -> AdmissionRefusal? {
-        guard hasRoom(for: body) else { return .subjectMemoryFull }
-        return body.timeToLive == nil || deadlineBudget.hasRoom ? nil : .deadlineMemoryFull
+        guard hasSpace(for: body) else { return .subjectMemoryFull }
+        return body.timeToLive == nil || deadlineBudget.hasSpace ? nil : .deadlineMemoryFull
     }
 
-    /// Why a body can be in no chunk.
+    /// The refusal for a body that the chunk format cannot hold.
     private static func refusal(of body: MessageBody) -> AdmissionRefusal? {
         let limit = Int(UInt16.max)
         if body.subject?.count ?? 0 > limit || body.id?.count ?? 0 > limit { return .fieldTooLong }
         return body.encodedLength > bodyLengthMax ? .tooLarge : nil
     }
 
-    /// Gives up what was admitted and not sealed: it was never in the log.
+    /// Discards the open chunk, and all deletions that are not in the log yet.
     public mutating func discardBuilder() {
         builder = ChunkBuilder()
         dedup.truncate(from: Self.open)
@@ -134,12 +134,12 @@ extension TopicState {
         resetOpen()
     }
 
-    /// Closes the open chunk; the header says what the topic is after it, retention included.
+    /// Closes the open chunk, and records the topic's state after retention in its header.
     ///
-    /// Messages that are older than the retention's age at the time `expiry` go. The first
-    /// message's Lamport value is at least `lamport`.
+    /// Messages that exceed the age limit at time `expiry` are deleted. The first message's Lamport
+    /// value is at least `lamport`.
     ///
-    /// - Precondition: the open chunk has a message, and `entry` comes right after the log.
+    /// - Precondition: The open chunk has a message, and `entry` directly follows the log.
     public mutating func seal(
         group: GroupID,
         entry: EntryID,
@@ -162,10 +162,10 @@ extension TopicState {
         return builder.seal(header, removals: removals)
     }
 
-    /// A chunk without messages, at the end of the log.
+    /// Builds a chunk without messages for the end of the log.
     ///
-    /// Its time is not ahead of messages that are open, or of those that a restore brings: they come
-    /// after it.
+    /// Its timestamp does not advance while messages are open or a restore runs, because those
+    /// messages follow it and already have their timestamps.
     public func control(
         _ kind: ChunkKind,
         _ bytes: [UInt8],

@@ -1,11 +1,11 @@
 public import WiberBase
 import WiberSubject
 
-/// Following the log: O(1) work a chunk, unless its messages have ids.
+/// Tracks the log, in constant time per chunk unless its messages have IDs or are indexed.
 extension TopicState {
-    /// A chunk was appended to the log, here or from the leader, or is read again at a start.
+    /// Records a chunk that was appended to the log, or replayed at startup.
     ///
-    /// `digester` is asked only where the topic remembers ids.
+    /// `digester` is called only if the topic deduplicates.
     public mutating func appended(_ chunk: Chunk, digester: Digester) {
         rememberIDs(chunk, digester)
         tail = Tail(after: chunk.header, lastTime: max(tail.lastTime, chunk.lastTime))
@@ -17,25 +17,25 @@ extension TopicState {
         if builder.isEmpty { resetOpen() }
     }
 
-    /// A chunk that is known to be committed is read again at a start: both of the above, and less work.
+    /// Replays a committed chunk at startup, faster than appending and then applying it.
     public mutating func recovered(_ chunk: Chunk, digester: Digester) {
         rememberIDs(chunk, digester)
         tail = Tail(after: chunk.header, lastTime: max(tail.lastTime, chunk.lastTime))
         committed = tail
         followLastID(chunk)
-        lastEventStamp = nil  // A start does not read every chunk.
+        lastEventStamp = nil  // A replay skips some chunks.
         removals.recovered(chunk)
         unfinishedRollups.committed(chunk.header)
         dedup.expire(before: windowStart(committed.lastTime))
         resetOpen()
     }
 
-    /// Entries from `index` on were removed from the log.
+    /// Records that the entries from `index` on were removed from the log.
     ///
-    /// `last` is the chunk before them; `nil` if they were the first.
+    /// `last` is the chunk before them, or `nil` if the log is now empty.
     public mutating func truncated(from index: LogIndex, last: Chunk?) {
         discardBuilder()
-        if !Mutant.idsKeptAfterTruncation.isOn { dedup.truncate(from: index) }
+        forgetIDs(from: index)
         front.reset()
         removals.truncated(from: index)
         tail = last.map { Tail(after: $0.header, lastTime: $0.lastTime) } ?? Tail()
@@ -49,10 +49,10 @@ extension TopicState {
         resetOpen()
     }
 
-    /// A chunk was committed.
+    /// Applies a committed chunk.
     ///
-    /// Frees the memory of ids that are out of the window by committed log time: that time can
-    /// never fall again, so that no truncation brings a message back within its window.
+    /// IDs are freed once they are outside the deduplication window by committed log time. That
+    /// time never decreases, so no truncation can bring them back into the window.
     public mutating func applied(_ chunk: Chunk) {
         let lastTime = max(committed.lastTime, chunk.lastTime)
         let first = committed.firstSequence
@@ -66,25 +66,27 @@ extension TopicState {
             sweepSubjectsAgain()
             pruneDeadlines()
         }
-        // Until this node knows all that was decided, the window may be longer than it knows.
+        // While the configuration may be stale, the real window may be longer than the known one.
         if !limitsWait { dedup.expire(before: windowStart(lastTime)) }
     }
 
-    /// How far back the log must be read at a start, in log time: every chunk with a message from
-    /// then on goes through ``appended(_:digester:)``, and ``applied(_:)`` if it is committed.
+    /// The log time from which the log must be replayed at startup, to rebuild the dedup table.
     ///
-    /// Counts from committed time, because what follows may be truncated and log time fall back.
+    /// Pass each chunk with a message from that time on to ``appended(_:digester:)``, and also to
+    /// ``applied(_:)`` if it is committed. The time is based on the committed log, because a
+    /// truncation can make the uncommitted log's time go back.
     ///
-    /// - Parameter committed: the header of the last chunk that is known to be committed.
-    /// - Returns: `nil` if that chunk and what follows it are enough.
+    /// - Parameter committed: The header of the last chunk that is known to be committed.
+    /// - Returns: `nil` if it is enough to replay from that chunk on.
     public func recoveryNeeds(committed: ChunkHeader) -> Timestamp? {
-        switch configuration.dedupKey {
+        if Mutant.idsForgotten.isOn { return nil }
+        return switch configuration.dedupKey {
         case .none: nil
-        case .id, .content: Mutant.idsForgotten.isOn ? nil : windowStart(committed.baseTime)
+        case .id, .content: windowStart(committed.baseTime)
         }
     }
 
-    /// What the topic remembers a message by; `nil` if by nothing.
+    /// The message's deduplication key, or `nil` if it is not deduplicated.
     public func digest(of body: MessageBody, _ digester: Digester) -> Digest128? {
         Self.digest(of: body, by: configuration.dedupKey, digester)
     }
@@ -101,6 +103,11 @@ extension TopicState {
         }
     }
 
+    private mutating func forgetIDs(from index: LogIndex) {
+        if Mutant.idsKeptAfterTruncation.isOn { return }
+        dedup.truncate(from: index)
+    }
+
     private mutating func followEventTimes(_ chunk: Chunk) {
         guard chunk.header.awaitsTimeEntry else { return }
         if chunk.header.hasEventTimes || lastEventStamp == nil { lastEventStamp = chunk.lastTime }
@@ -113,7 +120,7 @@ extension TopicState {
         case .id: guard header.hasIDs else { return }
         case .content: break
         }
-        // What this leader has sealed itself is remembered since its admission.
+        // A chunk that this leader sealed had its IDs recorded at admission.
         guard header.kind == .messages, dedup.lastIndex ?? .zero < header.index else { return }
         let key = configuration.dedupKey
         chunk.forEachMessage { message in
@@ -124,7 +131,7 @@ extension TopicState {
         }
     }
 
-    /// The oldest time that is still within the dedup window at `time`.
+    /// The oldest timestamp that is still inside the deduplication window at `time`.
     func windowStart(_ time: Timestamp) -> Timestamp {
         let window = configuration.dedupWindow
         return time.rawValue > window ? Timestamp(time.rawValue - window) : .zero
@@ -132,7 +139,8 @@ extension TopicState {
 
     mutating func resetOpen() {
         openNext = tail.nextSequence
-        openTime = Mutant.tailNotFollowed.isOn ? committed.lastTime : tail.lastTime
+        openTime = tail.lastTime
+        if Mutant.tailNotFollowed.isOn { openTime = committed.lastTime }
         openBytes = 0
         openRollup = nil
         openID = tailID

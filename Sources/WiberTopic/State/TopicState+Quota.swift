@@ -1,13 +1,13 @@
 import WiberBase
 import WiberSubject
 
-/// What a topic may hold: the leader refuses a publish beyond it, and nothing goes to make room.
+/// Quotas, which make the leader refuse a publish instead of deleting old messages.
 ///
-/// What counts is the end of the log, committed or not, and what is open. What the leader has decided to
-/// let go counts no more, nor does what the publish takes along itself, or what retention lets go by its
-/// own limits of messages and bytes.
+/// Usage is measured at the end of the log, including uncommitted entries and the open chunk. It
+/// excludes messages that the leader has decided to delete, that the publish itself replaces, or
+/// that the retention limits on messages and bytes will delete.
 extension TopicState {
-    private struct Held {
+    private struct Usage {
         var messages: UInt64
         var bytes: UInt64
 
@@ -19,78 +19,81 @@ extension TopicState {
         }
     }
 
-    /// Why a publish has no room; `nil` if it has.
+    /// The refusal for a publish that exceeds a quota, or `nil` if it fits.
     ///
-    /// Only one that joins the index takes others of its subject along.
+    /// A publish can replace earlier messages of its subject only if it `isIndexed`.
     mutating func overQuota(
         _ body: MessageBody,
         _ rollup: PublishConditions.Rollup?,
         isIndexed: Bool
     ) -> AdmissionRefusal? {
-        guard !configuration.quota.isUnlimited, !Mutant.quotaIgnored.isOn else { return nil }
+        if Mutant.quotaIgnored.isOn { return nil }
+        guard !configuration.quota.isUnlimited else { return nil }
         let length = UInt64(body.encodedLength)
-        if rollup == .all { return excess(Held(messages: 1, bytes: length)) }
-        var held = heldOpen
-        held.messages &+= 1
-        held.bytes &+= length
-        // It costs nothing unless there is little room.
-        guard excess(held) != nil else { return nil }
+        if rollup == .all { return excess(Usage(messages: 1, bytes: length)) }
+        var usage = openUsage
+        usage.messages &+= 1
+        usage.bytes &+= length
+        // The exact count below is expensive, and only needed near the quota.
+        guard excess(usage) != nil else { return nil }
         let queued = removals.queuedTotals(from: openFirst)
-        held.messages -= min(held.messages, queued.messages)
-        held.bytes -= min(held.bytes, queued.bytes)
+        usage.messages -= min(usage.messages, queued.messages)
+        usage.bytes -= min(usage.bytes, queued.bytes)
         let floor = floor
-        let along = isIndexed ? takenAlong(by: body, rollup).filter { $0.sequence < floor } : []
-        held.remove(along)
-        removeFront(&held, except: Set(along.map(\.sequence)))
-        return excess(held)
+        let replaced =
+            isIndexed ? replacedMessages(by: body, rollup).filter { $0.sequence < floor } : []
+        usage.remove(replaced)
+        removeFront(&usage, except: Set(replaced.map(\.sequence)))
+        return excess(usage)
     }
 
-    /// Leaves out the oldest messages, as far as limits of messages and bytes let them go.
-    private func removeFront(_ held: inout Held, except gone: Set<Sequence>) {
+    /// Subtracts the oldest messages that the limits on messages and bytes will delete.
+    private func removeFront(_ usage: inout Usage, except gone: Set<Sequence>) {
         guard configuration.keepFrom == nil, !limitsWait, !configuration.isArchived else { return }
         let limits = configuration.retention
-        for place in 0..<front.count {
-            guard held.messages > limits.maxMessages ?? .max || held.bytes > limits.maxBytes ?? .max
+        for position in 0..<front.count {
+            guard
+                usage.messages > limits.maxMessages ?? .max || usage.bytes > limits.maxBytes ?? .max
             else { return }
-            let row = front[place]
+            let row = front[position]
             guard isLive(row.sequence), !gone.contains(row.sequence) else { continue }
-            held.remove([MessageIndex.Row(sequence: row.sequence, length: row.length)])
+            usage.remove([MessageIndex.Row(sequence: row.sequence, length: row.length)])
         }
     }
 
-    /// What there is once what is open is stored, less what waits to go.
-    private var heldOpen: Held {
+    /// The usage once the open chunk is stored, without subtracting queued deletions.
+    private var openUsage: Usage {
         guard let (first, bytesBefore) = openRollup else {
-            return Held(
+            return Usage(
                 messages: tail.liveMessages &+ UInt64(builder.count),
                 bytes: tail.liveBytes &+ openBytes
             )
         }
-        return Held(
+        return Usage(
             messages: openNext.rawValue - first.rawValue,
             bytes: openBytes - bytesBefore
         )
     }
 
-    private func excess(_ held: Held) -> AdmissionRefusal? {
+    private func excess(_ usage: Usage) -> AdmissionRefusal? {
         let quota = configuration.quota
-        // A floor keeps what the limits would let go, and so do limits that may have been lifted.
+        // Retention frees nothing under a retention hold, or while the configuration may be stale.
         let isKept = configuration.keepFrom != nil || limitsWait
         let retention = isKept ? TopicConfiguration.Retention() : configuration.retention
-        var messages = min(held.messages, retention.maxMessages ?? .max)
-        var bytes = min(held.bytes, retention.maxBytes ?? .max)
+        var messages = min(usage.messages, retention.maxMessages ?? .max)
+        var bytes = min(usage.bytes, retention.maxBytes ?? .max)
         if configuration.isArchived {
-            // What waits for the archive counts, but for a file of it: nothing is over a limit, and goes
-            // there, before it is taken.
-            messages = max(messages, held.messages - min(held.messages, Self.archiveRunMessages))
-            bytes = max(bytes, held.bytes - min(held.bytes, Self.archiveRunBytes))
+            // Messages that wait for the archive count, except for one run. A message is archived
+            // only once it exceeds a limit, which it cannot do unless a newer one is admitted.
+            messages = max(messages, usage.messages - min(usage.messages, Self.archiveRunMessages))
+            bytes = max(bytes, usage.bytes - min(usage.bytes, Self.archiveRunBytes))
         }
         if messages > quota.messages ?? .max { return .quotaOfMessages }
         return bytes > quota.bytes ?? .max ? .quotaOfBytes : nil
     }
 
-    /// The messages of its subject that go with a publish.
-    private mutating func takenAlong(
+    /// The earlier messages of the same subject that a publish deletes.
+    private mutating func replacedMessages(
         by body: MessageBody,
         _ rollup: PublishConditions.Rollup?
     ) -> [MessageIndex.Row] {

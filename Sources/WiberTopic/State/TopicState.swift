@@ -1,72 +1,84 @@
 public import WiberBase
 import WiberSubject
 
-/// A topic as its log makes it: the same on every replica that has the same log.
+/// A topic's state, which is derived from its log and is the same on all replicas with that log.
 ///
-/// Nothing here is stored anywhere else. The leader decides in ``seal(group:entry:expiry:lamport:)`` what the
-/// statistics are after a chunk, and writes them into its header; followers adopt them.
+/// The log is the only durable copy. The leader computes the statistics in
+/// ``seal(group:entry:expiry:lamport:)`` and writes them into the chunk's header, and followers
+/// adopt them (decision 1).
 ///
-/// 1. A message's sequence and time are decided when it is admitted, before it is in the log.
-/// 2. Messages leave from the front by what a chunk's header says, and from the middle by its removals.
-/// 3. A repeat within the dedup window gets the first one's sequence, whoever leads.
+/// 1. A message gets its sequence and timestamp at admission, before it is in the log.
+///
+/// 2. A chunk's header deletes messages from the head, and its removals delete them from the middle
+/// (decision 10).
+///
+/// 3. A duplicate inside the window gets the original's sequence, on any leader
+/// (docs/invariants.md, "Deduplication").
 public struct TopicState {
-    /// The index of what is admitted and not sealed yet.
+    /// The placeholder log index of messages in the open chunk.
     public static let open = LogIndex(.max)
 
-    /// What somebody asked the topic to be.
+    /// The topic's settings, as this node last learned them.
     public internal(set) var configuration: TopicConfiguration
-    /// After the last appended chunk.
+    /// The state after the last appended chunk.
     public internal(set) var tail = Tail()
-    /// After the last applied chunk.
+    /// The state after the last applied chunk.
     public internal(set) var committed = Tail()
     var builder = ChunkBuilder()
-    /// After the messages in the open chunk.
+    /// The next sequence, after the messages in the open chunk.
     var openNext = Sequence(1)
     var openTime = Timestamp.zero
     var openBytes: UInt64 = 0
-    /// The open message that everything before it goes with, and the bytes of the open ones before it.
+    /// The open message that rolls up the entire topic, and the size of the open messages before
+    /// it.
     var openRollup: (sequence: Sequence, bytesBefore: UInt64)?
     var dedup: DedupTable
-    /// Whether an id was refused since the last trim chunk.
-    var idsAreShort = false
+    /// Whether an ID was refused for lack of memory since the last trim chunk.
+    var wasIDRefused = false
     let budget: DedupBudget
     var front = FrontCursor()
-    /// What is before this goes, because somebody asked for it; the leader's alone.
+    /// A purge deletes the messages before this sequence.
+    ///
+    /// Only the leader uses it.
     var purgeTarget = Sequence.zero
-    /// What the archive has, and limits may let go; the leader's alone.
+    /// The archived messages that retention may now delete.
+    ///
+    /// Only the leader uses it.
     var archivedRun: ArchiveRun?
     var removals = Removals()
     var unfinishedRollups = UnfinishedRollups()
-    /// Which messages have which subject, where that is wanted.
+    /// The messages by subject, if a limit or a request needs them.
     var index: MessageIndex?
-    var isIndexAskedFor = false
-    /// Whether an index that was asked for had to be dropped; until the topic is changed or used anew.
-    var hadNoRoom = false
-    /// What the index counts in ``subjects``.
+    var isIndexRequested = false
+    /// Whether a requested index was dropped for lack of memory since the last ``configure(_:)``.
+    var wasIndexOverBudget = false
+    /// The bytes charged to ``subjects`` for the index.
     var indexBytes = 0
-    /// Where ``sweepSubjects(most:isLeader:)`` goes on, downwards.
+    /// The subject number below which ``sweepSubjects(most:isLeader:)`` continues.
     var sweptSubject = 0
-    /// How many subjects are to be looked at before there is nothing left to do.
+    /// The number of subjects that the sweep still has to visit.
     var unsweptSubjects = 0
     let subjects: SubjectBudget
-    /// When messages go that have a time to live, where the topic has such.
+    /// The expiry times of messages with a TTL, if the topic allows them.
     var deadlines: Deadlines?
-    /// What they count in ``deadlineBudget``.
+    /// The bytes charged to ``deadlineBudget``.
     var deadlineBytes = 0
     let deadlineBudget: DeadlineBudget
-    /// Of the last message in the log, and of the last one that is open.
+    /// The ID of the last message in the log.
+    ///
+    /// `openID` also covers the open chunk.
     var tailID = LastID()
     var openID = LastID()
-    /// The subject of messages without one.
+    /// The subject under which messages without a subject are indexed.
     let nameBytes: [UInt8]
     var rate = RateMeter()
-    /// Not earlier than the timestamp of the last message with an event time; `nil` if not known.
+    /// An upper bound on the timestamp of the last message with an event time, if known.
     var lastEventStamp: Timestamp?
 
-    /// An empty topic.
+    /// Creates an empty topic.
     ///
-    /// `budget` is the memory for ids, `subjects` that for subjects and `deadlines` that for times to live,
-    /// shared with the node's other topics.
+    /// The node's topics share three memory budgets: `budget` for message IDs, `subjects` for
+    /// subject indexes, and `deadlines` for TTLs.
     public init(
         configuration: TopicConfiguration,
         budget: DedupBudget = DedupBudget(),
@@ -81,25 +93,24 @@ public struct TopicState {
         dedup = DedupTable(budget: budget)
     }
 
-    /// Other limits, from now on; what messages are told apart by stays.
+    /// Applies new settings, or ignores them if they would change the deduplication key.
     public mutating func configure(_ new: TopicConfiguration) {
         guard new.dedupKey == configuration.dedupKey else { return }
         configuration = new
         if !mayTrim { front.reset() }
-        hadNoRoom = false
+        wasIndexOverBudget = false
         if !wantsIndex { dropIndex() }
         if !wantsDeadlines { dropDeadlines() }
         deadlines?.release()
         sweepSubjectsAgain()
     }
 
-    /// Whether the configuration may be an old one, so that its limits let nothing go yet: after a start,
-    /// until the node has heard all that was decided.
+    /// Whether retention is paused, because this node has not caught up with the meta log yet.
     public var limitsWait = false
 
-    /// Lets the messages before a sequence go, as far as they are in the log by now.
+    /// Starts to purge the head of the topic, at most up to the current end of the log.
     ///
-    /// - Returns: the first sequence that stays.
+    /// - Returns: The first sequence that is kept, or zero if the command is not such a purge.
     public mutating func purge(_ command: TopicCommand) -> Sequence {
         let next = tail.nextSequence
         let target: Sequence
@@ -113,51 +124,51 @@ public struct TopicState {
         return target
     }
 
-    /// This node leads the topic no more: what was asked of it is over.
+    /// Cancels any purge, because this node no longer leads the topic.
     public mutating func endPurge() { purgeTarget = .zero }
 
-    /// Whether messages leave from the front.
+    /// Whether a retention limit or a purge can delete messages from the head.
     public var mayTrim: Bool {
         !configuration.isRestoring
             && (!configuration.retention.isUnlimited && !limitsWait
                 || purgeTarget > tail.firstSequence)
     }
 
-    // MARK: What the committed log says
+    // MARK: Committed state
 
-    /// The first message that is still there.
+    /// The sequence of the oldest retained message.
     public var firstSequence: Sequence { committed.firstSequence }
-    /// The next message's sequence, as far as the log is committed.
+    /// The sequence after the last committed message.
     public var appliedNextSequence: Sequence { committed.nextSequence }
-    /// The messages.
+    /// The number of retained messages.
     public var liveMessages: UInt64 { committed.liveMessages }
-    /// The bytes of their bodies.
+    /// The total size of the retained messages' bodies, in bytes.
     public var liveBytes: UInt64 { committed.liveBytes }
-    /// The last message's time, or that of a later entry.
+    /// The timestamp of the last committed message or control entry.
     public var lastTime: Timestamp { committed.lastTime }
-    /// The newest timestamp that was given, including the open chunk.
+    /// The latest timestamp assigned so far, including the open chunk.
     public var newestTime: Timestamp { openTime }
-    /// The timestamp of the message that limits would delete next, if it is loaded.
+    /// The timestamp of the message that retention would delete next, if it is loaded.
     public var frontTime: Timestamp? { front.first?.time }
-    /// Since when the topic waits for a `time` entry; `nil` if it needs none.
+    /// The time since which the topic has needed a `time` entry, or `nil` if it needs none.
     public var awaitsTimeEntrySince: Timestamp? {
         tail.awaitsTimeEntry ? lastEventStamp ?? tail.lastTime : nil
     }
-    /// The first message's time, if it is at hand.
+    /// The timestamp of the oldest retained message, if it is loaded.
     public var firstTime: Timestamp? {
         front.first.flatMap { $0.sequence == committed.firstSequence ? $0.time : nil }
     }
 
-    // MARK: What is watched
+    // MARK: Statistics
 
-    /// The ids that are remembered.
+    /// The number of message IDs in the deduplication table.
     public var idCount: Int { dedup.count }
-    /// The bytes that the ids of this topic take.
+    /// The memory that the deduplication table uses, in bytes.
     public var dedupByteCount: Int { dedup.byteCount }
-    /// The entry of the oldest id that is remembered: its file must stay, or a restart forgets it.
+    /// The log index of the oldest remembered ID, whose segment a restart still needs.
     public var oldestIDIndex: LogIndex? { dedup.firstIndex }
 
-    /// Messages a thousand seconds, over the last ten.
+    /// The publish rate over the last ten seconds, in thousandths of a message per second.
     public mutating func publishRate(now: Instant) -> UInt64 { rate.thousandths(now: now) }
     /// Counts messages for ``publishRate(now:)``.
     public mutating func countPublishes(_ count: UInt64, now: Instant) { rate.add(count, now: now) }

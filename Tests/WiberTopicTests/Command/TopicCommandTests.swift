@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberTopic
 
-@Suite("Commands for a topic's messages")
+@Suite("Topic commands")
 struct TopicCommandTests {
     static let commands: [TopicCommand] = [
         .purge(before: Sequence(7)), .purge(before: Sequence(.max)), .keep(newest: 0),
@@ -10,13 +10,15 @@ struct TopicCommandTests {
     ]
 
     @Test(arguments: [0, 1, 200])
-    func `a block of a backup is read, whatever it is`(length: Int) throws {
+    func `an import block of any length round-trips`(length: Int) throws {
         let command = TopicCommand.importBlock(Array(repeating: 7, count: length))
         #expect(try TopicCommand.decode(command.encoded) == command)
     }
 
     @Test(arguments: commands + [.erase(Sequence(12))])
-    func `what was written is read, and no part of it`(command: TopicCommand) throws {
+    func `a command round-trips, and missing or extra bytes are rejected`(
+        command: TopicCommand
+    ) throws {
         let bytes = command.encoded
         #expect(try TopicCommand.decode(bytes) == command)
         for count in 0..<bytes.count {
@@ -26,7 +28,7 @@ struct TopicCommandTests {
     }
 
     @Test(arguments: [0, 1, 200])
-    func `a purge of subjects is read, whatever they are`(length: Int) throws {
+    func `a subject purge with any pattern round-trips`(length: Int) throws {
         let purge = SubjectPurge(
             pattern: Array(repeating: 0x61, count: length),
             before: Sequence(.max),
@@ -40,11 +42,11 @@ struct TopicCommandTests {
     }
 
     @Test(arguments: commands.dropLast())
-    func `a target is never beyond the log, nor before its start`(command: TopicCommand) {
+    func `a purge target stays within the log`(command: TopicCommand) {
         var topic = TopicState(configuration: TopicConfiguration(name: "t", replicas: 1))
         #expect(topic.purge(command) == Sequence(1))
         #expect(!topic.mayTrim)
-        // What a peer may send has sequence 0, and must not trap.
+        // A peer may send a chunk with sequence 0, which must not cause a trap.
         var header = ChunkHeader()
         header.baseSequence = .zero
         topic.appended(Chunk.control(header)) { _ in Digest128(high: 0, low: 0) }

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("The dedup table")
 struct DedupTableTests {
-    /// The dumb version: a list.
+    /// An entry of the reference model, which is a plain list.
     struct Item {
         var digest: Digest128
         var sequence: Sequence
@@ -14,7 +14,7 @@ struct DedupTableTests {
     }
 
     @Test(arguments: UInt64(1)...20)
-    func `it answers as a list does`(seed: UInt64) {
+    func `random operations give the same results as a list`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let budget = DedupBudget(seed: random.next())
         var table = DedupTable(budget: budget)
@@ -53,12 +53,12 @@ struct DedupTableTests {
         let digest = Digest128(high: 0, low: low)
         let found = list.last { $0.digest == digest }
             .flatMap { $0.time.rawValue < since ? nil : $0 }
-        let place = table.place(of: digest, since: Timestamp(since))
-        #expect(place?.sequence == found?.sequence)
-        #expect(place?.index == found?.index)
+        let location = table.location(of: digest, since: Timestamp(since))
+        #expect(location?.sequence == found?.sequence)
+        #expect(location?.index == found?.index)
     }
 
-    @Test func `a table of which little is left finds that, and takes in more`() {
+    @Test func `lookups and inserts still work after the table shrinks`() {
         var table = DedupTable(budget: DedupBudget())
         func digest(_ number: UInt64) -> Digest128 { Digest128(high: number, low: number) }
         for number in 0..<UInt64(9_000) {
@@ -67,12 +67,12 @@ struct DedupTableTests {
         }
         #expect(table.count == 4_010)
         for number in 0..<UInt64(9_000) {
-            let place = table.place(of: digest(number), since: .zero)
-            #expect(place?.sequence.rawValue == (number < 4_990 ? nil : number))
+            let location = table.location(of: digest(number), since: .zero)
+            #expect(location?.sequence.rawValue == (number < 4_990 ? nil : number))
         }
     }
 
-    @Test func `an empty table gives its memory back`() {
+    @Test func `an empty table releases its memory`() {
         let budget = DedupBudget()
         var table = DedupTable(budget: budget)
         for number in 0..<UInt64(5_000) {
@@ -83,8 +83,10 @@ struct DedupTableTests {
         table.expire(before: Timestamp(5_000))
         #expect(table.count == 0)
         #expect(budget.used == 0)
-        #expect(table.place(of: Digest128(high: 1, low: 1), since: .zero) == nil)
+        #expect(table.location(of: Digest128(high: 1, low: 1), since: .zero) == nil)
         table.insert(Digest128(high: 1, low: 1), Sequence(9), Timestamp(9_000), LogIndex(2))
-        #expect(table.place(of: Digest128(high: 1, low: 1), since: .zero)?.sequence == Sequence(9))
+        #expect(
+            table.location(of: Digest128(high: 1, low: 1), since: .zero)?.sequence == Sequence(9)
+        )
     }
 }

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("The ends of messages, earliest first")
+@Suite("The queue of message expiry times")
 struct DeadlinesTests {
     private func entry(_ time: UInt64, _ sequence: UInt64) -> Deadlines.Entry {
         Deadlines.Entry(time: Timestamp(time), sequence: Sequence(sequence), length: 1, seconds: 1)
@@ -17,10 +17,10 @@ struct DeadlinesTests {
         return found
     }
 
-    @Test func `the earliest comes first, of the same end the first in the topic`() {
+    @Test func `messages expire in order of time, then of sequence`() {
         var deadlines = Deadlines(from: Sequence(1))
-        for (place, life) in ([5, 3, nil, 5, 1] as [UInt64?]).enumerated() {
-            deadlines.append(Sequence(UInt64(place + 1)), Timestamp(10), life, 1)
+        for (position, timeToLive) in ([5, 3, nil, 5, 1] as [UInt64?]).enumerated() {
+            deadlines.append(Sequence(UInt64(position + 1)), Timestamp(10), timeToLive, 1)
         }
         #expect(deadlines.count == 4 && deadlines.next == Sequence(6))
         #expect(popAll(&deadlines, before: 13) == [5])
@@ -28,14 +28,14 @@ struct DeadlinesTests {
         #expect(popAll(&deadlines, before: .max) == [1, 4])
     }
 
-    @Test func `an end beyond all time is the end of time`() {
+    @Test func `an expiry time that overflows is clamped`() {
         var deadlines = Deadlines(from: Sequence(1))
         deadlines.append(Sequence(1), Timestamp(.max - 3), .max, 1)
         #expect(popAll(&deadlines, before: .max) == [])
     }
 
     @Test(arguments: UInt64(1)...30)
-    func `it says what a list says, whatever is decided, given up, truncated and gone`(
+    func `random operations give the same results as a list`(
         seed: UInt64
     ) {
         var random = RandomSource(seed: seed)
@@ -47,10 +47,10 @@ struct DeadlinesTests {
             time += 1
             switch Int.random(in: 0...99, using: &random) {
             case 0..<70:
-                let hasLife = Int.random(in: 0...3, using: &random) > 0
-                let life = hasLife ? UInt64.random(in: 1...200, using: &random) : nil
-                deadlines.append(Sequence(next), Timestamp(time), life, 1)
-                if let life { model.append(entry(time + life, next)) }
+                let hasTimeToLive = Int.random(in: 0...3, using: &random) > 0
+                let timeToLive = hasTimeToLive ? UInt64.random(in: 1...200, using: &random) : nil
+                deadlines.append(Sequence(next), Timestamp(time), timeToLive, 1)
+                if let timeToLive { model.append(entry(time + timeToLive, next)) }
                 next += 1
             case 70..<90:
                 guard let due = deadlines.popDue(before: Timestamp(time)) else {
@@ -63,7 +63,7 @@ struct DeadlinesTests {
                 deadlines.decide(due)
                 decided.append(due)
             case 90..<93:
-                deadlines.giveUp()
+                deadlines.abandonDeletions()
                 model += decided
                 decided = []
             case 93..<95:
@@ -72,7 +72,7 @@ struct DeadlinesTests {
                 model = (model + decided).filter { $0.sequence.rawValue < next }
                 decided = []
             case _:
-                // Everything that was decided is gone for good.
+                // All pending deletions are committed.
                 let gone = Set(decided.map(\.sequence))
                 deadlines.prune { gone.contains($0) }
                 decided = []
@@ -82,10 +82,10 @@ struct DeadlinesTests {
         }
     }
 
-    @Test func `what is gone is forgotten once there is much of it`() {
+    @Test func `deleted messages are pruned once there are many`() {
         var deadlines = Deadlines(from: Sequence(1))
         for number in 1...20_000 as ClosedRange<UInt64> {
-            // The first one has the latest end, so that what is gone hides behind it.
+            // The first message is never deleted, so the deleted ones pile up behind it.
             deadlines.append(Sequence(number), Timestamp(number), 1_000_000, 1)
             deadlines.prune { $0 > Sequence(1) && $0.rawValue + 10 < number }
             #expect(deadlines.count <= 3_000)

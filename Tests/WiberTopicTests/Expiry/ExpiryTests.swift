@@ -23,13 +23,13 @@ struct ExpiryTests {
         return chunk
     }
 
-    @Test func `a message goes once it is older than it may be, from the middle, too`() {
+    @Test func `a message expires once it is older than its TTL, even in the middle`() {
         var topic = TopicState(configuration: configuration)
-        for life in [nil, 5, 9, nil] as [UInt64?] {
-            _ = topic.publish("x", life: life, wall: 10)
+        for timeToLive in [nil, 5, 9, nil] as [UInt64?] {
+            _ = topic.publish("x", timeToLive: timeToLive, wall: 10)
         }
         topic.applied(topic.sealed(at: 1))
-        // Their times are 10, 11, 12 and 13.
+        // The timestamps are 10, 11, 12 and 13.
         #expect(trim(&topic, at: 2, 16) == nil)
         let chunk = trim(&topic, at: 2, 17)
         #expect(chunk?.removals == [Removal(first: Sequence(2), count: 1)])
@@ -40,29 +40,31 @@ struct ExpiryTests {
         #expect(trim(&topic, at: 3, 22)?.removals == [Removal(first: Sequence(3), count: 1)])
     }
 
-    @Test func `the first messages take the topic's start along`() {
+    @Test func `expiry of the oldest messages advances the first sequence`() {
         var topic = TopicState(configuration: configuration)
-        for life in [1, 1, nil] as [UInt64?] { _ = topic.publish("x", life: life, wall: 10) }
+        for timeToLive in [1, 1, nil] as [UInt64?] {
+            _ = topic.publish("x", timeToLive: timeToLive, wall: 10)
+        }
         topic.applied(topic.sealed(at: 1))
         let chunk = trim(&topic, at: 2, 90)
         #expect(chunk?.removals == [Removal(first: Sequence(1), count: 2)])
         #expect(chunk?.header.firstSequence == Sequence(3))
     }
 
-    @Test func `who follows knows the ends, and who starts reads them`() {
+    @Test func `followers and restarted replicas rebuild the expiry times`() {
         var leader = TopicState(configuration: configuration)
         var follower = TopicState(configuration: configuration)
         var chunks: [Chunk] = []
         for index in 1...5 as ClosedRange<UInt64> {
-            for life in [nil, 5 + index] as [UInt64?] {
-                _ = leader.publish("x", life: life, wall: 10)
+            for timeToLive in [nil, 5 + index] as [UInt64?] {
+                _ = leader.publish("x", timeToLive: timeToLive, wall: 10)
             }
             chunks.append(leader.sealed(at: index))
             leader.applied(chunks[chunks.count - 1])
             follower.follow(chunks[chunks.count - 1])
         }
         #expect(leader.areDeadlinesComplete && leader.deadlineCount == 5)
-        // A follower whose topic began elsewhere looks for them itself.
+        // A restarted replica reads the expiry times from its log.
         var started = TopicState(configuration: configuration)
         for chunk in chunks { started.recovered(chunk, digester: digester) }
         for topic in [follower, started] {
@@ -75,11 +77,11 @@ struct ExpiryTests {
         }
     }
 
-    @Test func `one reading serves the index and the ends, whichever is behind`() {
+    @Test func `one pass over the log feeds both the index and the expiry times`() {
         var leader = TopicState(configuration: WiberTopicTests.configuration())
         var chunks: [Chunk] = []
         for index in 1...6 as ClosedRange<UInt64> {
-            _ = leader.publish("x", subject: "t.\(index % 2)", life: 3, wall: 10)
+            _ = leader.publish("x", subject: "t.\(index % 2)", timeToLive: 3, wall: 10)
             chunks.append(leader.sealed(at: index))
             leader.applied(chunks[chunks.count - 1])
         }
@@ -95,16 +97,16 @@ struct ExpiryTests {
         #expect(topic.subjectCount == 2 && topic.deadlineCount == 6)
     }
 
-    @Test func `what a leader that is gone let go is due again`() {
+    @Test func `an uncommitted expiry is repeated after a leader change`() {
         var topic = TopicState(configuration: configuration)
-        _ = topic.publish("x", life: 1, wall: 10)
+        _ = topic.publish("x", timeToLive: 1, wall: 10)
         let first = topic.sealed(at: 1)
         topic.applied(first)
         #expect(trim(&topic, at: 2, 90) != nil)
         topic.truncated(from: LogIndex(2), last: first)
         #expect(topic.isLive(Sequence(1)))
         #expect(trim(&topic, at: 2, 91)?.removals == [Removal(first: Sequence(1), count: 1)])
-        // It steps down before it is in the log: the same.
+        // The same holds if the leader steps down before the removal is in the log.
         var other = TopicState(configuration: configuration)
         other.follow(first)
         while other.indexNeeds() != nil { other.feedIndex(first) }
@@ -113,9 +115,9 @@ struct ExpiryTests {
         #expect(other.expireMessages(at: Timestamp(90)) == 1)
     }
 
-    @Test func `what is given up before it was stored has no end`() {
+    @Test func `the TTL of a discarded message is forgotten`() {
         var topic = TopicState(configuration: configuration)
-        _ = topic.publish("x", life: 1, wall: 10)
+        _ = topic.publish("x", timeToLive: 1, wall: 10)
         topic.discardBuilder()
         #expect(topic.deadlineCount == 0)
         _ = topic.publish("y", wall: 10)
@@ -123,11 +125,11 @@ struct ExpiryTests {
         #expect(trim(&topic, at: 2, 90) == nil)
     }
 
-    @Test func `there is a limit to the memory, and it is given back`() {
+    @Test func `the memory budget refuses new TTLs until messages expire`() {
         let budget = DeadlineBudget(limit: 3 * Deadlines.entrySize)
         var topic = TopicState(configuration: configuration, deadlines: budget)
-        for _ in 0..<3 { _ = topic.publish("x", life: 1, wall: 10) }
-        #expect(topic.publish("x", life: 1, wall: 10) == .refused(.deadlineMemoryFull))
+        for _ in 0..<3 { _ = topic.publish("x", timeToLive: 1, wall: 10) }
+        #expect(topic.publish("x", timeToLive: 1, wall: 10) == .refused(.deadlineMemoryFull))
         guard case .accepted = topic.publish("y", wall: 10) else {
             Issue.record("a message without an end was refused")
             return
@@ -135,7 +137,7 @@ struct ExpiryTests {
         topic.applied(topic.sealed(at: 1))
         if let chunk = trim(&topic, at: 2, 90) { topic.applied(chunk) }
         #expect(budget.used == 0 && topic.liveMessages == 1)
-        guard case .accepted = topic.publish("x", life: 1, wall: 95) else {
+        guard case .accepted = topic.publish("x", timeToLive: 1, wall: 95) else {
             Issue.record("there is room again")
             return
         }
@@ -143,11 +145,11 @@ struct ExpiryTests {
         #expect(budget.used == 0 && topic.deadlineCount == 0)
     }
 
-    @Test func `what the floor keeps goes once there is none`() {
+    @Test func `a held message expires once the retention hold is lifted`() {
         var limited = configuration
         limited.keepFrom = 2
         var topic = TopicState(configuration: limited)
-        for _ in 0..<3 { _ = topic.publish("x", life: 1, wall: 10) }
+        for _ in 0..<3 { _ = topic.publish("x", timeToLive: 1, wall: 10) }
         topic.applied(topic.sealed(at: 1))
         let chunk = trim(&topic, at: 2, 90)
         #expect(chunk?.removals == [Removal(first: Sequence(1), count: 1)])

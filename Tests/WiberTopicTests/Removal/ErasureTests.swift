@@ -3,9 +3,9 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("What is to be erased is named in the log (decision 15)")
+@Suite("Erasures are recorded in the log (decision 15)")
 struct ErasureTests {
-    /// The chunks of a topic with ten messages, as its leader.
+    /// The leader's state of a topic with ten committed messages.
     private func topic() -> TopicState {
         var topic = TopicState(configuration: configuration(.init()))
         for _ in 0..<10 { _ = topic.publish("text", subject: "t", wall: 1) }
@@ -35,7 +35,7 @@ struct ErasureTests {
         Removal(first: Sequence(first), count: count, isErasing: true)
     }
 
-    @Test func `a message goes and is to be erased, and others only go`() throws {
+    @Test func `a chunk distinguishes erasures from plain removals`() throws {
         var topic = topic()
         topic.remove(Sequence(3), length: 5)
         topic.erase(Sequence(4), length: 5)
@@ -55,7 +55,7 @@ struct ErasureTests {
         #expect(!topic.hasErasures && topic.takeErasures() == [])
     }
 
-    @Test func `what is gone already is named once more, and counts no more`() throws {
+    @Test func `erasing a deleted message does not change the statistics`() throws {
         var topic = topic()
         topic.remove(Sequence(3), length: 5)
         topic.follow(try trimmed(&topic, at: 2))
@@ -71,7 +71,7 @@ struct ErasureTests {
         #expect(topic.takeErasures().count == 1)
     }
 
-    @Test func `what is decided and not in the log is given up`() throws {
+    @Test func `an uncommitted erasure can be discarded or truncated`() throws {
         var topic = topic()
         topic.erase(Sequence(3), length: 5)
         topic.discardBuilder()
@@ -83,7 +83,7 @@ struct ErasureTests {
         #expect(!topic.isErasureOpen(Sequence(3)) && !topic.hasErasures)
     }
 
-    @Test func `a start finds all that was ever to be erased`() throws {
+    @Test func `a restart recovers committed erasures`() throws {
         var topic = topic()
         topic.erase(Sequence(3), length: 5)
         let chunk = try trimmed(&topic, at: 2)
@@ -92,7 +92,7 @@ struct ErasureTests {
         #expect(other.takeErasures().map(\.first) == [Sequence(3)])
     }
 
-    @Test func `of very many some are joined, so that nothing is forgotten`() {
+    @Test func `excess erasures are merged and not dropped`() {
         var erasures = Erasures()
         for value in 1...UInt64(Erasures.countMax + 10) {
             erasures.add(erasing(value * 2), LogIndex(value))

@@ -6,7 +6,7 @@ import WiberBase
 @Suite("A set of sequences")
 struct SequenceSetTests {
     @Test(arguments: UInt64(1)...20)
-    func `it does what a plain set does`(seed: UInt64) {
+    func `random operations give the same results as a plain set`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var set = SequenceSet()
         var plain: Set<UInt64> = []
@@ -67,7 +67,7 @@ struct SequenceSetTests {
         }
     }
 
-    @Test func `a million in a row take no bits`() {
+    @Test func `a million consecutive sequences need little memory`() {
         var set = SequenceSet()
         set.insert(Removal(first: Sequence(4_096), count: 1 << 20))
         #expect(set.count == 1 << 20)

@@ -3,13 +3,13 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("Limits of subjects")
+@Suite("Per-subject limits")
 struct SubjectLimitTests {
     private func topic(_ limit: UInt64) -> TopicState {
         TopicState(configuration: configuration(.init(maxPerSubject: limit)))
     }
 
-    @Test func `a publish takes the oldest message of its subject along`() {
+    @Test func `a publish over the limit deletes its subject's oldest message`() {
         var topic = topic(1)
         for subject in ["t.a", "t.b", "t.a"] { _ = topic.publish("x", subject: subject, wall: 1) }
         let chunk = topic.sealed(at: 1)
@@ -19,7 +19,7 @@ struct SubjectLimitTests {
         #expect(topic.isRemoved(Sequence(1)) && !topic.isRemoved(Sequence(2)))
     }
 
-    @Test func `what somebody removes does not count, also before it is in the log`() {
+    @Test func `a message with a pending removal does not count`() {
         var topic = topic(2)
         for _ in 0..<2 { _ = topic.publish("x", subject: "t.a", wall: 1) }
         topic.applied(topic.sealed(at: 1))
@@ -30,7 +30,7 @@ struct SubjectLimitTests {
         #expect(chunk.header.liveMessages == 2)
     }
 
-    @Test func `what was removed before the index was made does not count`() {
+    @Test func `a message removed before the index was built does not count`() {
         var topic = topic(2)
         for _ in 0..<2 { _ = topic.publish("x", subject: "t.a", wall: 1) }
         var chunks = [topic.sealed(at: 1)]
@@ -52,7 +52,7 @@ struct SubjectLimitTests {
         #expect(other.tail.liveMessages == 2)
     }
 
-    @Test func `what a leader that is gone wanted is there again`() {
+    @Test func `a truncation undoes the removals of a deposed leader`() {
         var topic = topic(1)
         _ = topic.publish("x", subject: "t.a", wall: 1)
         let first = topic.sealed(at: 1)
@@ -68,7 +68,7 @@ struct SubjectLimitTests {
         #expect(topic.sealed(at: 3, term: 2).removals == [Removal(first: Sequence(1), count: 1)])
     }
 
-    @Test func `a new subject needs room`() {
+    @Test func `a new subject is refused once the memory budget is used up`() {
         let subjects = SubjectBudget(limit: 1_000)
         var topic = TopicState(
             configuration: configuration(.init(maxPerSubject: 1)),
@@ -90,7 +90,7 @@ struct SubjectLimitTests {
         #expect(subjects.used == 0)
     }
 
-    @Test func `an index that was asked for and has no room is not made again and again`() {
+    @Test func `a requested index that exceeds the budget is not rebuilt`() {
         let subjects = SubjectBudget(limit: 1_000)
         var topic = TopicState(configuration: configuration(), subjects: subjects)
         for number in 0..<20 { _ = topic.publish("x", subject: "t.\(number)", wall: 1) }
@@ -107,7 +107,7 @@ struct SubjectLimitTests {
         #expect(topic.indexNeeds() == nil)
     }
 
-    @Test func `a purge of many subjects goes on step by step`() {
+    @Test func `a purge of many subjects runs in batches`() {
         var topic = topic(5)
         var chunks: [Chunk] = []
         for number in 0..<10_000 {
@@ -135,7 +135,7 @@ struct SubjectLimitTests {
         #expect(rest.last == Sequence(9_001))
     }
 
-    @Test func `a purge has ended once what others had decided before is committed, too`() {
+    @Test func `a purge ends only after earlier pending removals are committed`() {
         var topic = topic(1)
         _ = topic.publish("x", subject: "t.a", wall: 1)
         topic.applied(topic.sealed(at: 1))

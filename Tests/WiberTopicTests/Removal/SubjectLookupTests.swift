@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("Messages are looked up by subject")
+@Suite("Lookups by subject")
 struct SubjectLookupTests {
     private func newest(_ subject: String, _ topic: TopicState) -> UInt64? {
         topic.newest(of: Array(subject.utf8))?.rawValue
@@ -13,7 +13,7 @@ struct SubjectLookupTests {
         topic.first(of: Array(subject.utf8), from: Sequence(start))?.rawValue
     }
 
-    @Test func `what a leader has decided and not stored changes nothing`() {
+    @Test func `lookups ignore uncommitted messages and removals`() {
         var topic = TopicState(configuration: configuration(.init(maxPerSubject: 1)))
         _ = topic.publish("x", subject: "t.a", wall: 1)
         #expect(newest("t.a", topic) == nil)
@@ -30,7 +30,7 @@ struct SubjectLookupTests {
     }
 
     @Test(arguments: 1...40 as ClosedRange<UInt64>)
-    func `they are those that a look at all messages finds`(seed: UInt64) {
+    func `lookups agree with a scan of all messages`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var topic = TopicState(configuration: configuration(.init(maxPerSubject: 12)))
         var subjects: [Sequence: String] = [:]

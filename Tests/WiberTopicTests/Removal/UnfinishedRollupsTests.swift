@@ -7,7 +7,7 @@ import WiberBase
 struct UnfinishedRollupsTests {
     private static let full = ChunkHeader.removalsMax
 
-    /// The header of a chunk of ten messages from `first` on, or of one without any.
+    /// The header of a chunk with ten messages from `first` on, or of a control chunk.
     private func header(
         _ kind: ChunkKind,
         term: UInt64,
@@ -23,7 +23,7 @@ struct UnfinishedRollupsTests {
         return header
     }
 
-    /// The messages that are looked at after a log.
+    /// The sequences that a new leader must check after this log.
     private func suspects(_ log: [ChunkHeader]) -> [UInt64] {
         var rollups = UnfinishedRollups()
         for header in log { rollups.committed(header) }
@@ -35,7 +35,7 @@ struct UnfinishedRollupsTests {
         return found
     }
 
-    @Test func `the full chunks with which a term ends are looked at`() {
+    @Test func `the full chunks at the end of a term are checked`() {
         let log = [
             header(.messages, term: 1, from: 1, removals: 3),
             header(.messages, term: 1, from: 11, removals: Self.full),
@@ -48,19 +48,19 @@ struct UnfinishedRollupsTests {
     }
 
     @Test(arguments: [ChunkKind.messages, .trim])
-    func `nothing is left once a chunk of the same term had room`(kind: ChunkKind) {
+    func `nothing is unfinished after a chunk of the same term that is not full`(kind: ChunkKind) {
         let first = header(.messages, term: 1, removals: Self.full)
         let second = header(kind, term: 1, from: 11, removals: Self.full - 1)
         #expect(suspects([first, second, header(.noOp, term: 2)]) == [])
     }
 
-    @Test func `a chunk is full, too, when its messages leave no room`() {
+    @Test func `a chunk is also full when its messages leave no space`() {
         var large = header(.messages, term: 1, removals: 7)
         large.length = UInt32(ChunkHeader.lengthMax - Removal.size + 1)
         #expect(suspects([large, header(.noOp, term: 2)]) == Array(1...10))
     }
 
-    @Test func `none is forgotten when there are more than are kept apart`() {
+    @Test func `excess ranges are merged and not dropped`() {
         let firsts = (0..<40).map { UInt64($0) * 100 + 1 }
         let log = firsts.map { header(.messages, term: $0, from: $0, removals: Self.full) }
         let found = Set(suspects(log + [header(.noOp, term: 9_999)]))

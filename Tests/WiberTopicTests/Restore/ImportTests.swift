@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("Messages of a backup keep their sequences and times")
+@Suite("A restore keeps sequences and timestamps")
 struct ImportTests {
     private func topic(_ change: (inout TopicConfiguration) -> Void = { _ in }) -> TopicState {
         var topic = configuration(.init(maxAge: 1, maxBytes: 1, maxMessages: 1))
@@ -24,7 +24,7 @@ struct ImportTests {
         }
     }
 
-    /// Appends and applies all of the messages; returns the chunks.
+    /// Imports and applies all the messages, and returns the chunks.
     private func restore(
         _ messages: [ImportedMessage],
         to next: UInt64? = nil,
@@ -58,7 +58,7 @@ struct ImportTests {
         EntryID(index: LogIndex(UInt64(chunks.count) + 1), term: Term(1))
     }
 
-    @Test func `the first message may be any, and what is before it has left from the front`()
+    @Test func `the first imported message sets the first sequence`()
         throws
     {
         var topic = topic()
@@ -68,7 +68,7 @@ struct ImportTests {
         #expect(topic.liveBytes == 6 && topic.lastTime == Timestamp(2_010))
     }
 
-    @Test func `what is missing between messages is gone from the middle`() throws {
+    @Test func `gaps between messages become removals`() throws {
         var topic = topic()
         let chunks = try restore(messages([1, 2, 9, 10_000, 10_001]), to: 10_005, &topic)
         #expect(chunks.map(\.header.count) == [2, 1, 2, 0])
@@ -80,14 +80,14 @@ struct ImportTests {
         #expect(topic.start(ofNewest: 3) == Sequence(9))
     }
 
-    @Test func `a topic without messages goes on where it was`() throws {
+    @Test func `an empty topic keeps its next sequence`() throws {
         var topic = topic()
         _ = try restore([], to: 77, &topic)
         #expect(topic.firstSequence == Sequence(77) && topic.appliedNextSequence == Sequence(77))
         #expect(topic.liveMessages == 0)
     }
 
-    @Test func `messages that are far apart in time are in chunks of their own`() throws {
+    @Test func `messages that are far apart in time get separate chunks`() throws {
         var topic = topic()
         let chunks = try restore(messages([1, 2, 3], every: 5_000_000_000), &topic)
         #expect(chunks.count == 3)
@@ -96,7 +96,7 @@ struct ImportTests {
         )
     }
 
-    @Test func `more than a chunk can name goes in chunks of its own`() throws {
+    @Test func `a large gap gets a chunk of its own`() throws {
         var topic = topic()
         let far: UInt64 = 1 << 27
         let chunks = try restore(messages([1, far]), &topic)
@@ -113,7 +113,7 @@ struct ImportTests {
         }
     }
 
-    @Test func `entries without messages do not move the time`() throws {
+    @Test func `control entries do not advance log time`() throws {
         var topic = topic()
         let noOp = topic.control(
             .noOp,
@@ -140,7 +140,7 @@ struct ImportTests {
         #expect(other.header.baseTime == Timestamp(1_010))
     }
 
-    @Test func `nothing leaves before all is there, and then what is too much does`() throws {
+    @Test func `retention starts only after the restore ends`() throws {
         var topic = topic()
         _ = try restore(messages([1, 2, 3]), &topic)
         #expect(!topic.mayTrim && topic.frontNeeds == nil)
@@ -157,7 +157,7 @@ struct ImportTests {
         }
     }
 
-    @Test func `what leaves later passes over what is gone`() throws {
+    @Test func `retention skips imported gaps`() throws {
         var topic = topic { $0.retention = .init(maxMessages: 1) }
         let sequences: [UInt64] = [5, 6, 10, 20, 21, 30]
         var chunks = try restore(messages(sequences), to: 40, &topic)
@@ -185,13 +185,13 @@ struct ImportTests {
         #expect(topic.frontNeeds == nil)
     }
 
-    @Test func `a repeat of a restored id gets the sequence of the first`() throws {
+    @Test func `a duplicate of a restored ID gets the original sequence`() throws {
         var topic = topic {
             $0.retention = .init()
             $0.dedupKey = .id
             $0.dedupWindow = 1_000
         }
-        // Flag 4, an id of one byte, a payload.
+        // The body has flag 4, a one-byte ID and a payload.
         let message = ImportedMessage(
             sequence: Sequence(5),
             time: Timestamp(10_000),
@@ -211,7 +211,7 @@ struct ImportTests {
         )
     }
 
-    @Test func `what does not come after the last message is refused`() throws {
+    @Test func `out-of-order and malformed messages are refused`() throws {
         var topic = topic()
         let chunks = try restore(messages([5]), &topic)
         func take(_ messages: [ImportedMessage]) throws {

@@ -3,9 +3,9 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("What the floor keeps")
+@Suite("The retention hold")
 struct FloorTests {
-    /// A topic of ten messages, one a chunk, at the times 1 to 10.
+    /// A topic with ten chunks of one message each, at the times 1 to 10.
     private func topic(
         _ limits: TopicConfiguration.Retention = .init(),
         floor: UInt64?
@@ -46,7 +46,7 @@ struct FloorTests {
     @Test(arguments: [
         TopicConfiguration.Retention(maxAge: 1), .init(maxBytes: 0), .init(maxMessages: 1),
     ])
-    func `limits take what is before it, and no more`(limits: TopicConfiguration.Retention) {
+    func `limits delete only messages before the hold`(limits: TopicConfiguration.Retention) {
         var free = topic(limits, floor: nil)
         #expect(trimmed(&free)?.header.firstSequence ?? .zero >= Sequence(10))
         var kept = topic(limits, floor: 4)
@@ -55,7 +55,7 @@ struct FloorTests {
         #expect(trimmed(&below) == nil)
     }
 
-    @Test func `a purge that was asked for before takes no more either`() {
+    @Test func `a purge that started earlier stops at the hold`() {
         for floor in [4, nil] as [UInt64?] {
             var topic = topic(floor: nil)
             _ = topic.purge(.purge(before: Sequence(.max)))
@@ -66,7 +66,7 @@ struct FloorTests {
         }
     }
 
-    @Test func `limits of subjects take what is before it, and more once it moves`() {
+    @Test func `per-subject limits stop at the hold, and continue when it moves`() {
         var topic = topic(.init(maxPerSubject: 1), floor: 4)
         while let next = topic.indexNeeds() {
             topic.feedIndex(chunks()[Int(next.rawValue) - 1])
@@ -84,7 +84,7 @@ struct FloorTests {
         #expect((7...11).allSatisfy { topic.isLive(Sequence($0)) })
     }
 
-    @Test func `what somebody asks for is refused where it would take more`() {
+    @Test func `commands that would delete held messages are refused`() {
         let topic = topic(floor: 4)
         #expect(!topic.reachesFloor(.purge(before: Sequence(4))))
         #expect(topic.reachesFloor(.purge(before: Sequence(5))))
@@ -104,7 +104,7 @@ struct FloorTests {
         #expect(!far.reachesFloor(.purge(before: Sequence(.max))))
     }
 
-    @Test func `a publish takes nothing along that it keeps`() {
+    @Test func `a rollup that would delete held messages is refused`() {
         var topic = topic(floor: 10)
         var conditions = PublishConditions()
         conditions.rollup = .all

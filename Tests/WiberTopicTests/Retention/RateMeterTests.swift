@@ -8,14 +8,14 @@ struct RateMeterTests {
         Instant(nanoseconds: count * 1_000_000_000)
     }
 
-    @Test func `it says the mean of ten seconds`() {
+    @Test func `the rate is the mean over ten seconds`() {
         var meter = RateMeter()
         for now in UInt64(100)..<110 { meter.add(50, now: second(now)) }
         #expect(meter.thousandths(now: second(109)) == 50_000)
         #expect(meter.thousandths(now: second(114)) == 25_000)
     }
 
-    @Test func `it is nought after ten seconds of silence`() {
+    @Test func `the rate is zero after ten idle seconds`() {
         var meter = RateMeter()
         meter.add(50, now: second(3))
         #expect(meter.thousandths(now: second(12)) == 5_000)
@@ -23,7 +23,7 @@ struct RateMeterTests {
         #expect(meter.thousandths(now: Instant.distantFuture) == 0)
     }
 
-    @Test func `a clock that stands still or goes back does no harm`() {
+    @Test func `a clock that goes backwards loses no messages`() {
         var meter = RateMeter()
         meter.add(10, now: second(20))
         meter.add(10, now: second(19))

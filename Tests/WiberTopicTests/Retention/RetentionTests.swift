@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("Retention")
 struct RetentionTests {
-    /// What a leader writes for that alone.
+    /// Builds the trim chunk that a leader would write at `time`.
     private func trim(_ topic: inout TopicState, at time: UInt64, entry: UInt64 = 2) -> Chunk? {
         topic.trimChunk(
             group: GroupID(7),
@@ -15,7 +15,7 @@ struct RetentionTests {
         )
     }
 
-    @Test func `the open chunk's own messages leave too`() {
+    @Test func `limits also delete messages of the open chunk`() {
         var topic = TopicState(configuration: configuration(.init(maxMessages: 3)))
         for wall in UInt64(1)...10 { _ = topic.publish("a", wall: wall) }
         let header = topic.sealed(at: 1).header
@@ -24,7 +24,7 @@ struct RetentionTests {
         #expect(header.liveBytes == 6)
     }
 
-    @Test func `bytes count bodies`() {
+    @Test func `the byte limit counts message bodies`() {
         var topic = TopicState(configuration: configuration(.init(maxBytes: 10)))
         _ = topic.publish("1234", wall: 1)
         _ = topic.publish("1234", wall: 2)
@@ -47,7 +47,7 @@ struct RetentionTests {
         #expect(chunk?.header.liveBytes == 0)
     }
 
-    @Test func `no limit of nought keeps a message`() {
+    @Test func `a limit of zero messages keeps none`() {
         var topic = TopicState(configuration: configuration(.init(maxMessages: 0)))
         _ = topic.publish("a", wall: 50)
         let header = topic.sealed(at: 1).header
@@ -55,7 +55,7 @@ struct RetentionTests {
         #expect(header.liveMessages == 0)
     }
 
-    @Test func `a follower adopts what the header says`() {
+    @Test func `a follower adopts the statistics in the header`() {
         let limits = TopicConfiguration.Retention(maxMessages: 2)
         var leader = TopicState(configuration: configuration(limits))
         var follower = TopicState(configuration: configuration(limits))
@@ -69,7 +69,7 @@ struct RetentionTests {
         #expect(follower.firstSequence == Sequence(4))
     }
 
-    @Test func `a new leader trims once the oldest messages were loaded`() {
+    @Test func `a new leader trims once it has loaded the oldest messages`() {
         let limits = TopicConfiguration.Retention(maxMessages: 2)
         var leader = TopicState(configuration: configuration(limits))
         var follower = TopicState(configuration: configuration(limits))
@@ -90,12 +90,12 @@ struct RetentionTests {
         #expect(follower.sealed(at: 3, term: 2).header.firstSequence == Sequence(3))
     }
 
-    @Test func `a leader that catches up knows what it has admitted meanwhile`() {
+    @Test func `messages admitted while the head is loading are trimmed too`() {
         let limits = TopicConfiguration.Retention(maxMessages: 1)
         var topic = TopicState(configuration: configuration(limits))
         var other = TopicState(configuration: configuration(limits))
         for wall in UInt64(1)...3 { _ = other.publish("a", wall: wall) }
-        // A chunk of a leader that did not have the oldest messages at hand.
+        // Simulate a leader that had not loaded the oldest messages.
         other.front.reset()
         let old = other.sealed(at: 1)
         topic.follow(old)
@@ -104,12 +104,14 @@ struct RetentionTests {
         #expect(topic.sealed(at: 2).header.firstSequence == Sequence(4))
     }
 
-    @Test func `a long topic asks for its oldest messages little by little`() {
+    @Test func `a long topic loads its oldest messages incrementally`() {
         let limits = TopicConfiguration.Retention(maxMessages: 20_000)
         var topic = TopicState(configuration: configuration(limits))
         var chunks: [Chunk] = []
         for index in UInt64(1)...10 {
-            for place in UInt64(0)..<4_000 { _ = topic.publish("a", wall: index * 5_000 + place) }
+            for position in UInt64(0)..<4_000 {
+                _ = topic.publish("a", wall: index * 5_000 + position)
+            }
             let chunk = topic.sealed(at: index)
             topic.applied(chunk)
             chunks.append(chunk)
@@ -126,12 +128,12 @@ struct RetentionTests {
         #expect(topic.liveBytes == 40_000)
     }
 
-    @Test func `expired ids of an idle topic leave with an entry of their own`() {
+    @Test func `an idle topic writes an entry to expire its IDs`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 50)
         topic.applied(topic.sealed(at: 1))
         #expect(trim(&topic, at: 150) == nil)
-        // Nothing would go while limits wait, and each entry would be followed by another one.
+        // While retention is paused no ID expires, so each entry would cause another one.
         topic.limitsWait = true
         #expect(trim(&topic, at: 151) == nil)
         topic.limitsWait = false
@@ -141,7 +143,7 @@ struct RetentionTests {
         #expect(trim(&topic, at: 900, entry: 3) == nil)
     }
 
-    @Test func `the first message's time is known where it is at hand`() {
+    @Test func `the first timestamp is known once its row is loaded`() {
         var topic = TopicState(configuration: configuration(.init(maxMessages: 1)))
         #expect(topic.firstTime == nil)
         _ = topic.publish("a", wall: 50)

@@ -5,14 +5,14 @@ import WiberBase
 
 @Suite("Admission")
 struct AdmissionTests {
-    @Test func `sequences count from one and times never repeat`() {
+    @Test func `sequences start at 1 and timestamps never repeat`() {
         var topic = TopicState(configuration: configuration())
         #expect(topic.publish("a", wall: 50) == .accepted(Sequence(1), Timestamp(50)))
         #expect(topic.publish("b", wall: 50) == .accepted(Sequence(2), Timestamp(51)))
         #expect(topic.publish("c", wall: 10) == .accepted(Sequence(3), Timestamp(52)))
     }
 
-    @Test func `a repeat gets the first one's sequence, also from the open chunk`() {
+    @Test func `a duplicate gets the original sequence, even from the open chunk`() {
         var topic = TopicState(configuration: configuration())
         _ = topic.publish("a", id: "x", wall: 50)
         #expect(
@@ -25,13 +25,13 @@ struct AdmissionTests {
         )
     }
 
-    @Test func `a message without an id is never a repeat`() {
+    @Test func `a message without an ID is never a duplicate`() {
         var topic = TopicState(configuration: configuration())
         _ = topic.publish("a", wall: 50)
         #expect(topic.publish("a", wall: 51) == .accepted(Sequence(2), Timestamp(51)))
     }
 
-    @Test func `by content, the same text is a repeat and the id means nothing`() {
+    @Test func `deduplication by content compares payloads and ignores IDs`() {
         var topic = TopicState(configuration: configuration(dedup: .content))
         _ = topic.publish("a", id: "x", wall: 50)
         #expect(topic.publish("b", id: "x", wall: 51) == .accepted(Sequence(2), Timestamp(51)))
@@ -40,7 +40,7 @@ struct AdmissionTests {
         )
     }
 
-    @Test func `an id may come again just after the window, not just within it`() {
+    @Test func `an ID is a duplicate until just after the window`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 50)
         #expect(
@@ -50,7 +50,7 @@ struct AdmissionTests {
         #expect(topic.publish("a", id: "x", wall: 151) == .accepted(Sequence(2), Timestamp(151)))
     }
 
-    @Test func `what was given up was never there`() {
+    @Test func `a discarded message leaves no trace`() {
         var topic = TopicState(configuration: configuration())
         _ = topic.publish("a", id: "x", wall: 50)
         topic.discardBuilder()
@@ -58,7 +58,7 @@ struct AdmissionTests {
         #expect(topic.publish("a", id: "x", wall: 40) == .accepted(Sequence(1), Timestamp(40)))
     }
 
-    @Test func `a message that fits no chunk is refused and leaves nothing behind`() {
+    @Test func `a message that is too large for a chunk is refused`() {
         var topic = TopicState(configuration: configuration())
         let text = String(repeating: "x", count: TopicState.bodyLengthMax)
         #expect(topic.publish(text, id: nil, wall: 50) == .refused(.tooLarge))
@@ -68,14 +68,14 @@ struct AdmissionTests {
         #expect(Int(topic.sealed(at: 1).header.length) == ChunkHeader.lengthMax)
     }
 
-    @Test func `an id or subject that its length field cannot say is refused`() {
+    @Test func `an ID that overflows its length field is refused`() {
         var topic = TopicState(configuration: configuration())
         let id = String(repeating: "x", count: 65_536)
         #expect(topic.publish("a", id: id, wall: 50) == .refused(.fieldTooLong))
         #expect(topic.idCount == 0)
     }
 
-    @Test func `ids are refused once the node's memory for them is spent`() {
+    @Test func `new IDs are refused once the memory budget is used up`() {
         let budget = DedupBudget(limit: 2 * DedupTable.entrySize)
         var one = TopicState(configuration: configuration(), budget: budget)
         var two = TopicState(configuration: configuration(), budget: budget)
@@ -91,7 +91,7 @@ struct AdmissionTests {
         #expect(one.publish("b", id: "y", wall: 53) == .accepted(Sequence(3), Timestamp(53)))
     }
 
-    @Test func `a control chunk is not ahead of the messages that come after it`() {
+    @Test func `a control chunk's timestamp does not pass those of open messages`() {
         var topic = TopicState(configuration: configuration())
         _ = topic.publish("a", wall: 50)
         let chunk = topic.control(

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("Publishes that expect the last message's id")
+@Suite("Publishes that expect the last message's ID")
 struct LastIDTests {
     private func expecting(_ id: String) -> PublishConditions {
         var conditions = PublishConditions()
@@ -11,7 +11,7 @@ struct LastIDTests {
         return conditions
     }
 
-    @Test func `it is that of what is open, or else of the log`() {
+    @Test func `the last ID comes from the open chunk, or else from the log`() {
         var topic = TopicState(configuration: configuration())
         #expect(topic.publish("x", expecting("a"), wall: 1) == .otherID(actual: .zero))
         _ = topic.publish("x", id: "a", wall: 1)
@@ -27,7 +27,7 @@ struct LastIDTests {
             Issue.record("b is the last one")
             return
         }
-        // That one has none.
+        // That message has no ID.
         #expect(topic.publish("x", expecting("b"), wall: 4) == .otherID(actual: Sequence(3)))
         topic.discardBuilder()
         guard case .accepted = topic.publish("x", expecting("b"), wall: 4) else {
@@ -36,12 +36,12 @@ struct LastIDTests {
         }
     }
 
-    @Test func `who follows knows it, and whose log is cut knows the one before`() {
+    @Test func `a follower tracks the last ID through truncations`() {
         var leader = TopicState(configuration: configuration(dedup: .none))
         var chunks: [Chunk] = []
-        for (place, ids) in [["a", nil], [nil, "b"], ["c", "d"]].enumerated() {
+        for (position, ids) in [["a", nil], [nil, "b"], ["c", "d"]].enumerated() {
             for id in ids { _ = leader.publish("x", id: id, wall: 1) }
-            chunks.append(leader.sealed(at: UInt64(place + 1)))
+            chunks.append(leader.sealed(at: UInt64(position + 1)))
         }
         var follower = TopicState(configuration: configuration(dedup: .none))
         for chunk in chunks { follower.follow(chunk) }
@@ -57,7 +57,7 @@ struct LastIDTests {
         #expect(follower.knowsLastID)
     }
 
-    @Test func `who begins behind the last message looks for it`() {
+    @Test func `a replica that recovers after the last message must look up its ID`() {
         var leader = TopicState(configuration: configuration())
         _ = leader.publish("x", id: "a", wall: 1)
         let chunk = leader.sealed(at: 1)

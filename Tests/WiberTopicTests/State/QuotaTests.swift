@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberTopic
 
-@Suite("Quotas of topics")
+@Suite("Topic quotas")
 struct QuotaTests {
     private func topic(
         _ quota: TopicConfiguration.Quota,
@@ -28,7 +28,7 @@ struct QuotaTests {
         return conditions
     }
 
-    @Test func `a publish beyond it is refused, open, in the log or committed, and nothing goes`() {
+    @Test func `open and uncommitted messages count, and a refusal deletes nothing`() {
         var topic = topic(.init(messages: 2))
         for _ in 0..<2 { #expect(isStored(topic.publish("x", wall: 1))) }
         #expect(topic.publish("x", wall: 1) == full)
@@ -40,7 +40,7 @@ struct QuotaTests {
         #expect(topic.isBuilderEmpty)
     }
 
-    @Test func `a quota of as many messages as stay lets an archive take those before`() {
+    @Test func `a quota equal to the retention limit does not block archiving`() {
         for isArchived in [false, true] {
             var configuration = configuration(.init(maxMessages: 2))
             configuration.quota = .init(messages: 2)
@@ -50,7 +50,7 @@ struct QuotaTests {
         }
     }
 
-    @Test func `a limit of messages makes room for bytes, also of a chunk that is open`() {
+    @Test func `a message limit frees bytes, even in the open chunk`() {
         var configuration = configuration(.init(maxMessages: 3))
         configuration.quota = .init(bytes: 24)
         var topic = TopicState(configuration: configuration)
@@ -60,7 +60,7 @@ struct QuotaTests {
         )
     }
 
-    @Test func `bytes are those of the bodies, to the last one`() {
+    @Test func `the byte quota counts bodies exactly`() {
         var topic = topic(.init(bytes: 12))
         #expect(topic.publish("a text of much more", wall: 1) == .refused(.quotaOfBytes))
         #expect(isStored(topic.publish("12345", wall: 1)))
@@ -70,7 +70,7 @@ struct QuotaTests {
         #expect(topic.publish("", wall: 1) == .refused(.quotaOfBytes))
     }
 
-    @Test func `what is decided to go has made room, and what is given up has, too`() {
+    @Test func `pending removals and discarded messages free quota`() {
         var topic = topic(.init(messages: 2))
         for _ in 0..<2 { _ = topic.publish("x", wall: 1) }
         let first = topic.sealed(at: 1)
@@ -97,7 +97,7 @@ struct QuotaTests {
         #expect(isStored(topic.publish("z", wall: 6)))
     }
 
-    @Test func `a repeat gets its sequence, however full the topic is`() {
+    @Test func `a duplicate gets its sequence even in a full topic`() {
         var topic = topic(.init(messages: 1))
         _ = topic.publish("x", id: "a", wall: 1)
         _ = topic.sealed(at: 1)
@@ -105,13 +105,13 @@ struct QuotaTests {
             topic.publish("x", id: "a", wall: 2) == .duplicate(of: Sequence(1), at: LogIndex(1))
         )
         #expect(topic.publish("y", id: "b", wall: 2) == full)
-        var roomy = topic.configuration
-        roomy.quota = .init()
-        topic.configure(roomy)
+        var unlimited = topic.configuration
+        unlimited.quota = .init()
+        topic.configure(unlimited)
         #expect(isStored(topic.publish("y", id: "b", wall: 3)), "a refused id is not remembered")
     }
 
-    @Test func `what a publish takes along makes room for it`() {
+    @Test func `the messages that a publish replaces do not count against it`() {
         var topic = topic(.init(messages: 3), .init(maxPerSubject: 1))
         for subject in ["t.a", "t.b", "t.c"] { _ = topic.publish("x", subject: subject, wall: 1) }
         topic.applied(topic.sealed(at: 1))
@@ -129,7 +129,7 @@ struct QuotaTests {
         #expect(topic.sealed(at: 3).header.liveMessages == 3)
     }
 
-    @Test func `where retention keeps no more than the quota, no publish is refused`() {
+    @Test func `no publish is refused if retention stays within the quota`() {
         var topic = topic(.init(bytes: 100, messages: 5), .init(maxBytes: 100, maxMessages: 5))
         for number in 1...20 as ClosedRange<UInt64> {
             #expect(isStored(topic.publish("0123456789", wall: number)))
@@ -139,7 +139,7 @@ struct QuotaTests {
     }
 
     @Test(arguments: 1...40 as ClosedRange<UInt64>)
-    func `with limits of subjects, exactly what fits is stored`(seed: UInt64) {
+    func `the quota is exact together with per-subject limits`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let most = Int.random(in: 1...3, using: &random)
         let quota = Int.random(in: 1...12, using: &random)

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("A topic after a restart or a failover")
 struct RecoveryTests {
-    @Test func `a follower that takes over knows the ids of its uncommitted tail`() {
+    @Test func `a new leader knows the IDs in its uncommitted tail`() {
         var leader = TopicState(configuration: configuration())
         var follower = leader
         _ = leader.publish("a", id: "x", wall: 50)
@@ -15,7 +15,7 @@ struct RecoveryTests {
         )
     }
 
-    @Test func `a truncated id may be stored again`() {
+    @Test func `a truncated ID can be stored again`() {
         var leader = TopicState(configuration: configuration())
         var follower = TopicState(configuration: configuration())
         _ = leader.publish("a", id: "x", wall: 50)
@@ -25,7 +25,7 @@ struct RecoveryTests {
         #expect(follower.publish("a", id: "x", wall: 20) == .accepted(Sequence(1), Timestamp(20)))
     }
 
-    @Test func `a truncation uncovers the message that a repeat after the window had replaced`() {
+    @Test func `truncating a reused ID restores its earlier entry`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 50)
         let first = topic.sealed(at: 1)
@@ -38,7 +38,7 @@ struct RecoveryTests {
         )
     }
 
-    @Test func `a restart reads back only as far as ids matter`() {
+    @Test func `a restart replays only the deduplication window`() {
         var topic = TopicState(configuration: configuration(window: 100))
         _ = topic.publish("a", id: "x", wall: 1_000)
         let chunk = topic.sealed(at: 1)
@@ -54,7 +54,7 @@ struct RecoveryTests {
         )
     }
 
-    @Test func `the file of the oldest id must stay`() {
+    @Test func `the topic reports the entry of its oldest remembered ID`() {
         var topic = TopicState(configuration: configuration(window: 100))
         #expect(topic.oldestIDIndex == nil)
         _ = topic.publish("a", id: "x", wall: 50)
@@ -67,7 +67,7 @@ struct RecoveryTests {
         #expect(topic.oldestIDIndex == LogIndex(2))
     }
 
-    @Test func `a follower asks for no digests where nothing has an id`() {
+    @Test func `a follower computes no digests for a chunk without IDs`() {
         var leader = TopicState(configuration: configuration())
         _ = leader.publish("a", wall: 50)
         let chunk = leader.sealed(at: 1)
@@ -79,7 +79,7 @@ struct RecoveryTests {
         #expect(follower.tail == leader.tail)
     }
 
-    @Test func `a leader does not digest again what it has admitted`() {
+    @Test func `a leader computes each digest only once`() {
         var leader = TopicState(configuration: configuration(dedup: .content))
         _ = leader.publish("a", wall: 50)
         let entry = EntryID(index: LogIndex(1), term: Term(1))

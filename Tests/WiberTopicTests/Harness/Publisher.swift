@@ -7,7 +7,7 @@ extension TopicState {
         _ text: String,
         id: String? = nil,
         subject: String? = nil,
-        life: UInt64? = nil,
+        timeToLive: UInt64? = nil,
         _ conditions: PublishConditions = PublishConditions(),
         wall: UInt64
     ) -> Admission {
@@ -18,7 +18,7 @@ extension TopicState {
                     var body = MessageBody(payload: payload)
                     if id != nil { body.id = idBytes }
                     if subject != nil { body.subject = subjectBytes }
-                    body.timeToLive = life
+                    body.timeToLive = timeToLive
                     return admit(
                         body,
                         digest: digest(of: body, digester),
@@ -30,7 +30,7 @@ extension TopicState {
         }
     }
 
-    /// Seals at the end of the log and appends; returns the chunk.
+    /// Seals the open chunk, appends it to the log and returns it.
     mutating func sealed(at index: UInt64, term: UInt64 = 1, expiry: UInt64 = 0) -> Chunk {
         let entry = EntryID(index: LogIndex(index), term: Term(term))
         let chunk = seal(group: GroupID(7), entry: entry, expiry: Timestamp(expiry))
@@ -38,14 +38,14 @@ extension TopicState {
         return chunk
     }
 
-    /// Appends and applies, as a follower that is told both at once.
+    /// Appends and applies a chunk, as a follower does that learns of both at once.
     mutating func follow(_ chunk: Chunk) {
         appended(chunk, digester: digester)
         applied(chunk)
     }
 }
 
-/// A topic's configuration with what a test cares about.
+/// A topic configuration with the settings that tests vary most.
 func configuration(
     _ retention: TopicConfiguration.Retention = .init(),
     dedup: TopicConfiguration.DedupKey = .id,

@@ -3,9 +3,9 @@ import WiberBase
 
 @testable import WiberTopic
 
-/// A topic on one node, beside a dumb model of it: every message of its log in an array.
+/// A topic on one node, with a simple model that keeps every message of its log in an array.
 struct Replica {
-    /// A message as the model knows it.
+    /// A message in the model.
     struct Row {
         var sequence: Sequence
         var time: Timestamp
@@ -13,27 +13,29 @@ struct Replica {
         var digest: Digest128?
         var index: LogIndex
         var subject = "t"
-        /// After this log time it goes.
+        /// The log time after which the message expires.
         var end: UInt64?
-        /// The chunk that has taken it out of the middle.
+        /// The index of the chunk that removed the message from the middle.
         var goneAt: LogIndex?
     }
 
     var topic: TopicState
-    /// The chunks that are still in files.
+    /// The chunks that are still on disk.
     var log: [Chunk] = []
-    /// How many chunks are no longer in files.
+    /// The number of chunks that were deleted from disk.
     var cut = 0
-    /// Up to here, files were gone at the last start; their ids had left by committed log time,
-    /// which may not be known to be committed right after a start.
+    /// The last index that was already deleted at the last restart.
+    ///
+    /// The IDs of those chunks had expired by committed log time, but just after a restart the node
+    /// may not know that this time is committed.
     var forgotten = LogIndex.zero
-    /// Every message of the log, also those that have left.
+    /// Every message of the log, including deleted ones.
     var rows: [Row] = []
-    /// What is admitted and not sealed.
+    /// The messages in the open chunk.
     var open: [Row] = []
-    /// What somebody has asked this leader to remove.
+    /// The messages that this leader was asked to remove.
     var asked: Set<Sequence> = []
-    /// The open message that all before goes with.
+    /// The open message that rolls up the entire topic.
     var rollup = Sequence.zero
     var applied = LogIndex.zero
     /// This node's clock.
@@ -46,12 +48,12 @@ struct Replica {
 
     var lastIndex: LogIndex { LogIndex(UInt64(cut + log.count)) }
     var lastEntry: EntryID { log.last?.id ?? .zero }
-    /// The index of the first chunk that is in a file.
+    /// The index of the first chunk that is still on disk.
     var firstIndex: LogIndex { LogIndex(UInt64(cut + 1)) }
 
     func chunk(at index: LogIndex) -> Chunk? {
-        let place = Int(index.rawValue) - cut - 1
-        return log.indices.contains(place) ? log[place] : nil
+        let position = Int(index.rawValue) - cut - 1
+        return log.indices.contains(position) ? log[position] : nil
     }
 
     mutating func append(_ chunk: Chunk) {
@@ -75,15 +77,15 @@ struct Replica {
         take(chunk.removals, at: chunk.header.index)
     }
 
-    /// What a chunk takes must be there, in every log.
+    /// Applies a chunk's removals, and checks that each of the messages still existed.
     private mutating func take(_ removals: [Removal], at index: LogIndex) {
         guard !removals.isEmpty else { return }
         let first = rows.first?.sequence ?? .zero
         for removal in removals {
             for value in removal.first.rawValue..<removal.end.rawValue {
-                let place = Int(value - first.rawValue)
-                #expect(rows[place].sequence == Sequence(value) && rows[place].goneAt == nil)
-                rows[place].goneAt = index
+                let position = Int(value - first.rawValue)
+                #expect(rows[position].sequence == Sequence(value) && rows[position].goneAt == nil)
+                rows[position].goneAt = index
             }
         }
     }
@@ -91,10 +93,10 @@ struct Replica {
     mutating func truncate(from index: LogIndex) {
         log.removeSubrange((Int(index.rawValue) - cut - 1)...)
         rows.removeAll { $0.index >= index }
-        for place in rows.indices where rows[place].goneAt.map({ $0 >= index }) ?? false {
-            rows[place].goneAt = nil
+        for position in rows.indices where rows[position].goneAt.map({ $0 >= index }) ?? false {
+            rows[position].goneAt = nil
         }
-        giveUp()
+        discardPending()
         topic.truncated(from: index, last: log.last)
     }
 
@@ -106,17 +108,17 @@ struct Replica {
     }
 
     mutating func stepDown() {
-        giveUp()
+        discardPending()
         topic.discardBuilder()
     }
 
-    private mutating func giveUp() {
+    private mutating func discardPending() {
         open = []
         asked = []
         rollup = .zero
     }
 
-    /// The messages that are there once all that was decided is done, but for limits of subjects.
+    /// The messages that remain after all pending removals, ignoring per-subject limits.
     var live: [Row] {
         let first = max(log.last?.header.firstSequence ?? Sequence(1), rollup)
         return (rows + open).filter {
@@ -124,12 +126,12 @@ struct Replica {
         }
     }
 
-    /// Whether a message's time is over, and nothing keeps it.
-    func isOver(_ row: Row, _ time: UInt64) -> Bool {
+    /// Whether a message has expired and is not under the retention hold.
+    func hasExpired(_ row: Row, _ time: UInt64) -> Bool {
         row.end ?? .max < time && row.sequence < topic.floor
     }
 
-    // MARK: What the model says
+    // MARK: The model's predictions
 
     func admission(
         _ digest: Digest128?,
@@ -165,7 +167,7 @@ struct Replica {
             ?? .accepted(newest.next, time)
     }
 
-    /// What is too much once a message of `length` bytes is there, and what goes with it is not.
+    /// The quota that a new message of `length` bytes would exceed, after its own deletions.
     private func excess(
         _ subject: String,
         _ conditions: PublishConditions,
@@ -177,9 +179,9 @@ struct Replica {
         }
         var messages = UInt64(stay.count) + 1
         var bytes = stay.reduce(length) { $0 + $1.length }
-        // A new leader has to read the oldest ones first.
-        let atHand = Set((0..<topic.front.count).map { topic.front[$0].sequence })
-        for oldest in stay where atHand.contains(oldest.sequence) {
+        // A new leader counts only the oldest messages that it has loaded.
+        let loaded = Set((0..<topic.front.count).map { topic.front[$0].sequence })
+        for oldest in stay where loaded.contains(oldest.sequence) {
             guard messages > retention.maxMessages ?? .max || bytes > retention.maxBytes ?? .max
             else { break }
             messages -= 1
@@ -191,7 +193,7 @@ struct Replica {
         return bytes > quota.bytes ?? .max ? .quotaOfBytes : nil
     }
 
-    /// The first sequence that the limits ask for after the last chunk, when it was `before` it.
+    /// The first sequence that the limits require after the last chunk, starting from `before`.
     func firstSequence(expiry: UInt64, after before: Sequence) -> Sequence {
         let limits = topic.configuration.retention
         var first = before
@@ -227,7 +229,7 @@ struct Replica {
         #expect(topic.idCount == remembered + open.count { $0.digest != nil }, comment)
     }
 
-    /// Of messages whose files were gone at the last start nothing is known.
+    /// Checks the removals, except in files that were already deleted at the last restart.
     private func checkRemovals(_ comment: Comment) {
         let committed = rows.filter { $0.sequence >= topic.firstSequence && $0.index <= applied }
         for row in committed.suffix(40) where row.index > forgotten {

@@ -3,13 +3,13 @@ import WiberBase
 
 @testable import WiberTopic
 
-/// Three replicas of a topic, a leader among them, and everything that Raft may do to their logs.
-struct Lab {
+/// Three replicas of a topic, driven by random publishes and a model of Raft.
+struct TopicHarness {
     var replicas: [Replica]
     var leader: Int?
     var term: UInt64 = 0
     var random: RandomSource
-    /// Whether the oldest messages are always at hand, so that limits must hold at each seal.
+    /// Whether the oldest messages are always loaded, so that every seal must meet the limits.
     let isExact: Bool
     let seed: UInt64
     let group = GroupID(7)
@@ -33,7 +33,7 @@ struct Lab {
         if limits.maxPerSubject == nil, configuration.keepFrom == nil,
             Bool.random(using: &random)
         {
-            // The model does not know what limits of subjects have asked for.
+            // The model cannot predict quotas together with per-subject limits.
             configuration.quota.messages = UInt64.random(in: 1...40, using: &random)
             configuration.quota.bytes = UInt64.random(in: 30...400, using: &random)
         }
@@ -44,7 +44,7 @@ struct Lab {
         self.random = random
     }
 
-    /// Does something.
+    /// Performs one random action, and checks every replica against its model.
     mutating func step() {
         for node in 0..<3 { replicas[node].wall += UInt64.random(in: 0...2, using: &random) }
         switch Int.random(in: 0..<100, using: &random) {
@@ -75,20 +75,20 @@ struct Lab {
         let subject = ["t", "t.a", "t.b", "t.a.c"].randomElement(using: &random) ?? "t"
         let inBody = subject == "t" ? nil : subject
         let conditions = conditions(leader, subject)
-        let hasLife =
+        let hasTimeToLive =
             replicas[leader].topic.wantsDeadlines && Int.random(in: 0..<4, using: &random) == 0
-        let life = hasLife ? UInt64.random(in: 1...60, using: &random) : nil
+        let timeToLive = hasTimeToLive ? UInt64.random(in: 1...60, using: &random) : nil
         let digest = digest(text, id, leader)
         let length = UInt64(
             1 + text.utf8.count + (id.map { 2 + $0.utf8.count } ?? 0)
-                + (inBody.map { 2 + $0.utf8.count } ?? 0) + (life == nil ? 0 : 8)
+                + (inBody.map { 2 + $0.utf8.count } ?? 0) + (timeToLive == nil ? 0 : 8)
         )
         let expected = replicas[leader].admission(digest, subject, conditions, length: length)
         let admission = replicas[leader].topic.publish(
             text,
             id: id,
             subject: inBody,
-            life: life,
+            timeToLive: timeToLive,
             conditions,
             wall: wall
         )
@@ -109,16 +109,16 @@ struct Lab {
                 digest: digest,
                 index: TopicState.open,
                 subject: subject,
-                end: life.map { time.rawValue + $0 }
+                end: timeToLive.map { time.rawValue + $0 }
             )
         )
     }
 
-    /// Lets messages go whose time is over.
+    /// Expires the messages whose TTL has passed.
     mutating func expire() {
         guard let leader, replicas[leader].topic.areDeadlinesComplete else { return }
         let wall = replicas[leader].wall
-        for row in replicas[leader].live where replicas[leader].isOver(row, wall) {
+        for row in replicas[leader].live where replicas[leader].hasExpired(row, wall) {
             replicas[leader].asked.insert(row.sequence)
         }
         _ = replicas[leader].topic.expireMessages(at: Timestamp(wall))
@@ -127,8 +127,8 @@ struct Lab {
     private mutating func conditions(_ leader: Int, _ subject: String) -> PublishConditions {
         var conditions = PublishConditions()
         let replica = replicas[leader]
-        // The model does not know what limits of subjects have asked for: after the newest is removed, it
-        // cannot tell which is.
+        // The model does not track pending removals by per-subject limits. After the newest message
+        // is removed, it therefore cannot tell which one is the newest.
         let isLimited = replica.topic.configuration.retention.maxPerSubject != nil
         let knowsNewest = !isLimited || replica.asked.isEmpty
         switch Int.random(in: 0..<40, using: &random) {
@@ -146,7 +146,7 @@ struct Lab {
         return conditions
     }
 
-    /// Somebody asks for messages to go.
+    /// Removes a random message, or purges by subject.
     private mutating func remove() {
         guard let leader else { return }
         if Bool.random(using: &random) {
@@ -165,7 +165,7 @@ struct Lab {
                 }
                 asked += rows.dropLast().map(\.sequence)
             }
-            // Limits of subjects may have asked for some of them.
+            // Per-subject limits may already have queued some of these.
             var progress = SubjectPurge.Progress()
             replicas[leader].topic.purge(purge, &progress)
             #expect(progress.isDecided && progress.last <= asked.max() ?? .zero, "seed \(seed)")
@@ -197,7 +197,7 @@ struct Lab {
         checkFirst(chunk, replicas[leader].firstSequence(expiry: expiry, after: first))
     }
 
-    /// Proposes what is due without a publish; returns whether something was.
+    /// Appends a trim chunk if one is due, and returns whether it did.
     @discardableResult
     mutating func sweep() -> Bool {
         guard let leader, replicas[leader].topic.isBuilderEmpty,
@@ -240,23 +240,23 @@ struct Lab {
         }
     }
 
-    /// Gives a replica's index what it lacks, or a part of that.
-    mutating func feedIndex(_ node: Int, wholly: Bool = false) {
-        guard wholly || isExact || Bool.random(using: &random) else { return }
+    /// Feeds a replica's index some or all of the chunks that it lacks.
+    mutating func feedIndex(_ node: Int, completely: Bool = false) {
+        guard completely || isExact || Bool.random(using: &random) else { return }
         while let next = replicas[node].topic.indexNeeds() {
             let chunk = replicas[node].log.first {
                 $0.header.nextSequence > next && $0.header.count > 0
             }
             guard let chunk else { return }
-            // Right after a start, the first message may be in a file that is gone.
+            // Just after a restart, the first message may be in a deleted file.
             replicas[node].topic.skipIndex(to: chunk.header.baseSequence)
             replicas[node].topic.feedIndex(chunk)
-            guard wholly || isExact || Bool.random(using: &random) else { return }
+            guard completely || isExact || Bool.random(using: &random) else { return }
         }
         for chunk in replicas[node].log where chunk.header.index > replicas[node].applied {
             replicas[node].topic.feedIndex(chunk)
         }
-        guard node == leader, wholly || Bool.random(using: &random) else { return }
+        guard node == leader, completely || Bool.random(using: &random) else { return }
         replicas[node].topic.sweepSubjectsAgain()
         _ = replicas[node].topic.sweepSubjects(most: 2, isLeader: true)
     }

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberTopic
 
-/// Stands in for SHA-256: FNV-1a twice, from different starts.
+/// A stand-in for SHA-256: two FNV-1a hashes with different initial values.
 let digester: Digester = { bytes in
     Digest128(high: fnv(bytes, 0xcbf2_9ce4_8422_2325), low: fnv(bytes, 0x1234_5678_9abc_def1))
 }

@@ -3,8 +3,8 @@ import WiberBase
 
 @testable import WiberTopic
 
-/// What Raft and the disk do to the logs.
-extension Lab {
+/// Simulated elections, replication, restarts and segment deletion.
+extension TopicHarness {
     /// The candidate wins if a majority's logs are not more up to date (Raft §5.4.1).
     mutating func elect(_ candidate: Int) {
         let votes = replicas.count { $0.lastEntry <= replicas[candidate].lastEntry }
@@ -23,7 +23,7 @@ extension Lab {
         replicas[candidate].append(noOp)
     }
 
-    /// Sends a follower some of what it lacks.
+    /// Sends a follower a random number of the entries that it lacks.
     mutating func replicate(_ follower: Int) {
         guard let leader, leader != follower else { return }
         let match = match(follower)
@@ -40,7 +40,8 @@ extension Lab {
         replicas[follower].apply(through: replicas[leader].applied)
     }
 
-    /// Commits what a majority holds, in the leader's own term only (Raft §5.4.2).
+    /// Commits the entries that a majority has, if the last is from the leader's term (Raft
+    /// §5.4.2).
     mutating func commit() {
         guard let leader else { return }
         let matches = (0..<3).map { $0 == leader ? replicas[leader].lastIndex : match($0) }.sorted()
@@ -49,7 +50,7 @@ extension Lab {
         while replicas[leader].applied < matches[1] {
             let index = replicas[leader].applied.next
             replicas[leader].apply(through: index)
-            // The driver hands over what was committed, so that it need not load it later.
+            // The driver may feed a chunk at its commit, to avoid loading it later.
             if Bool.random(using: &random), let chunk = replicas[leader].chunk(at: index) {
                 replicas[leader].topic.feedFront(chunk)
             }
@@ -59,7 +60,7 @@ extension Lab {
         }
     }
 
-    /// How far a follower's log is the leader's.
+    /// The last index at which a follower's log matches the leader's.
     private func match(_ follower: Int) -> LogIndex {
         guard let leader else { return .zero }
         var index = min(replicas[leader].lastIndex, replicas[follower].lastIndex)
@@ -71,7 +72,7 @@ extension Lab {
         return index
     }
 
-    /// A node starts again and builds the topic from its files.
+    /// Restarts a node, which rebuilds the topic from its log.
     mutating func restart(_ node: Int) {
         if leader == node { leader = nil }
         let old = replicas[node]
@@ -82,7 +83,7 @@ extension Lab {
         replica.rollup = .zero
         replica.forgotten = LogIndex(UInt64(old.cut))
         if !old.log.isEmpty {
-            // What is known to be committed may be older than what was.
+            // The recovered commit index may lag behind the real one.
             let known = UInt64.random(in: 0...3, using: &random)
             let back = old.applied.rawValue > known ? old.applied.rawValue - known : 0
             replica.applied = LogIndex(max(back, min(old.applied, old.firstIndex).rawValue))
@@ -106,7 +107,7 @@ extension Lab {
         replicas[node] = replica
     }
 
-    /// Deletes files that nobody needs: not for messages, nor for ids, nor for other replicas.
+    /// Deletes the chunks that no retained message, remembered ID or other replica needs.
     mutating func cutFiles(_ node: Int) {
         let replica = replicas[node]
         let applied = replicas.map(\.applied).min() ?? .zero
@@ -123,7 +124,7 @@ extension Lab {
         replicas[node].cut += count
     }
 
-    /// Everything is well again: all replicas hold and apply the same.
+    /// Runs without faults until all replicas have applied the same log.
     mutating func converge() {
         var rounds = 0
         while leader == nil {
@@ -142,7 +143,7 @@ extension Lab {
     }
 
     private mutating func sweepUntilLoaded() -> Bool {
-        for _ in 0..<8 where leader != nil { feedIndex(leader ?? 0, wholly: true) }
+        for _ in 0..<8 where leader != nil { feedIndex(leader ?? 0, completely: true) }
         expire()
         for _ in 0..<20 where sweep() { return true }
         return false

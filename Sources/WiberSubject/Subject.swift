@@ -1,17 +1,18 @@
-/// The grammar of subjects: words with dots between them, and which patterns they fit.
+/// The NATS grammar of subjects, and the rules by which patterns match them.
 ///
-/// A subject is bytes, split into tokens by `.`; case matters, and no encoding is asked for. In
-/// what somebody subscribes to, two tokens are wildcards:
+/// A subject is a case-sensitive string of bytes in any encoding, split into tokens by `.`. In a
+/// subscription, two tokens are wildcards:
 ///
-/// 1. `*` alone in a token stands for exactly one token.
-/// 2. `>` alone in the last token stands for one or more tokens: `a.>` does not match `a`.
-/// 3. Anything else is literal, also `a*` and `>x`.
+/// 1. `*` as an entire token matches exactly one token.
 ///
-/// What somebody publishes to has no wildcards: its tokens stand for themselves, so that `a.*`
-/// fits the patterns `a.*` and `a.>`, and not `a.b`. Everything here reads each byte a bounded
-/// number of times and does not recurse, whatever the bytes are.
+/// 2. `>` as the entire last token matches one or more tokens, so `a.>` does not match `a`.
+///
+/// All other tokens are literal, including `a*` and `>x`. A published subject has no wildcards, so
+/// `a.*` matches the patterns `a.*` and `a.>`, but not `a.b`. For any input, these functions read
+/// each byte a bounded number of times and do not recurse.
 public enum Subject {
-    /// The most tokens that a pattern may have: a control line of 4,096 bytes holds no more.
+    /// The maximum number of tokens in a pattern, which is all that a 4,096-byte control line
+    /// holds.
     public static let tokenCountMax = 2_048
 
     enum Kind {
@@ -23,20 +24,20 @@ public enum Subject {
     static let any = UInt8(ascii: "*")
     static let rest = UInt8(ascii: ">")
 
-    /// Whether somebody may subscribe to this.
+    /// Whether a client may subscribe to this subject or pattern.
     ///
-    /// Neither it nor any of its tokens is empty; `>` alone is the last token; there are at most
-    /// ``tokenCountMax`` tokens; no byte is a space, tab, CR, LF, FF or NUL.
+    /// No token may be empty, and `>` may only be the last token. There may be at most
+    /// ``tokenCountMax`` tokens. No byte may be a space, tab, CR, LF, FF or NUL.
     public static func isValid(_ subject: UnsafeRawBufferPointer) -> Bool { kind(subject) != nil }
 
-    /// Whether this is valid and has no wildcard: it matches itself and nothing else.
+    /// Whether the subject is valid and has no wildcard, so that it matches only itself.
     public static func isLiteral(_ subject: UnsafeRawBufferPointer) -> Bool {
         kind(subject) == .literal
     }
 
-    /// Whether what is published to `subject` is for those who subscribe to `pattern`.
+    /// Whether a subscription to `pattern` receives messages published to `subject`.
     ///
-    /// `false` if the pattern is not valid, or the subject is empty or has an empty token.
+    /// The result is `false` if the pattern is invalid, or if the subject has an empty token.
     public static func matches(
         _ pattern: UnsafeRawBufferPointer,
         _ subject: UnsafeRawBufferPointer
@@ -44,7 +45,7 @@ public enum Subject {
         isValid(pattern) && !hasEmptyToken(subject) && fits(pattern, subject)
     }
 
-    /// Whether there is a subject that both patterns match; `false` if either is not valid.
+    /// Whether some subject matches both patterns; `false` if either pattern is invalid.
     public static func overlaps(
         _ left: UnsafeRawBufferPointer,
         _ right: UnsafeRawBufferPointer
@@ -61,9 +62,9 @@ public enum Subject {
         return rights.next() == nil
     }
 
-    // MARK: What is known to be valid
+    // MARK: Internal helpers
 
-    /// What a valid subject is, or `nil`.
+    /// Whether a subject is literal or a pattern, or `nil` if it is invalid.
     static func kind(_ subject: UnsafeRawBufferPointer) -> Kind? {
         var tokens = SubjectTokens(subject)
         var kind = Kind.literal
@@ -79,7 +80,7 @@ public enum Subject {
         return kind
     }
 
-    /// Whether a subject without empty tokens fits a valid pattern.
+    /// Whether a subject without empty tokens matches a valid pattern.
     static func fits(
         _ pattern: UnsafeRawBufferPointer,
         _ subject: UnsafeRawBufferPointer
@@ -94,7 +95,7 @@ public enum Subject {
         return given.next() == nil
     }
 
-    /// Whether nobody can match this, because a token is empty.
+    /// Whether the subject has an empty token, and so matches nothing.
     static func hasEmptyToken(_ subject: UnsafeRawBufferPointer) -> Bool {
         var previous = separator
         for byte in subject {

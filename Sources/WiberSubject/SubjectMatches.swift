@@ -1,58 +1,58 @@
-/// Whom a message is for: everybody in ``plain``, and one member of each of ``queues``.
+/// The recipients of a message: all of ``plain``, and one member of each of ``queues``.
 public struct SubjectMatches: Hashable, Sendable {
-    /// The subscriptions without a queue, in the order of their numbers, which is that of insertion.
+    /// The subscriptions without a queue group, sorted by ID.
     public internal(set) var plain: [SubscriptionID] = []
-    /// The queue groups, in the order of the bytes of their names; none has no members.
+    /// The queue groups, sorted bytewise by name, each with at least one member.
     public internal(set) var queues: [QueueMatch] = []
 
-    /// Whether it is for nobody.
+    /// Whether the message has no recipients.
     public var isEmpty: Bool { plain.isEmpty && queues.isEmpty }
 
-    /// The subscriptions, all members of all queues included: O(queues).
+    /// The number of subscriptions, including all queue members, in O(queues).
     public var count: Int { queues.reduce(plain.count) { $0 + $1.members.count } }
 
-    /// The queue group with this name, if it is among them: O(log queues).
+    /// The matching queue group with this name, if any, in O(log queues).
     public func queue(named name: [UInt8]) -> QueueMatch? {
-        let place = place(of: name)
-        return place < queues.count && queues[place].name == name ? queues[place] : nil
+        let position = insertionPoint(of: name)
+        return position < queues.count && queues[position].name == name ? queues[position] : nil
     }
 }
 
-/// A queue group among the matches: exactly one member gets the message, chosen by the caller.
+/// A matching queue group, from which the caller picks one member to receive the message.
 public struct QueueMatch: Hashable, Sendable {
-    /// The group's name, as the subscriptions give it.
+    /// The name of the queue group.
     public let name: [UInt8]
-    /// Its subscriptions, in the order of their numbers; at least one.
+    /// The group's subscriptions, sorted by ID and never empty.
     public internal(set) var members: [SubscriptionID]
 }
 
 extension SubjectMatches {
-    /// Adds a subscription, `false` if it is there.
+    /// Adds a subscription, or returns `false` if it is already present.
     mutating func insert(_ id: SubscriptionID, queue: [UInt8]?) -> Bool {
         guard let queue else { return plain.insertSorted(id) }
-        let place = place(of: queue)
-        if place < queues.count, queues[place].name == queue {
-            return queues[place].members.insertSorted(id)
+        let position = insertionPoint(of: queue)
+        if position < queues.count, queues[position].name == queue {
+            return queues[position].members.insertSorted(id)
         }
-        queues.insert(QueueMatch(name: queue, members: [id]), at: place)
+        queues.insert(QueueMatch(name: queue, members: [id]), at: position)
         return true
     }
 
-    /// Takes a subscription out, `false` if it is not there.
+    /// Removes a subscription, or returns `false` if it is not present.
     mutating func remove(_ id: SubscriptionID, queue: [UInt8]?) -> Bool {
         guard let queue else { return plain.removeSorted(id) }
-        let place = place(of: queue)
-        guard place < queues.count, queues[place].name == queue else { return false }
-        let isRemoved = queues[place].members.removeSorted(id)
-        if queues[place].members.isEmpty {
-            queues.remove(at: place)
+        let position = insertionPoint(of: queue)
+        guard position < queues.count, queues[position].name == queue else { return false }
+        let isRemoved = queues[position].members.removeSorted(id)
+        if queues[position].members.isEmpty {
+            queues.remove(at: position)
             queues.releaseSpareCapacity()
         }
         return isRemoved
     }
 
-    /// Where the queue is, or belongs.
-    private func place(of queue: [UInt8]) -> Int {
+    /// The index at which the queue group is, or would be inserted.
+    private func insertionPoint(of queue: [UInt8]) -> Int {
         var low = 0
         var high = queues.count
         while low < high {
@@ -68,25 +68,25 @@ extension SubjectMatches {
 }
 
 extension [SubscriptionID] {
-    /// Adds to a sorted list, `false` if it is there; O(1) for the highest number.
+    /// Inserts an ID in order, or returns `false` if it is present; O(1) for the highest ID.
     fileprivate mutating func insertSorted(_ id: SubscriptionID) -> Bool {
-        let place = place(of: id)
-        if place < count, self[place] == id { return false }
-        insert(id, at: place)
+        let position = insertionPoint(of: id)
+        if position < count, self[position] == id { return false }
+        insert(id, at: position)
         return true
     }
 
-    /// Takes out of a sorted list, `false` if it is not there.
+    /// Removes an ID, or returns `false` if it is not present.
     fileprivate mutating func removeSorted(_ id: SubscriptionID) -> Bool {
-        let place = place(of: id)
-        guard place < count, self[place] == id else { return false }
-        remove(at: place)
+        let position = insertionPoint(of: id)
+        guard position < count, self[position] == id else { return false }
+        remove(at: position)
         releaseSpareCapacity()
         return true
     }
 
-    /// Where a number is, or belongs.
-    private func place(of id: SubscriptionID) -> Int {
+    /// The index at which the ID is, or would be inserted.
+    private func insertionPoint(of id: SubscriptionID) -> Int {
         guard let last, id.rawValue <= last.rawValue else { return count }
         var low = 0
         var high = count

@@ -1,36 +1,38 @@
-/// Which subscriptions want what is published to a subject.
+/// Finds the subscriptions that match a published subject.
 ///
-/// Literal subjects are in a hash table, patterns in a tree; what was asked for lately is in a
-/// cache. With N literal subscriptions and no patterns every operation is O(1) on average; a
-/// pattern costs a match no more than its tokens.
+/// Literal subjects are in a hash table, patterns are in a trie, and recent results are in a cache.
+/// With only literal subscriptions, every operation is O(1) on average. Each pattern adds at most
+/// its number of tokens to the cost of a match.
 ///
-/// 1. A subscription is in the table once for each subject and queue it was inserted with, and
-///    leaves with the same subject and queue.
-/// 2. The answer depends on the subscriptions only, not on the order of changes, the seed or what
-///    was asked before, so that a simulation can replay it.
-/// 3. Any bytes may be asked for. What has an empty token matches nobody.
+/// 1. A subscription has one entry for each subject and queue with which it was inserted. It must
+/// be removed with the same subject and queue.
+///
+/// 2. Results depend only on the current subscriptions, and not on the order of changes, the seed
+/// or earlier lookups. A simulation can therefore reproduce them.
+///
+/// 3. Any bytes may be matched. A subject with an empty token matches nothing.
 public struct SubjectTable: Sendable {
     private let hash: KeyedHash
     private var literals: ByteMap<Members>
     private var wildcards: WildcardTrie
     private var cache: MatchCache
 
-    /// The subscriptions.
+    /// The number of subscriptions.
     public private(set) var count = 0
-    /// The matches that were answered from the cache.
+    /// The number of matches that the cache answered.
     public private(set) var cacheHits: UInt64 = 0
-    /// The matches that were not.
+    /// The number of matches that missed the cache.
     public private(set) var cacheMisses: UInt64 = 0
-    /// The subjects in the cache, at most 4,096.
+    /// The number of cached subjects, at most 4,096.
     public var cacheCount: Int { cache.count }
 
-    /// How many subscriptions a match of those in the cache has: at most, and on average.
+    /// The maximum and mean number of subscriptions per cached subject.
     public var fanout: (most: Int, mean: Double) { cache.fanout }
 
-    /// An empty table.
+    /// Creates an empty table.
     ///
-    /// `seed` decides where subjects lie in memory and nothing else; one that clients cannot guess
-    /// keeps them from making all theirs lie in one place.
+    /// `seed` affects only hashing. Use a value that clients cannot guess, so that they cannot
+    /// force collisions.
     public init(seed: UInt64) {
         hash = KeyedHash(seed: seed)
         literals = ByteMap(hash: hash)
@@ -40,8 +42,8 @@ public struct SubjectTable: Sendable {
 
     /// Adds a subscription to a subject or pattern, as a member of `queue` unless that is `nil`.
     ///
-    /// - Returns: `false`, and nothing changes, if the subject is not valid
-    ///   (``Subject/isValid(_:)``) or the subscription is there already.
+    /// - Returns: `false`, without a change, if the subject is invalid (``Subject/isValid(_:)``) or
+    ///   the subscription is already present.
     public mutating func insert(
         _ id: SubscriptionID,
         _ subject: UnsafeRawBufferPointer,
@@ -57,9 +59,9 @@ public struct SubjectTable: Sendable {
         return isNew
     }
 
-    /// Takes a subscription out that was inserted with the same subject and queue.
+    /// Removes a subscription that was inserted with the same subject and queue.
     ///
-    /// - Returns: `false`, and nothing changes, if it is not there.
+    /// - Returns: `false`, without a change, if it is not present.
     @discardableResult
     public mutating func remove(
         _ id: SubscriptionID,
@@ -76,9 +78,9 @@ public struct SubjectTable: Sendable {
         return isRemoved
     }
 
-    /// Whom a message that is published to `subject` is for; its tokens stand for themselves.
+    /// The subscriptions for a message published to `subject`, whose tokens are taken literally.
     ///
-    /// Allocates nothing if the answer is in the cache.
+    /// A cache hit allocates nothing.
     public mutating func match(_ subject: UnsafeRawBufferPointer) -> SubjectMatches {
         let hashed = hash(subject)
         if let matches = cache.find(subject, hashed) {
@@ -92,17 +94,17 @@ public struct SubjectTable: Sendable {
     }
 
     private func gather(_ subject: UnsafeRawBufferPointer, _ hashed: UInt64) -> SubjectMatches {
-        var gathering = Gathering()
-        if let number = literals.find(subject, hashed) { gathering.add(literals[number]) }
+        var collector = MatchCollector()
+        if let number = literals.find(subject, hashed) { collector.add(literals[number]) }
         if !wildcards.isEmpty, !Subject.hasEmptyToken(subject) {
-            wildcards.match(subject, into: &gathering)
+            wildcards.match(subject, into: &collector)
         }
-        return gathering.finish()
+        return collector.finish()
     }
 
     // MARK: Changes
     //
-    // The cache lets go of the lists first, so that they are changed in place.
+    // Each change invalidates the cache first, so that the lists are not shared and need no copy.
 
     private mutating func insertLiteral(
         _ id: SubscriptionID,

@@ -1,13 +1,12 @@
-/// The tokens of a subject, one after the other; the empty subject has one, which is empty.
+/// An iterator over the tokens of a subject.
 ///
-/// Borrows the memory it is given, as its tokens do.
+/// The empty subject has one empty token. The iterator and its tokens borrow the subject's memory.
 struct SubjectTokens: IteratorProtocol {
     private let subject: UnsafeRawBufferPointer
     private var offset = 0
 
     init(_ subject: UnsafeRawBufferPointer) { self.subject = subject }
 
-    /// Whether there is no token left.
     var isAtEnd: Bool { offset > subject.count }
 
     mutating func next() -> UnsafeRawBufferPointer? {

@@ -1,12 +1,11 @@
 public import WiberBase
 
-/// A subscription, by a number that whoever owns the table gave it.
+/// The number that the owner of a ``SubjectTable`` assigns to a subscription.
 ///
-/// Numbers are given out in rising order and not used again, so that their order is the order in
-/// which the subscriptions came. A table that is told otherwise still works, and lists
-/// subscriptions by number.
+/// The table lists subscriptions by ID. If IDs increase and are never reused, that is the order in
+/// which the subscriptions were created.
 public struct SubscriptionID: Identifier {
-    /// The bare number.
+    /// The numeric value.
     public let rawValue: UInt64
     /// Wraps a raw number.
     public init(rawValue: UInt64) { self.rawValue = rawValue }

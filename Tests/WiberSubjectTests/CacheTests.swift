@@ -3,9 +3,9 @@ import WiberBase
 
 @testable import WiberSubject
 
-@Suite("The cache of matches")
+@Suite("The match cache")
 struct CacheTests {
-    @Test func `a subject that was asked for is found again`() {
+    @Test func `a repeated subject hits the cache`() {
         let table = TextTable(seed: 1)
         table.insert(1, "a.*")
         let first = table.match("a.b")
@@ -17,7 +17,7 @@ struct CacheTests {
         #expect(table.cacheCount == 2)
     }
 
-    @Test func `a literal subscription takes back only its own subject`() {
+    @Test func `a literal subscription invalidates only its own subject`() {
         let table = TextTable(seed: 1)
         for subject in ["a", "b", "a.b"] { _ = table.match(subject) }
         table.insert(1, "a")
@@ -29,7 +29,7 @@ struct CacheTests {
         #expect(table.table.cacheHits == 0)
     }
 
-    @Test func `a pattern takes back the subjects that it matches`() {
+    @Test func `a pattern invalidates the subjects that it matches`() {
         let subjects = ["a", "b", "a.b", "a.c", "b.c", "orders.new", "orders.new.1", "orders.old"]
         for pattern in ["*", ">", "a.*", "*.c", "orders.>", "orders.new.*", "*.new.>", "zebra.>"] {
             let table = TextTable(seed: 1)
@@ -47,7 +47,7 @@ struct CacheTests {
         }
     }
 
-    @Test func `it never has more than 4,096 subjects, and keeps those that are asked for`() {
+    @Test func `the cache holds at most 4,096 subjects and keeps those in use`() {
         let table = TextTable(seed: 1)
         for number in 0..<8_000 {
             _ = table.match("once.\(number)")
@@ -57,7 +57,7 @@ struct CacheTests {
         #expect(table.table.cacheHits == 8_000 - 50)
     }
 
-    @Test func `a full one is dropped for a pattern that begins with a wildcard`() {
+    @Test func `a leading wildcard clears a large cache`() {
         let table = TextTable(seed: 1)
         for number in 0..<1_000 { _ = table.match("\(number).a") }
         table.insert(1, "999.*")
@@ -68,7 +68,7 @@ struct CacheTests {
         #expect(table.plain("999.b") == [1, 2])
     }
 
-    @Test func `large answers leave when they are too many`() {
+    @Test func `large results are evicted at the weight limit`() {
         let hash = KeyedHash(seed: 1)
         var cache = MatchCache(hash: hash)
         let ids = (0..<UInt64(MatchCache.weightMax / 4)).map { SubscriptionID($0) }

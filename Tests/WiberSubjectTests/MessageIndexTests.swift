@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberSubject
 
-@Suite("Which messages have which subject")
+@Suite("The index of messages by subject")
 struct MessageIndexTests {
     private func index(of count: UInt64) -> MessageIndex {
         var index = MessageIndex(from: Sequence(1), seed: 1)
@@ -15,33 +15,33 @@ struct MessageIndexTests {
         return index
     }
 
-    @Test func `what the oldest messages leave is forgotten without a look at all others`() {
+    @Test func `pruning the oldest messages does not scan the others`() {
         var index = index(of: 10_000)
-        var looks = 0
-        for front in UInt64(1)...9_000 {
+        var checks = 0
+        for head in UInt64(1)...9_000 {
             index.prune(0, limit: nil) { sequence in
-                looks += 1
-                return sequence.rawValue <= front
+                checks += 1
+                return sequence.rawValue <= head
             }
         }
-        #expect(looks < 100_000)
+        #expect(checks < 100_000)
         #expect(index.newest(0) { $0.rawValue <= 9_000 }?.sequence == Sequence(10_000))
     }
 
-    @Test func `a subject that has less than its limit is not looked through each time`() {
+    @Test func `a subject within its limit is not scanned on every prune`() {
         var index = index(of: 10_000)
         index.goneFromWithin()
-        var looks = 0
-        for front in UInt64(1)...2_000 {
+        var checks = 0
+        for head in UInt64(1)...2_000 {
             index.prune(0, limit: 10_000) { sequence in
-                looks += 1
-                return sequence.rawValue <= front
+                checks += 1
+                return sequence.rawValue <= head
             }
         }
-        #expect(looks < 100_000)
+        #expect(checks < 100_000)
     }
 
-    @Test func `what is gone within is forgotten once there is twice as much`() {
+    @Test func `deleted rows in the middle are pruned only when a compaction is due`() {
         var index = index(of: 200)
         let before = index.byteCount
         index.prune(0, limit: nil) { $0.rawValue.isMultiple(of: 2) }

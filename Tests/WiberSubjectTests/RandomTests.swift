@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberSubject
 
-/// Random subscriptions, removals and matches, against a list that asks the grammar.
+/// Compares the table with a list that is searched by `Subject.matches`.
 @Suite("A subject table against a list")
 struct RandomTests {
     struct Subscription {
@@ -13,12 +13,12 @@ struct RandomTests {
     }
 
     @Test(arguments: UInt64(1)...20)
-    func `it answers as a list does`(seed: UInt64) {
+    func `random operations give the same results as a list`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let table = TextTable(seed: random.next())
         var list: [Subscription] = []
         for step in 0..<4_000 {
-            let share = step % 1_000 < 600 ? 4 : 6  // It grows, then shrinks, four times.
+            let share = step % 1_000 < 600 ? 4 : 6  // The table grows and shrinks four times.
             switch Int.random(in: 0..<12, using: &random) {
             case 0..<2: check(table, list, random.subject(), seed)
             case 2..<(12 - share): insert(table, &list, UInt64(step), &random)

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("A subject table at its limits")
 struct ScaleTests {
-    @Test func `200,000 subjects are found, and leave nothing behind`() {
+    @Test func `200,000 subjects can be added, matched and removed`() {
         let table = TextTable(seed: 1)
         let count: UInt64 = 200_000
         for id in 0..<count { table.insert(id, "client.\(id).inbox") }
@@ -18,7 +18,7 @@ struct ScaleTests {
         #expect(table.match("client.7.inbox").isEmpty)
     }
 
-    @Test func `patterns that come and go leave no nodes behind`() {
+    @Test func `removed patterns leave no trie nodes behind`() {
         var trie = WildcardTrie(hash: KeyedHash(seed: 1))
         for round in UInt64(0)..<200 {
             for id in 0..<UInt64(50) { trie.change(round * 50 + id, isInsert: true) }

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("The subject table")
 struct SubjectTableTests {
-    @Test func `who subscribed to a subject gets what is published to it`() {
+    @Test func `a subject matches its literal and wildcard subscriptions`() {
         let table = TextTable(seed: 1)
         #expect(table.insert(1, "a.b"))
         #expect(table.insert(2, "a.*"))
@@ -19,14 +19,14 @@ struct SubjectTableTests {
         #expect(table.count == 5)
     }
 
-    @Test func `matches come in the order of insertion, wherever they are from`() {
+    @Test func `literal and wildcard matches are merged in order of ID`() {
         let table = TextTable(seed: 1)
         let subjects = ["a.b", "*.b", "a.b", ">", "a.*", "*.*", "a.b", "a.>", ">"]
-        for (place, subject) in subjects.enumerated() { table.insert(UInt64(place), subject) }
+        for (position, subject) in subjects.enumerated() { table.insert(UInt64(position), subject) }
         #expect(table.plain("a.b") == Array(0..<9))
     }
 
-    @Test func `a published wildcard stands for itself`() {
+    @Test func `a wildcard in a published subject is taken literally`() {
         let table = TextTable(seed: 1)
         table.insert(1, "a.*")
         table.insert(2, "a.>")
@@ -36,7 +36,7 @@ struct SubjectTableTests {
         #expect(table.plain("*.b") == [])
     }
 
-    @Test func `what is not valid is refused, and has no matches`() {
+    @Test func `invalid subjects are refused and match nothing`() {
         let table = TextTable(seed: 1)
         for subject in SubjectTests.invalid {
             #expect(!table.insert(1, subject))
@@ -50,7 +50,7 @@ struct SubjectTableTests {
         }
     }
 
-    @Test func `a subscription is there once for each subject and queue`() {
+    @Test func `a subscription has one entry per subject and queue`() {
         let table = TextTable(seed: 1)
         for subject in ["a", "a.*", ">"] {
             #expect(table.insert(1, subject))
@@ -67,7 +67,7 @@ struct SubjectTableTests {
         }
     }
 
-    @Test func `queue groups are apart, sorted by name, and joined across patterns`() {
+    @Test func `queue groups are sorted by name and merged across patterns`() {
         let table = TextTable(seed: 1)
         table.insert(1, "a.b", queue: "z")
         table.insert(2, "a.*", queue: "b")
@@ -85,7 +85,7 @@ struct SubjectTableTests {
         #expect(table.queues("a.c") == ["z: 3"])
     }
 
-    @Test func `a copy of a table is another table`() {
+    @Test func `a table has value semantics`() {
         let table = TextTable(seed: 1)
         for id in UInt64(1)...3 { table.insert(id, "a") }
         let copy = TextTable(table.table)
@@ -95,7 +95,7 @@ struct SubjectTableTests {
         #expect(copy.plain("a") == [2, 3, 4])
     }
 
-    @Test func `answers do not depend on the seed`() {
+    @Test func `results do not depend on the seed`() {
         var answers: Set<[String]> = []
         for seed in UInt64(0)..<5 {
             var random = RandomSource(seed: 7)
@@ -106,7 +106,7 @@ struct SubjectTableTests {
         #expect(answers.count == 1)
     }
 
-    @Test func `many subscriptions to one subject come and go in any order`() {
+    @Test func `many subscriptions to one subject can be removed in any order`() {
         let table = TextTable(seed: 1)
         var random = RandomSource(seed: 1)
         let ids = Array(UInt64(0)..<20_000)

@@ -16,7 +16,7 @@ struct SubjectTests {
     ]
 
     @Test(arguments: literals)
-    func `without a wildcard token it is literal`(subject: String) {
+    func `a subject without a wildcard token is literal`(subject: String) {
         #expect(Subject.isValid(subject))
         #expect(Subject.isLiteral(subject))
         #expect(Subject.matches(subject, subject))
@@ -24,7 +24,7 @@ struct SubjectTests {
     }
 
     @Test(arguments: patterns)
-    func `with a wildcard token it is valid and not literal`(subject: String) {
+    func `a subject with a wildcard token is valid and not literal`(subject: String) {
         #expect(Subject.isValid(subject))
         #expect(!Subject.isLiteral(subject))
         #expect(Subject.overlaps(subject, subject))
@@ -32,7 +32,7 @@ struct SubjectTests {
     }
 
     @Test(arguments: invalid)
-    func `what is not valid matches nothing`(subject: String) {
+    func `an invalid subject matches nothing`(subject: String) {
         #expect(!Subject.isValid(subject))
         #expect(!Subject.isLiteral(subject))
         #expect(!Subject.matches(subject, subject))
@@ -40,7 +40,7 @@ struct SubjectTests {
         #expect(!Subject.overlaps(">", subject))
     }
 
-    @Test func `no bytes at an empty address are no subject`() {
+    @Test func `an empty buffer with a nil address is invalid`() {
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
         #expect(!Subject.isValid(nothing))
         #expect(!Subject.matches(nothing, nothing))
@@ -59,7 +59,7 @@ struct SubjectTests {
         (">", "a b", true),
         ("long-token-1.*", "long-token-2.a", false), ("long-token-1.*", "long-token-1.a", true),
     ])
-    func `a pattern matches`(pattern: String, subject: String, expected: Bool) {
+    func `patterns match the expected subjects`(pattern: String, subject: String, expected: Bool) {
         #expect(Subject.matches(pattern, subject) == expected, "\(pattern) and \(subject)")
     }
 
@@ -70,13 +70,13 @@ struct SubjectTests {
         ("*.*.c", "a.b.d", false),
         ("a.*.c.>", "a.b.>", true), ("a.*.c.>", "a.b.c", false), ("a*", "ab", false),
     ])
-    func `patterns overlap`(left: String, right: String, expected: Bool) {
+    func `the expected patterns overlap`(left: String, right: String, expected: Bool) {
         #expect(Subject.overlaps(left, right) == expected, "\(left) and \(right)")
         #expect(Subject.overlaps(right, left) == expected, "\(right) and \(left)")
     }
 
     @Test(arguments: UInt64(1)...10)
-    func `patterns overlap if a subject fits both, and only then`(seed: UInt64) {
+    func `patterns overlap exactly if some subject matches both`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let tokens = ["a", "b", "ab", "a*", "long-token-1"]
         var longest = tokens
@@ -104,7 +104,7 @@ struct SubjectTests {
     }
 
     @Test(arguments: UInt64(1)...5)
-    func `any bytes have an answer`(seed: UInt64) {
+    func `random bytes give consistent results`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let alphabet = Array("ab.*> \0".utf8) + [0xff, 0x0c]
         for _ in 0..<2_000 {

@@ -1,7 +1,7 @@
-/// A dictionary from bytes to values that looks borrowed bytes up without a copy.
+/// A dictionary keyed by bytes, which looks up borrowed keys without copying them.
 ///
-/// Entries are numbered 0 ..< `count`. A removal gives the last entry the number that comes free,
-/// so that there are no gaps, and the order depends on the changes only.
+/// Entries are numbered `0..<count`. A removal moves the last entry to the freed number, so there
+/// are no gaps and the order depends only on the sequence of changes.
 struct ByteMap<Value: Sendable>: Sendable {
     private struct Entry {
         let key: [UInt8]
@@ -29,7 +29,7 @@ struct ByteMap<Value: Sendable>: Sendable {
         index.find(hashed) { key.isEqual(to: entries[$0].key) }
     }
 
-    /// Adds a key that is not there.
+    /// Adds a key that is not present.
     mutating func insert(_ key: UnsafeRawBufferPointer, _ hashed: UInt64, _ value: Value) {
         index.insert(hashed, entries.count)
         entries.append(Entry(key: Array(key), value: value))
@@ -53,7 +53,7 @@ struct ByteMap<Value: Sendable>: Sendable {
 }
 
 extension Array {
-    /// Moves to less memory if three quarters of what it has are not in use.
+    /// Shrinks the storage if more than three quarters of it are unused.
     mutating func releaseSpareCapacity() {
         guard capacity > 64, count * 4 < capacity else { return }
         var smaller: [Element] = []

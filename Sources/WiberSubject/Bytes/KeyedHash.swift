@@ -1,10 +1,10 @@
 import WiberBase
 
-/// A hash of bytes under a secret: the same for the same seed, in every process.
+/// A keyed hash of bytes, which is the same for the same seed in every process.
 ///
-/// Folds 64 × 64 bit products, 16 bytes at a time. Each product mixes a word of the bytes with a
-/// word of the secret, so that somebody who does not know the seed cannot make keys that collide.
-/// It is no checksum, and never leaves the process.
+/// It folds 64 × 64 bit products, 16 bytes at a time. Each product mixes input with a secret
+/// derived from the seed, so an attacker without the seed cannot construct collisions. The hash is
+/// not a checksum, and never leaves the process.
 struct KeyedHash: Sendable {
     private let first: UInt64
     private let second: UInt64
@@ -17,7 +17,7 @@ struct KeyedHash: Sendable {
         third = random.next()
     }
 
-    /// The hash of `bytes` in the name space `salt`.
+    /// Hashes `bytes` in the namespace `salt`.
     func callAsFunction(_ bytes: UnsafeRawBufferPointer, salt: UInt64 = 0) -> UInt64 {
         var state = Self.fold(salt ^ third, second)
         var offset = 0
@@ -30,7 +30,7 @@ struct KeyedHash: Sendable {
         return Self.fold(state ^ third, UInt64(bytes.count) ^ second)
     }
 
-    /// The last bytes, up to 16, as two words that may overlap: the length is hashed too.
+    /// The last bytes, up to 16, as two words that may overlap because the length is hashed too.
     private static func tail(
         _ bytes: UnsafeRawBufferPointer,
         from offset: Int

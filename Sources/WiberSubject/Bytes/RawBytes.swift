@@ -1,5 +1,5 @@
 extension UnsafeRawBufferPointer {
-    /// Whether this is the one byte and nothing else.
+    /// Whether the buffer consists of exactly this one byte.
     func isOnly(_ byte: UInt8) -> Bool { count == 1 && self[0] == byte }
 
     func isEqual(to bytes: [UInt8]) -> Bool { bytes.withUnsafeBytes { isEqual(to: $0) } }
@@ -15,15 +15,15 @@ extension UnsafeRawBufferPointer {
         return word(at: count - 8) == other.word(at: count - 8)
     }
 
-    /// The eight bytes from `offset` on, the first one lowest; they must be there.
+    /// Loads eight little-endian bytes at `offset`, which must be in bounds.
     func word(at offset: Int) -> UInt64 {
         UInt64(littleEndian: loadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
-    /// The first eight bytes, the first one lowest; zeros stand for what is not there.
+    /// The first eight bytes as a little-endian number, padded with zeros.
     var start: UInt64 {
         guard count < 8 else { return word(at: 0) }
-        // Two loads that overlap are much faster than a loop, and most words of subjects are short.
+        // Two overlapping loads are much faster than a loop, and most tokens are short.
         guard count < 4 else {
             return half(at: 0) | half(at: count - 4) << ((count - 4) * 8)
         }
@@ -32,7 +32,7 @@ extension UnsafeRawBufferPointer {
         return UInt64(first) | middle | UInt64(last) << ((count - 1) * 8)
     }
 
-    /// The four bytes from `offset` on, the first one lowest; they must be there.
+    /// Loads four little-endian bytes at `offset`, which must be in bounds.
     private func half(at offset: Int) -> UInt64 {
         UInt64(UInt32(littleEndian: loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
     }

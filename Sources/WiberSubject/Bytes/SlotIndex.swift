@@ -1,11 +1,11 @@
 import WiberBase
 
-/// Finds numbered things by the hash of their key: open addressing with linear probing.
+/// A hash index of entry numbers, using open addressing with linear probing.
 ///
-/// A slot is 0 if it is free; otherwise its upper half is the upper half of the hash, which also
-/// says where the slot belongs, and its lower half the number plus 1. At most three quarters are
-/// taken, and a slot costs 8 bytes. It grows and shrinks with what is in it, by copying: a change
-/// is O(1) on average.
+/// A slot has 8 bytes, and is 0 if it is free. Otherwise its upper half is the upper half of the
+/// hash, which also determines its home slot, and its lower half is the number plus 1. The load
+/// factor is at most three quarters. The table grows and shrinks by copying, so a change is
+/// amortized O(1).
 struct SlotIndex: Sendable {
     private static let slotsMin = 16
 
@@ -27,15 +27,15 @@ struct SlotIndex: Sendable {
         return nil
     }
 
-    /// Adds a number that is not there.
+    /// Adds a number that is not present.
     mutating func insert(_ hash: UInt64, _ number: Int) {
         invariant(number < Int(UInt32.max), "a slot has no room for number \(number)")
         if (count + 1) * 4 > slots.count * 3 { resize(to: max(Self.slotsMin, slots.count * 2)) }
-        place(Self.entry(hash, number))
+        store(Self.entry(hash, number))
         count += 1
     }
 
-    /// Takes out a number that is there.
+    /// Removes a number, which must be present.
     mutating func remove(_ hash: UInt64, _ number: Int) {
         free(slot(of: hash, number))
         count -= 1
@@ -46,7 +46,7 @@ struct SlotIndex: Sendable {
         }
     }
 
-    /// Gives a number that is there another name.
+    /// Replaces the number `old`, which must be present, with `new`.
     mutating func renumber(_ hash: UInt64, from old: Int, to new: Int) {
         slots[slot(of: hash, old)] = Self.entry(hash, new)
     }
@@ -73,7 +73,7 @@ struct SlotIndex: Sendable {
         return slot
     }
 
-    private mutating func place(_ entry: UInt64) {
+    private mutating func store(_ entry: UInt64) {
         var slot = home(entry)
         while slots[slot] != 0 { slot = (slot + 1) & (slots.count - 1) }
         slots[slot] = entry
@@ -97,6 +97,6 @@ struct SlotIndex: Sendable {
     private mutating func resize(to slotCount: Int) {
         let entries = slots
         slots = Array(repeating: 0, count: slotCount)
-        for entry in entries where entry != 0 { place(entry) }
+        for entry in entries where entry != 0 { store(entry) }
     }
 }

@@ -1,18 +1,19 @@
 public import WiberBase
 
-/// Which messages of a topic have which subject, oldest first.
+/// An index from each subject of a topic to its messages, oldest first.
 ///
-/// It knows what was appended; who owns it says which messages are gone. Rows leave when they are gone
-/// for good (``prune(_:limit:isGone:)``), and with the end of the log (``truncate(from:)``).
+/// The index sees only appends. Its owner passes an `isGone` closure that says which messages are
+/// deleted. Rows are dropped by ``prune(_:limit:isGone:)`` once their deletion is committed, and by
+/// ``truncate(from:)``.
 public struct MessageIndex: Sendable {
-    /// One message.
+    /// The sequence and size of one message.
     public struct Row: Equatable, Sendable {
-        /// Its place in the topic.
+        /// The message's sequence in its topic.
         public var sequence: Sequence
-        /// The size of its body, in bytes.
+        /// The size of the message's body, in bytes.
         public var length: UInt32
 
-        /// A message of `length` bytes.
+        /// Creates a row for a body of `length` bytes.
         public init(sequence: Sequence, length: UInt32) {
             self.sequence = sequence
             self.length = length
@@ -21,45 +22,46 @@ public struct MessageIndex: Sendable {
 
     private struct Entry: Sendable {
         var rows: [Row] = []
-        /// Before this, rows are gone for good.
+        /// The deletions of the rows before this position are committed.
         var head = 0
-        /// Before this, rows are gone as far as it was decided.
+        /// The deletions of the rows before this position are committed or pending.
         var decided = 0
-        /// The epoch in which no row behind `decided` was gone.
+        /// The last epoch in which no row after `decided` was deleted.
         var epoch: UInt64 = 0
-        /// How many rows were left when those that are gone were taken out last.
+        /// The number of rows after the last compaction.
         var kept = 0
     }
 
-    /// What an entry takes beside its subject and its rows, in bytes.
+    /// The size of an entry without its subject and rows, in bytes.
     private static let entrySize = 192
     private static let rowSize = 16
 
     private var entries: ByteMap<Entry>
-    /// The message that comes next; what is before it is here, from where the index began.
+    /// The sequence of the next message to index.
     public private(set) var next: Sequence
-    /// Grows whenever messages go that are not the oldest of their subject.
+    /// Increases whenever a message is deleted that may not be the oldest of its subject.
     private var epoch: UInt64 = 1
-    /// The memory in use, about, in bytes.
+    /// The approximate memory in use, in bytes.
     public private(set) var byteCount = 0
 
-    /// An index of what comes from `start` on; `seed` decides the places of subjects.
+    /// Creates an empty index that begins at `start` and hashes subjects with `seed`.
     public init(from start: Sequence, seed: UInt64) {
         next = start
         entries = ByteMap(hash: KeyedHash(seed: seed))
     }
 
-    /// The subjects of messages that are not gone for good, and some more.
+    /// The number of subjects, including those whose messages are deleted but not yet pruned.
     public var subjectCount: Int { entries.count }
-    /// The memory that another message takes at most, beside its subject, in bytes.
+    /// The most memory that one more message can need, in bytes, not counting its subject.
     public static let costMax = entrySize + rowSize
 
-    // MARK: The log
+    // MARK: Following the log
 
-    /// Adds the next message; returns the number of its subject, until rows are pruned.
+    /// Indexes the next message.
     ///
-    /// One that is not new may be gone.
+    /// Pass `false` for `isNew` if the message was read from the log and may already be deleted.
     ///
+    /// - Returns: The subject's number, which is valid until the next prune or truncation.
     /// - Precondition: `row` is the message at ``next``.
     @discardableResult
     public mutating func append(
@@ -67,7 +69,7 @@ public struct MessageIndex: Sendable {
         _ row: Row,
         isNew: Bool
     ) -> Int {
-        invariant(row.sequence == next, "\(row.sequence) in place of \(next)")
+        invariant(row.sequence == next, "\(row.sequence) in position of \(next)")
         next = row.sequence.next
         let hashed = entries.hash(subject)
         var number = entries.find(subject, hashed)
@@ -83,10 +85,10 @@ public struct MessageIndex: Sendable {
         return found
     }
 
-    /// There are no messages before `sequence` that are not here.
+    /// Advances ``next`` to `sequence`, past messages that no longer exist.
     public mutating func skip(to sequence: Sequence) { next = max(next, sequence) }
 
-    /// The log ends before `end` now: later messages were never there, and what was decided may not be.
+    /// Drops the messages from `end` on, and forgets all pending deletions.
     public mutating func truncate(from end: Sequence) {
         next = min(next, end)
         for number in (0..<entries.count).reversed() {
@@ -100,23 +102,24 @@ public struct MessageIndex: Sendable {
         }
     }
 
-    /// Messages go that are not the oldest of their subject.
+    /// Records that messages were deleted that may not be the oldest of their subject.
     public mutating func goneFromWithin() { epoch += 1 }
 
-    // MARK: What is there
+    // MARK: Queries
 
-    /// The number of a subject, until rows are pruned; `nil` if there is no message.
+    /// The subject's number until the next prune or truncation, or `nil` if it is not indexed.
     public func number(of subject: UnsafeRawBufferPointer) -> Int? {
         entries.find(subject, entries.hash(subject))
     }
 
-    /// The newest message of a subject.
+    /// The newest message of a subject that is not deleted or about to be deleted.
     public func newest(_ number: Int, isGone: (Sequence) -> Bool) -> Row? {
         entries[number].rows[entries[number].decided...].last { !isGone($0.sequence) }
     }
 
-    /// The newest message of a subject from `start` on and before `end`, also one that is decided to
-    /// go; costs what is gone behind it.
+    /// A subject's newest message in `start..<end` for which `isGone` is false.
+    ///
+    /// Pending deletions are ignored. The cost is linear in the deleted rows after the result.
     public func newest(
         _ number: Int,
         from start: Sequence,
@@ -126,8 +129,9 @@ public struct MessageIndex: Sendable {
         rows(number, from: start, before: end).last { !isGone($0.sequence) }
     }
 
-    /// The oldest message of a subject from `start` on and before `end`, also one that is decided to
-    /// go; costs what is gone before it.
+    /// A subject's oldest message in `start..<end` for which `isGone` is false.
+    ///
+    /// Pending deletions are ignored. The cost is linear in the deleted rows before the result.
     public func oldest(
         _ number: Int,
         from start: Sequence,
@@ -148,13 +152,12 @@ public struct MessageIndex: Sendable {
         return rows[min(first, stop)..<stop]
     }
 
-    /// Whether a pattern matches a subject.
+    /// Whether `pattern` matches the subject with this number.
     public func matches(_ number: Int, _ pattern: UnsafeRawBufferPointer) -> Bool {
         entries.key(number).withUnsafeBytes { Subject.matches(pattern, $0) }
     }
 
-    /// The oldest messages of a subject before `end`, `most` at most; the newest of those before `end`
-    /// are not among them, as many as `keep`.
+    /// Up to `most` of a subject's oldest messages before `end`, sparing the newest `keep` of them.
     public mutating func oldest(
         _ number: Int,
         before end: Sequence,
@@ -162,32 +165,32 @@ public struct MessageIndex: Sendable {
         most: Int,
         isGone: (Sequence) -> Bool
     ) -> [Row] {
-        var place = skipGone(number, isGone)
+        var position = skipGone(number, isGone)
         var stop = entries[number].rows.partition(before: end)
         var kept: UInt64 = 0
-        while kept < keep, stop > place {
+        while kept < keep, stop > position {
             stop -= 1
             if !isGone(entries[number].rows[stop].sequence) { kept += 1 }
         }
         var found: [Row] = []
-        while place < stop, found.count < most {
-            let row = entries[number].rows[place]
+        while position < stop, found.count < most {
+            let row = entries[number].rows[position]
             if !isGone(row.sequence) { found.append(row) }
-            place += 1
+            position += 1
         }
         return found
     }
 
-    /// The place of the oldest message of a subject that is not gone; it is looked for from where it was.
+    /// Advances `decided` to the subject's oldest row that is not deleted, and returns it.
     private mutating func skipGone(_ number: Int, _ isGone: (Sequence) -> Bool) -> Int {
         let count = entries[number].rows.count
-        var place = entries[number].decided
-        while place < count, isGone(entries[number].rows[place].sequence) { place += 1 }
-        entries[number].decided = place
-        return place
+        var position = entries[number].decided
+        while position < count, isGone(entries[number].rows[position].sequence) { position += 1 }
+        entries[number].decided = position
+        return position
     }
 
-    /// The oldest messages of a subject that are more than `limit` and before `end`, `most` at most.
+    /// Up to `most` of a subject's oldest messages before `end` that exceed `limit`.
     public mutating func excess(
         _ number: Int,
         before end: Sequence = Sequence(.max),
@@ -196,19 +199,19 @@ public struct MessageIndex: Sendable {
         isGone: (Sequence) -> Bool
     ) -> [Row] {
         let count = entries[number].rows.count
-        var place = skipGone(number, isGone)
-        guard UInt64(count - place) > limit else { return [] }
-        var live = UInt64(count - place)
+        var position = skipGone(number, isGone)
+        guard UInt64(count - position) > limit else { return [] }
+        var live = UInt64(count - position)
         if entries[number].epoch != epoch {
-            let gone = entries[number].rows[place...].count { isGone($0.sequence) }
+            let gone = entries[number].rows[position...].count { isGone($0.sequence) }
             live -= UInt64(gone)
             if gone == 0 { entries[number].epoch = epoch }
         }
         var found: [Row] = []
-        while live > limit, found.count < most, place < count {
-            let row = entries[number].rows[place]
+        while live > limit, found.count < most, position < count {
+            let row = entries[number].rows[position]
             guard row.sequence < end else { break }
-            place += 1
+            position += 1
             guard !isGone(row.sequence) else { continue }
             found.append(row)
             live -= 1
@@ -216,12 +219,14 @@ public struct MessageIndex: Sendable {
         return found
     }
 
-    // MARK: What goes
+    // MARK: Pruning
 
-    /// Drops the rows of a subject that are gone for good; the last subject may get its number.
+    /// Drops a subject's rows whose deletion is committed.
     ///
-    /// Rows that are gone behind others stay until there are twice as many, or until there are more than
-    /// `limit`: then ``excess(_:before:limit:most:isGone:)`` would look at all of them each time.
+    /// If no row is left, the last subject takes over this subject's number.
+    ///
+    /// Deleted rows in the middle stay until the number of rows doubles or exceeds `limit`. Beyond
+    /// `limit`, ``excess(_:before:limit:most:isGone:)`` would scan them on every call.
     public mutating func prune(_ number: Int, limit: UInt64?, isGone: (Sequence) -> Bool) {
         var head = entries[number].head
         let count = entries[number].rows.count
@@ -255,7 +260,7 @@ public struct MessageIndex: Sendable {
 }
 
 extension [MessageIndex.Row] {
-    /// How many of the rows, which are in order, are before a message.
+    /// The number of rows before `end`, given that the rows are sorted.
     fileprivate func partition(before end: Sequence) -> Int {
         var (low, high) = (0, count)
         while low < high {

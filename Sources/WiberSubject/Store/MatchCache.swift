@@ -1,35 +1,36 @@
-/// The matches of subjects that were asked for lately, so that asking again is one look-up.
+/// The matches of recently published subjects, so that a repeat costs one lookup.
 ///
-/// What is not asked for twice leaves first: a hand goes round, passes over each entry once for
-/// having been used, and takes the first that was not. Bounded in subjects and in what they hold.
+/// Eviction uses the clock algorithm: a hand cycles through the entries, clears their used flags,
+/// and evicts the first entry that was not used. Both the number of subjects and their total weight
+/// are limited.
 struct MatchCache: Sendable {
     private struct Cached {
-        /// The subject's first bytes.
+        /// The subject's first eight bytes.
         let start: UInt64
-        /// Whether it was asked for since the hand came by.
+        /// Whether the entry was looked up since the hand last passed it.
         var isUsed = false
         let weight: Int
         let matches: SubjectMatches
     }
 
-    /// The most subjects.
+    /// The maximum number of cached subjects.
     static let subjectCountMax = 4_096
-    /// The most words of 8 bytes in subjects and matches, counted as if nothing were shared.
+    /// The maximum size of all subjects and matches in 8-byte words, ignoring shared storage.
     static let weightMax = 4 << 20
-    /// The most subjects that are compared one by one with a pattern that begins with a wildcard.
+    /// The largest cache that is scanned for a pattern that begins with a wildcard.
     static let walkedCountMax = 256
 
     private var map: ByteMap<Cached>
     private var hand = 0
     private var weight = 0
-    /// How many subjects were looked at for patterns, less what new subjects have made good.
+    /// The number of entries scanned for patterns, minus a credit for each insertion.
     private var walked = 0
 
     init(hash: KeyedHash) { map = ByteMap(hash: hash) }
 
     var count: Int { map.count }
 
-    /// How many subscriptions the matches have: O(subjects).
+    /// The maximum and mean number of subscriptions per cached subject, in O(subjects).
     var fanout: (most: Int, mean: Double) {
         var most = 0
         var sum = 0
@@ -41,14 +42,14 @@ struct MatchCache: Sendable {
         return (most, map.count == 0 ? 0 : Double(sum) / Double(map.count))
     }
 
-    /// The matches of a subject, if they are at hand.
+    /// The cached matches of a subject, if any.
     mutating func find(_ subject: UnsafeRawBufferPointer, _ hashed: UInt64) -> SubjectMatches? {
         guard let number = map.find(subject, hashed) else { return nil }
         if !map[number].isUsed { map[number].isUsed = true }
         return map[number].matches
     }
 
-    /// Keeps the matches of a subject that is not here, if they are not too many to keep.
+    /// Caches the matches of a subject that is not cached yet, unless they are too large.
     mutating func insert(
         _ subject: UnsafeRawBufferPointer,
         _ hashed: UInt64,
@@ -63,16 +64,16 @@ struct MatchCache: Sendable {
         weight += added
     }
 
-    /// Forgets one subject.
+    /// Invalidates one subject.
     mutating func drop(_ subject: UnsafeRawBufferPointer, _ hashed: UInt64) {
         if let number = map.find(subject, hashed) { remove(number) }
     }
 
-    /// Forgets all subjects that match a valid pattern.
+    /// Invalidates all subjects that match a valid pattern.
     ///
-    /// Looks at all of them, by their first bytes. A pattern that begins with a wildcard gives none
-    /// to go by: then it forgets everything, or many such patterns would each walk them all. So it does
-    /// after many patterns of any kind in a row, as a client brings and takes along.
+    /// The scan filters entries by their first bytes. Where scans would cost too much, the entire
+    /// cache is cleared instead. This happens for a pattern that begins with a wildcard, and after
+    /// a burst of patterns, such as when a client connects or disconnects.
     mutating func drop(matching pattern: UnsafeRawBufferPointer) {
         let (start, mask) = Self.literalStart(of: pattern)
         walked += map.count
@@ -81,7 +82,7 @@ struct MatchCache: Sendable {
         var number = map.count - 1
         while number >= 0 {
             if map[number].start & mask == start, fits(pattern, number) { remove(number) }
-            number -= 1  // The last one takes a removed one's place, and was looked at.
+            number -= 1  // A removal moves the last entry here, and that entry was already visited.
         }
     }
 
@@ -96,7 +97,7 @@ struct MatchCache: Sendable {
         map.key(number).withUnsafeBytes { Subject.fits(pattern, $0) }
     }
 
-    /// What all that a pattern matches begins with, of the first eight bytes, and which those are.
+    /// The pattern's literal prefix within its first eight bytes, and the mask of those bytes.
     private static func literalStart(
         of pattern: UnsafeRawBufferPointer
     ) -> (start: UInt64, mask: UInt64) {

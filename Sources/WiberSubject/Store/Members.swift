@@ -1,6 +1,6 @@
 /// The subscriptions to one subject or pattern.
 ///
-/// Nearly all subjects have one subscription, which then needs no memory of its own.
+/// Nearly all subjects have one subscription, which needs no allocation.
 enum Members: Sendable {
     case none
     case one(SubscriptionID)
@@ -13,7 +13,7 @@ enum Members: Sendable {
         }
     }
 
-    /// Adds a subscription, `false` if it is there.
+    /// Adds a subscription, or returns `false` if it is already present.
     mutating func insert(_ id: SubscriptionID, queue: [UInt8]?) -> Bool {
         if isEmpty, queue == nil {
             self = .one(id)
@@ -25,7 +25,7 @@ enum Members: Sendable {
         return isNew
     }
 
-    /// Takes a subscription out, `false` if it is not there.
+    /// Removes a subscription, or returns `false` if it is not present.
     mutating func remove(_ id: SubscriptionID, queue: [UInt8]?) -> Bool {
         var matches = take()
         let isRemoved = matches.remove(id, queue: queue)
@@ -33,7 +33,7 @@ enum Members: Sendable {
         return isRemoved
     }
 
-    /// Leaves nothing behind, so that the lists have one owner and are changed in place.
+    /// Moves the lists out, so that they are uniquely referenced and can change without a copy.
     private mutating func take() -> SubjectMatches {
         defer { self = .none }
         switch self {
@@ -54,10 +54,10 @@ enum Members: Sendable {
     }
 }
 
-/// Brings together the members of all that matches a subject.
+/// Merges the subscriptions of all subjects and patterns that match a message.
 ///
-/// What comes from one place only is not copied.
-struct Gathering {
+/// The lists are not copied if they come from a single source.
+struct MatchCollector {
     private var matches = SubjectMatches()
     private var sourceCount = 0
 
@@ -73,7 +73,7 @@ struct Gathering {
         sourceCount += 1
     }
 
-    /// What was added, in order.
+    /// The merged subscriptions, sorted.
     consuming func finish() -> SubjectMatches {
         guard sourceCount > 1 else { return matches }
         matches.plain.sort { $0.rawValue < $1.rawValue }
@@ -81,21 +81,21 @@ struct Gathering {
         return matches
     }
 
-    /// Makes one group of those that have the same name.
+    /// Merges the queue groups that have the same name.
     private mutating func joinQueues() {
         matches.queues.sort { $0.name.lexicographicallyPrecedes($1.name) }
         var joined: [QueueMatch] = []
-        var places = 0
+        var joinedCount = 0
         for queue in matches.queues {
-            if places > 0, joined[places - 1].name == queue.name {
-                joined[places - 1].members.append(contentsOf: queue.members)
+            if joinedCount > 0, joined[joinedCount - 1].name == queue.name {
+                joined[joinedCount - 1].members.append(contentsOf: queue.members)
             } else {
                 joined.append(queue)
-                places += 1
+                joinedCount += 1
             }
         }
-        for place in joined.indices {
-            joined[place].members.sort { $0.rawValue < $1.rawValue }
+        for index in joined.indices {
+            joined[index].members.sort { $0.rawValue < $1.rawValue }
         }
         matches.queues = joined
     }

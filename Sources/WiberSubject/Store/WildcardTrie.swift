@@ -1,24 +1,24 @@
-/// The subscriptions to patterns with wildcards, as a tree with a token on each edge.
+/// The subscriptions to patterns with wildcards, as a trie with one token on each edge.
 ///
-/// A node stands for the tokens on the way to it. Nodes are numbered, the root is 0, and a number
-/// that comes free is used again. The children with a literal token are found through one index
-/// for the whole tree, by parent and token; `*` has a field of its own, and the end `>` is no
-/// node. A node without members and children is removed, and the last one gives the memory back.
+/// Nodes are numbered, the root is 0, and freed numbers are reused. One hash index for the entire
+/// trie finds literal children by parent and token. The child for `*` has its own field, and `>`
+/// has no node. A node without members or children is removed. Memory is released when only the
+/// root is left.
 ///
-/// Each walk goes level by level and does not recurse. A match visits a node at most once: never
-/// more than there are tokens in all patterns, however deep the subject.
+/// Walks proceed level by level, without recursion. A match visits each node at most once, so its
+/// cost is bounded by the total number of tokens in all patterns.
 struct WildcardTrie: Sendable {
     private struct Node {
         /// Empty for `*`, and for the root.
         var token: [UInt8] = []
         var parent = 0
-        /// The node behind `*`; the root if there is none.
+        /// The child for `*`, or 0 if there is none.
         var any = 0
-        /// The children with a literal token.
+        /// The number of children with a literal token.
         var literalCount = 0
-        /// Whose patterns end here.
+        /// The subscriptions whose pattern ends at this node.
         var members = Members.none
-        /// Whose patterns go on with `>` and end.
+        /// The subscriptions whose pattern ends with `>` after this node.
         var restMembers = Members.none
 
         var isEmpty: Bool {
@@ -33,11 +33,11 @@ struct WildcardTrie: Sendable {
 
     init(hash: KeyedHash) { self.hash = hash }
 
-    /// The nodes in use, the root included.
+    /// The number of nodes in use, including the root.
     var nodeCount: Int { nodes.count - free.count }
     var isEmpty: Bool { nodeCount == 1 && nodes[0].isEmpty }
 
-    /// Adds a subscription to a valid pattern, `false` if it is there.
+    /// Adds a subscription to a valid pattern, or returns `false` if it is already present.
     mutating func insert(
         _ id: SubscriptionID,
         _ pattern: UnsafeRawBufferPointer,
@@ -54,7 +54,7 @@ struct WildcardTrie: Sendable {
         return nodes[node].members.insert(id, queue: queue)
     }
 
-    /// Takes a subscription to a valid pattern out, `false` if it is not there.
+    /// Removes a subscription to a valid pattern, or returns `false` if it is not present.
     mutating func remove(
         _ id: SubscriptionID,
         _ pattern: UnsafeRawBufferPointer,
@@ -77,20 +77,20 @@ struct WildcardTrie: Sendable {
     }
 
     /// Adds the members of all patterns that match a subject without empty tokens.
-    func match(_ subject: UnsafeRawBufferPointer, into gathering: inout Gathering) {
+    func match(_ subject: UnsafeRawBufferPointer, into collector: inout MatchCollector) {
         var tokens = SubjectTokens(subject)
         var level = [0]
         var nextLevel: [Int] = []
         while !level.isEmpty, let token = tokens.next() {
             for node in level {
-                gathering.add(nodes[node].restMembers)
+                collector.add(nodes[node].restMembers)
                 if nodes[node].any != 0 { nextLevel.append(nodes[node].any) }
                 if let next = literalChild(of: node, token) { nextLevel.append(next) }
             }
             swap(&level, &nextLevel)
             nextLevel.removeAll(keepingCapacity: true)
         }
-        for node in level { gathering.add(nodes[node].members) }
+        for node in level { collector.add(nodes[node].members) }
     }
 
     // MARK: Nodes
@@ -121,7 +121,7 @@ struct WildcardTrie: Sendable {
         return number
     }
 
-    /// Removes a node if it is of no use any more, then its parent, and so on.
+    /// Removes a node if it is empty, and then each ancestor that becomes empty.
     private mutating func prune(from start: Int) {
         var number = start
         while number != 0, nodes[number].isEmpty {

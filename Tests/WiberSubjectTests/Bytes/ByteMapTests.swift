@@ -3,10 +3,10 @@ import WiberBase
 
 @testable import WiberSubject
 
-@Suite("A map from bytes")
+@Suite("The map keyed by bytes")
 struct ByteMapTests {
     @Test(arguments: UInt64(1)...10)
-    func `it holds what a dictionary holds`(seed: UInt64) {
+    func `random operations give the same results as a dictionary`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let hash = KeyedHash(seed: random.next())
         var map = ByteMap<Int>(hash: hash)
@@ -29,16 +29,16 @@ struct ByteMapTests {
     }
 
     @Test(arguments: UInt64(1)...5)
-    func `an index finds numbers though all hashes are nearly the same`(seed: UInt64) {
+    func `the slot index works when most hashes collide`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var index = SlotIndex()
         var numbers: Set<Int> = []
         for _ in 0..<3_000 {
             let number = Int.random(in: 0..<200, using: &random)
             let hash = UInt64(number % 3) << 32
-            let isThere = index.find(hash) { $0 == number } != nil
-            #expect(isThere == numbers.contains(number))
-            if isThere {
+            let isPresent = index.find(hash) { $0 == number } != nil
+            #expect(isPresent == numbers.contains(number))
+            if isPresent {
                 index.remove(hash, number)
                 numbers.remove(number)
             } else {
@@ -55,23 +55,23 @@ struct ByteMapTests {
             var hashes: Set<UInt64> = [hashed(bytes), hashed(bytes + [0])]
             hashes.insert(hashed(bytes, seed: 2))
             hashes.insert(hashed(bytes, salt: 1))
-            for place in 0..<length {
+            for position in 0..<length {
                 var other = bytes
-                other[place] = 1
+                other[position] = 1
                 hashes.insert(hashed(other))
             }
             #expect(hashes.count == length + 4)
         }
     }
 
-    @Test func `bytes are equal only if all of them are`() {
+    @Test func `buffers are equal only if all their bytes are`() {
         for length in 0...40 {
             let bytes = (0..<length).map { UInt8($0) }
             #expect(bytes.withUnsafeBytes { $0.isEqual(to: bytes) })
             #expect(!bytes.withUnsafeBytes { $0.isEqual(to: bytes + [0]) })
-            for place in 0..<length {
+            for position in 0..<length {
                 var other = bytes
-                other[place] ^= 0x80
+                other[position] ^= 0x80
                 #expect(!bytes.withUnsafeBytes { $0.isEqual(to: other) })
             }
         }

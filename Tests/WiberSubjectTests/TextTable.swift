@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberSubject
 
-/// A table that is spoken to in text, because a test is read.
+/// A subject table that takes strings, to keep tests readable.
 final class TextTable {
     var table: SubjectTable
 
@@ -32,10 +32,10 @@ final class TextTable {
         Array(subject.utf8).withUnsafeBytes { table.match($0) }
     }
 
-    /// The numbers of those without a queue.
+    /// The IDs of the matching subscriptions without a queue group.
     func plain(_ subject: String) -> [UInt64] { match(subject).plain.map(\.rawValue) }
 
-    /// `name: numbers` of each queue.
+    /// Each matching queue group, as `name: IDs`.
     func queues(_ subject: String) -> [String] {
         match(subject).queues.map { queue in
             let name = String(decoding: queue.name, as: UTF8.self)
@@ -68,7 +68,7 @@ extension Subject {
 }
 
 extension RandomSource {
-    /// A few tokens, mostly valid ones, of a small alphabet, so that they meet.
+    /// A short, usually valid subject from a small set of tokens, so that matches are frequent.
     mutating func subject() -> String {
         let tokens = ["a", "b", "ab", "*", ">", "a", "b", "*", "a*", "long-token-1", ""]
         let last = Int.random(in: 0..<8, using: &self) == 0 ? tokens.count : tokens.count - 1

@@ -124,8 +124,8 @@ struct ReorderBufferTests {
         var reader = Reader()
         reader.read(log(events))
         reader.advance(to: 99_000)
-        let late = events.indices.filter { place in
-            events[..<place].contains { $0 > events[place] + 100 }
+        let late = events.indices.filter { index in
+            events[..<index].contains { $0 > events[index] + 100 }
         }
         let ordered = events.indices.filter { !late.contains($0) }.sorted {
             (events[$0], $0) < (events[$1], $1)

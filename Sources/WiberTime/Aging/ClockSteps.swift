@@ -8,7 +8,7 @@ struct ClockSteps {
     private struct Step {
         /// Cluster time just after the step.
         var end: Timestamp
-        /// In nanoseconds.
+        /// The size of the step, in nanoseconds.
         var size: UInt64
     }
 
@@ -48,7 +48,7 @@ struct ClockSteps {
         var time = now
         for step in steps.reversed() {
             let withoutStep = time.subtracting(step.size)
-            // A timestamp inside the step was given by a clock that was already right.
+            // A timestamp inside the step came from a clock that was already correct.
             guard stamp < step.end, stamp <= withoutStep.adding(ClockLimits.leadMax) else { break }
             time = withoutStep
         }

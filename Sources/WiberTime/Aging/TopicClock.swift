@@ -11,7 +11,7 @@ public struct TopicClock: Sendable {
 
     private var newest = Timestamp.zero
     private var since = Instant.zero
-    /// The first timestamp from which on this replica has seen no jump.
+    /// The timestamp since which this replica has seen no jump.
     private var steadySince = Timestamp.zero
     private var wasAhead = false
 
@@ -54,7 +54,7 @@ public struct TopicClock: Sendable {
         return Instant.Span(nanoseconds: time.rawValue - clusterTime.rawValue)
     }
 
-    /// Sets the alarm, and returns whether it changed.
+    /// Records whether the topic is ahead of cluster time, and returns whether that changed.
     public mutating func setAlarm(_ isAhead: Bool) -> Bool {
         defer { wasAhead = isAhead }
         return isAhead != wasAhead

@@ -20,9 +20,7 @@ public struct ClockProbe: Equatable, Sendable {
     /// The peer's cluster time at `sentAt`; zero if no majority has confirmed it.
     public var clusterTime: Timestamp
 
-    /// Creates a probe.
-    ///
-    /// Every value may be hostile.
+    /// Creates a probe from values that need not be trustworthy.
     public init(
         incarnation: UInt64,
         echo: Instant,

@@ -30,11 +30,11 @@ extension ClockRange {
 }
 
 extension [ClockRange] {
-    /// From the latest time that `majority` clocks have reached, to the earliest time that as many
-    /// have not passed.
+    /// The range from the latest time that `majority` clocks have reached to the earliest time that
+    /// `majority` clocks have not passed.
     ///
-    /// With an odd number of voters that are all present, this is the median clock. Each end is
-    /// backed by a majority, so a minority of wrong clocks cannot move it past the right ones.
+    /// With an odd number of voters that are all present, this is the median clock. A majority
+    /// backs each end, so a minority of wrong clocks cannot move it past the correct ones.
     ///
     /// - Precondition: `majority` is more than half of `count`, and at most `count`.
     func median(of majority: Int) -> ClockRange {

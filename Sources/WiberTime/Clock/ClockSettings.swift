@@ -6,9 +6,9 @@ public struct ClockSettings: Equatable, Sendable {
     ///
     /// Cluster time is used under every policy.
     public enum Policy: String, CaseIterable, Sendable {
-        /// Only report it.
+        /// The node only reports the wrong clock.
         case observe
-        /// An outlier hands its leaderships over and does not campaign.
+        /// An outlier transfers its leaderships and does not campaign.
         case protect
         /// In addition, a leader refuses publishes unless a majority of the clocks agree.
         case strict
@@ -18,7 +18,7 @@ public struct ClockSettings: Equatable, Sendable {
     public var policy = Policy.protect
     /// The system clock's maximum error, used when the kernel reports none.
     public var assumedError = Instant.Span.milliseconds(10)
-    /// The most that a monotonic clock runs fast or slow, in parts per million.
+    /// The maximum rate error of a monotonic clock, in parts per million.
     ///
     /// The default is the largest frequency correction that NTP applies (RFC 5905, MAXFREQ).
     public var driftMax: UInt64 = 500
@@ -26,7 +26,7 @@ public struct ClockSettings: Equatable, Sendable {
     /// Creates the default settings.
     public init() {}
 
-    /// The most that two monotonic clocks move apart during `span`, in nanoseconds.
+    /// The maximum drift between two monotonic clocks during `span`, in nanoseconds.
     func drift(over span: Instant.Span) -> Int64 {
         Int64(clamping: (span.nanoseconds / 1_000_000 + 1) * 2 * driftMax)
     }

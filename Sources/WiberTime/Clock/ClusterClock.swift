@@ -1,18 +1,21 @@
 public import WiberBase
 
-/// The time on which a majority of the voters agree (docs/time.md).
+/// The time on which a majority of the voters agree (docs/time.md, decision 23).
 ///
 /// 1. The estimate advances by the monotonic clock, and moves only when a majority of the voters
-///    shows that it is wrong. A minority of wrong clocks therefore cannot move it.
-/// 2. Expiry goes by a time that a majority of the voters has reached.
+/// shows that it is wrong. A minority of wrong clocks therefore cannot move it.
+///
+/// 2. Expiry uses a time that a majority of the voters has reached (docs/invariants.md, "Log
+/// time").
+///
 /// 3. Consensus never reads this clock.
 public struct ClusterClock {
-    /// How long a node that has just started waits for agreement before it stamps messages anyway.
-    private static let patience = Instant.Span.seconds(1)
+    /// How long a newly started node waits for agreement before it assigns timestamps anyway.
+    private static let agreementWait = Instant.Span.seconds(1)
     /// A clock that moves by more than this, in nanoseconds, causes an update at once.
     private static let stepMin: Int64 = 1_000_000
 
-    /// The configuration.
+    /// The policy and the assumed errors.
     public let settings: ClockSettings
     /// The system clock's maximum error according to the kernel; `nil` if it reports none.
     public var kernelError: Instant.Span?
@@ -52,7 +55,7 @@ public struct ClusterClock {
 
     // MARK: Input
 
-    /// Takes a reading of this node's clocks.
+    /// Records a reading of this node's monotonic and system clocks.
     public mutating func read(now: Instant, wall: Timestamp) {
         let offset = wall.offset(at: now)
         let hasStepped = abs(offset - systemOffset) > Self.stepMin
@@ -60,15 +63,16 @@ public struct ClusterClock {
         if hasStepped { update(at: now) }
     }
 
-    /// Takes a probe that arrived from `node` at `now`.
+    /// Records a probe that arrived from `node` at `now`.
     public mutating func receive(_ probe: ClockProbe, from node: NodeID, at now: Instant) {
-        // An earlier echo is of this node's previous process, whose clock may have been another.
+        // An earlier echo belongs to this node's previous process, whose monotonic clock may have
+        // had another origin.
         guard probe.echo >= startedAt, probe.echo > .zero else { return }
         if !peers.contains(where: { $0.node == node }) { peers.append(PeerClock(node: node)) }
-        guard let place = peers.firstIndex(where: { $0.node == node }) else { return }
-        let before = peers[place].systemClock(at: now, settings)
-        peers[place].add(probe, at: now, settings)
-        guard let after = peers[place].systemClock(at: now, settings) else { return }
+        guard let peerIndex = peers.firstIndex(where: { $0.node == node }) else { return }
+        let before = peers[peerIndex].systemClock(at: now, settings)
+        peers[peerIndex].add(probe, at: now, settings)
+        guard let after = peers[peerIndex].systemClock(at: now, settings) else { return }
         if before.map({ $0.distance(to: after) > Self.stepMin }) ?? true { update(at: now) }
     }
 
@@ -111,7 +115,7 @@ public struct ClusterClock {
         measured = Measurement(bounds: bounds, reached: median.low, at: now)
         quality = hull == nil ? .disputed : .synchronized
         let isSharp = median.width <= ClockLimits.warningOffset
-        judge(against: isSharp ? median : ClockRange(estimateOffset), hull: hull, at: now)
+        updateStates(against: isSharp ? median : ClockRange(estimateOffset), hull: hull, at: now)
     }
 
     private mutating func moveEstimate(
@@ -128,7 +132,8 @@ public struct ClusterClock {
             estimateOffset = systemOffset
             isConfirmed = true
         } else if !isConfirmed {
-            // No clock has a majority. Take the earliest that the log does not show to be behind.
+            // No clock has a majority. Use the earliest clock that is not behind the stored
+            // timestamps.
             let floor = newestStored.subtracting(ClockLimits.leadMax).offset(at: now)
             estimateOffset = clocks.map(\.low).filter { $0 >= floor }.min() ?? median.high
         }
@@ -146,7 +151,7 @@ public struct ClusterClock {
         }
         if measured == nil { estimateOffset = systemOffset }
         quality = measured == nil ? .unsynchronized : .holdover
-        judge(against: nil, hull: nil, at: now)
+        updateStates(against: nil, hull: nil, at: now)
     }
 
     private func peerClusterTime(at now: Instant) -> ClockRange? {
@@ -161,13 +166,19 @@ public struct ClusterClock {
 
     // MARK: States
 
-    private mutating func judge(against truth: ClockRange?, hull: ClockRange?, at now: Instant) {
+    private mutating func updateStates(
+        against truth: ClockRange?,
+        hull: ClockRange?,
+        at now: Instant
+    ) {
         let truth = isConfirmed ? truth : nil
         let own = measuredState(of: selfID, truth, hull, now)
         if ownState.update(own, at: now) { changes.append(selfID) }
-        for place in peers.indices {
-            let state = measuredState(of: peers[place].node, truth, hull, now)
-            if peers[place].state.update(state, at: now) { changes.append(peers[place].node) }
+        for peerIndex in peers.indices {
+            let state = measuredState(of: peers[peerIndex].node, truth, hull, now)
+            if peers[peerIndex].state.update(state, at: now) {
+                changes.append(peers[peerIndex].node)
+            }
         }
     }
 
@@ -207,12 +218,12 @@ public struct ClusterClock {
         return Instant.Span(nanoseconds: min(claimed.nanoseconds, ClockLimits.errorMax))
     }
 
-    /// Whether messages may be stamped: a majority agreed, or the node has waited a second for it.
+    /// Whether the node may assign timestamps, because a majority agreed or a second has passed.
     ///
     /// A node that started alone can win an election before its first probes return. Until it has
-    /// measured a majority, the wait therefore begins again at `electedAt`.
+    /// measured a majority, the wait therefore restarts at `electedAt`.
     public func isReady(at now: Instant, electedAt: Instant = .zero) -> Bool {
-        isConfirmed || now.since(firstMajorityAt ?? max(startedAt, electedAt)) >= Self.patience
+        isConfirmed || now.since(firstMajorityAt ?? max(startedAt, electedAt)) >= Self.agreementWait
     }
 
     /// The best estimate of cluster time.
@@ -222,7 +233,8 @@ public struct ClusterClock {
         Timestamp(offset: estimateOffset, at: now)
     }
 
-    /// The range that contains the true time, if a majority of the clocks keep their claimed errors.
+    /// The range that contains the true time, if a majority of the clocks is as accurate as
+    /// claimed.
     public func bounds(at now: Instant) -> ClosedRange<Timestamp> {
         let range =
             measured.map { $0.bounds.widened(by: settings.drift(over: now.since($0.at))) }
@@ -243,8 +255,8 @@ public struct ClusterClock {
         let estimate = estimate(at: now)
         let topicTime = topic.time(for: stamp, at: now)
         guard stamp <= estimate.adding(ClockLimits.leadMax) else { return topicTime }
-        // With a voter missing, one slow clock holds `reached` back. Expiry then goes on by a time
-        // that both the topic's clock and the estimate, less its largest error, have passed.
+        // With a voter missing, one slow clock holds `reached` back. Expiry then uses a time that
+        // both the topic's clock and the estimate, minus its largest error, have passed.
         let passed = steps.discount(estimate, for: stamp)
             .subtracting(UInt64(ClockLimits.outlierOffset))
         return max(steps.discount(reached, for: stamp), min(passed, topicTime))
@@ -266,11 +278,11 @@ public struct ClusterClock {
 ///
 /// Values are in nanoseconds.
 public struct ClockReading: Equatable, Sendable {
-    /// That clock minus this node's system clock, as of its last heartbeat.
+    /// The measured clock minus this node's system clock, as of the last heartbeat.
     public var offset: Int64
-    /// The true offset differs from ``offset`` by at most this.
+    /// The maximum difference between the true offset and ``offset``.
     public var bound: Int64
-    /// That clock minus cluster time.
+    /// The measured clock minus cluster time.
     public var clusterOffset: Int64
     /// The round trip of the last probe; `nil` for this node.
     public var roundTrip: Instant.Span?

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The measurement of one peer's clock.
+/// The measurement of one peer's clock (docs/invariants.md, "Clock bounds").
 ///
 /// Each probe confines the offset between the two monotonic clocks to a range, whatever the delay
 /// in either direction. The measurement is the intersection of all those ranges, each widened by
@@ -37,7 +37,7 @@ struct PeerClock {
         if let last, last.probe.incarnation == probe.incarnation {
             guard probe.sentAt > last.probe.sentAt else { return }
             let known = monotonic.widened(by: settings.drift(over: now.since(last.at)))
-            // Ranges that do not meet mean that a machine was suspended: start over.
+            // Disjoint ranges mean that a machine was suspended, so the old range is dropped.
             if known.distance(to: range) == 0 {
                 range = ClockRange(
                     low: max(known.low, range.low),

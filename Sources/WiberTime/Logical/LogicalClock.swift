@@ -6,18 +6,18 @@ public import WiberBase
 /// any value seen. It stays within a second of cluster time. Values beyond that are ignored, so a
 /// wrong time cannot spread from one topic or node to another.
 public struct LogicalClock: Sendable {
-    /// The most that a client's `Wiber-After` may be ahead of cluster time.
+    /// How far a client's `Wiber-After` may be ahead of cluster time.
     public static let clientLeadMax = Instant.Span.milliseconds(500)
 
-    /// The highest values given out or seen.
+    /// The highest values that this node has issued or seen.
     public private(set) var latest = LogicalTime.zero
 
-    /// Creates a clock before every event.
+    /// Creates a clock with both values at zero.
     public init() {}
 
     /// The earliest timestamp that the next event may have.
     public func nextTimestamp(at clusterTime: Timestamp) -> Timestamp {
-        // Further ahead, cluster time has stepped back, and this clock follows it.
+        // A larger lead means that cluster time has stepped back, and this clock follows it.
         guard latest.hlc <= clusterTime.adding(ClockLimits.leadMax) else { return clusterTime }
         return max(clusterTime, latest.hlc.next)
     }

@@ -2,27 +2,33 @@ public import WiberBase
 
 /// Turns a topic's log order into event-time order, within a window (docs/time.md).
 ///
-/// 1. The watermark is the highest event time so far, minus the window. A message is held until
-///    the watermark reaches its event time. Messages leave by event time, then by sequence.
-/// 2. A message whose event time is below the watermark is late.
-/// 3. An event time counts for the watermark only up to its message's timestamp, and not at all if
-///    it is far ahead. A producer's wrong clock therefore cannot make other messages late.
-/// 4. Everything is released ``ReorderWindow/quietTime`` of log time after the last held message.
-/// 5. A full buffer releases its smallest message. If it stopped reading, the watermark would too.
+/// 1. The watermark is the highest event time so far, minus the window. A message is held until the
+/// watermark reaches its event time. Messages are released by event time, then by sequence.
 ///
-/// The result depends only on the log and on the starting point. For each message, call
-/// ``advance(to:unread:)`` and then ``add(_:at:eventTime:size:tag:)``. After each of the two, call
-/// ``release()`` until it returns `nil`.
+/// 2. A message whose event time is below the watermark is late.
+///
+/// 3. An event time counts for the watermark only up to its message's timestamp, and not at all if
+/// it is far ahead. A producer's wrong clock therefore cannot make other messages late.
+///
+/// 4. All messages are released ``ReorderWindow/quietTime`` of log time after the last held one.
+///
+/// 5. A full buffer releases its smallest message. It cannot stop reading instead, because the
+/// watermark would stop too.
+///
+/// The result depends only on the log and on the starting point (docs/invariants.md, "Event-time
+/// order"). For each message, call ``advance(to:unread:)`` and then
+/// ``add(_:at:eventTime:size:tag:)``. After each of the two, call ``release()`` until it returns
+/// `nil`.
 public struct ReorderBuffer: Sendable {
     /// The buffer's decision about a message.
     public enum Placement: Equatable, Sendable {
-        /// The buffer holds it. ``ReorderBuffer/release()`` returns it later.
+        /// The buffer holds the message until ``ReorderBuffer/release()`` returns it.
         case held
-        /// It has no event time. Deliver it now.
+        /// The message has no event time, and must be delivered now.
         case unordered
-        /// It cannot be delivered in order. Deliver it now with a flag, or drop it.
+        /// The message cannot be delivered in order, and must be flagged or dropped now.
         case late
-        /// It was handled before the cursor that this buffer resumed from.
+        /// The message was handled before the cursor from which this buffer resumed.
         case repeated
     }
 
@@ -30,18 +36,18 @@ public struct ReorderBuffer: Sendable {
     ///
     /// The caller keeps its contents.
     public struct Held: Comparable, Sendable {
-        /// The producer's time.
+        /// The event time that the producer set.
         public let eventTime: Timestamp
-        /// Its place in the topic.
+        /// The message's sequence in its topic.
         public let sequence: Sequence
         fileprivate let size: UInt32
-        /// The caller's number for it.
+        /// The value that the caller passed with the message, to find its contents again.
         public let tag: UInt32
 
         /// Orders by event time, then by sequence.
         public static func < (left: Self, right: Self) -> Bool { left.key < right.key }
 
-        /// One wide number compares without a branch.
+        /// The sort key as one wide number, which compares without a branch.
         private var key: UInt128 { UInt128(eventTime.rawValue) << 64 | UInt128(sequence.rawValue) }
     }
 
@@ -55,7 +61,7 @@ public struct ReorderBuffer: Sendable {
     private var highest = Timestamp.zero
     /// The timestamp of the last message that was held.
     private var lastHeld = Timestamp.zero
-    /// Messages held since `position.start` was computed.
+    /// The number of messages added since `position.start` was computed.
     private var heldSinceStart = 0
 
     /// Creates a buffer that continues at `cursor`.
@@ -85,9 +91,7 @@ public struct ReorderBuffer: Sendable {
         position.watermark = max(position.watermark, highest)
     }
 
-    /// Takes the next message of the log.
-    ///
-    /// `size` is its stored size in bytes.
+    /// Adds the next message of the log, whose stored size is `size` bytes.
     public mutating func add(
         _ sequence: Sequence,
         at timestamp: Timestamp,
@@ -99,19 +103,21 @@ public struct ReorderBuffer: Sendable {
         guard let eventTime else { return isNew ? .unordered : .repeated }
         let isFarAhead = eventTime > timestamp.adding(ReorderWindow.aheadMax.nanoseconds)
         if isNew {
-            let isLate = eventTime < position.watermark && !Mutant.lateNotFlagged.isOn
+            var isLate = eventTime < position.watermark
+            if Mutant.lateNotFlagged.isOn { isLate = false }
             guard !isLate, !isFarAhead else { return .late }
         } else {
             guard eventTime > position.watermark, !isFarAhead else { return .repeated }
         }
-        // A message at the watermark leaves at once, and a resumed reader would not count it.
+        // A message at the watermark is released at once, so a resumed reader would not count it.
         if eventTime > position.watermark { lastHeld = timestamp }
         let length = UInt32(clamping: size)
         heap.insert(Held(eventTime: eventTime, sequence: sequence, size: length, tag: tag))
         byteCount += Int(length)
         heldSinceStart += 1
         highest = max(highest, eventTime)
-        let delay = Mutant.windowIgnored.isOn ? 0 : window.nanoseconds
+        var delay = window.nanoseconds
+        if Mutant.windowIgnored.isOn { delay = 0 }
         position.watermark = max(position.watermark, min(eventTime, timestamp).subtracting(delay))
         return .held
     }

@@ -8,10 +8,10 @@ public enum ReorderWindow {
     public static let range = Instant.Span.milliseconds(1)...Instant.Span.seconds(3_600)
     /// After this much log time without an event time, all held messages are released.
     public static let quietTime = Instant.Span.seconds(1)
-    /// An event time that is further ahead of its message's timestamp cannot be ordered.
+    /// How far an event time may be ahead of its message's timestamp and still be ordered.
     public static let aheadMax = Instant.Span.seconds(1)
-    /// The most messages that a reader holds.
+    /// The maximum number of messages that a reader holds.
     public static let messagesMax = 100_000
-    /// The most bytes of stored messages that a reader holds (32 MiB).
+    /// The maximum stored size of the messages that a reader holds, in bytes (32 MiB).
     public static let bytesMax = 32 << 20
 }

@@ -2,15 +2,15 @@ import WiberBase
 import WiberTime
 
 /// Node 1's cluster clock, with peers whose clocks and delays the test controls.
-struct ClockLab {
+struct ClockHarness {
     struct Peer {
-        /// Its system clock minus true time, in nanoseconds.
+        /// The peer's system clock minus true time, in nanoseconds.
         var skew: Int64 = 0
-        /// How much faster its clocks run, in parts per million.
+        /// How much faster the peer's clocks run, in parts per million.
         var drift: Int64 = 0
         var isUp = true
         var incarnation: UInt64 = 1
-        /// Its monotonic clock at true time zero.
+        /// The peer's monotonic clock at true time zero.
         var uptime: UInt64 = 7_000_000_000
         var knowsClusterTime = false
     }
@@ -44,8 +44,8 @@ struct ClockLab {
     func error(of time: Timestamp) -> Int64 { Int64(time.rawValue) - Int64(trueTime.rawValue) }
 
     /// A peer's system clock minus true time, now.
-    func offset(ofPeer place: Int) -> Int64 {
-        peers[place].skew + Int64(now.nanoseconds) * peers[place].drift / 1_000_000
+    func offset(ofPeer peerIndex: Int) -> Int64 {
+        peers[peerIndex].skew + Int64(now.nanoseconds) * peers[peerIndex].drift / 1_000_000
     }
 
     /// The aging time of a message with this timestamp, minus true time.
@@ -58,10 +58,10 @@ struct ClockLab {
         for _ in 0..<milliseconds / 50 {
             let echo = now
             pass(50_000_000)
-            for place in peers.indices where peers[place].isUp {
+            for peerIndex in peers.indices where peers[peerIndex].isUp {
                 clock.receive(
-                    probe(from: place, echo: echo),
-                    from: NodeID(UInt64(place + 2)),
+                    probe(from: peerIndex, echo: echo),
+                    from: NodeID(UInt64(peerIndex + 2)),
                     at: now
                 )
             }
@@ -74,8 +74,8 @@ struct ClockLab {
         clock.read(now: now, wall: Timestamp(UInt64(Int64(trueTime.rawValue) + ownSkew)))
     }
 
-    private func probe(from place: Int, echo: Instant) -> ClockProbe {
-        let peer = peers[place]
+    private func probe(from peerIndex: Int, echo: Instant) -> ClockProbe {
+        let peer = peers[peerIndex]
         func elapsed(_ time: UInt64) -> Int64 { Int64(time) + Int64(time) * peer.drift / 1_000_000 }
         let received = elapsed(echo.nanoseconds + delays.out)
         let sent = elapsed(now.nanoseconds - delays.back)

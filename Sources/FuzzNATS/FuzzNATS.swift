@@ -1,6 +1,6 @@
 import WiberFuzz
 
-/// What libFuzzer calls with bytes of its choice; `./dev fuzz` builds and runs it.
+/// The libFuzzer entry point, which `./dev fuzz` builds and runs.
 @c(LLVMFuzzerTestOneInput)
 public func fuzz(_ bytes: UnsafeRawPointer?, _ count: Int) -> CInt {
     NATSProbe.check(UnsafeRawBufferPointer(start: bytes, count: count))

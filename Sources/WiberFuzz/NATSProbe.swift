@@ -2,28 +2,36 @@ import WiberBase
 import WiberSubject
 import WiberWire
 
-/// What must hold for any bytes that a client may send; the fuzzer and the tests of its corpus call
-/// it.
+/// Checks properties that must hold for any bytes that a NATS client sends.
+///
+/// Both the fuzzer and the corpus tests call it.
 ///
 /// 1. Nothing traps.
-/// 2. The operations are the same, whatever pieces the bytes come in.
-/// 3. Every step goes forward, and what is left without an operation has a limit.
-/// 4. What the subject table was told to keep, it finds and gives back.
+///
+/// 2. The parsed operations do not depend on how the bytes are split into reads.
+///
+/// 3. Each operation consumes input, and the unparsed remainder is bounded.
+///
+/// 4. Every subscription that the subject table accepts can be removed again.
 public struct NATSProbe {
-    /// How many pieces are looked at.
+    /// The maximum number of short pieces.
+    ///
+    /// The rest of the input follows as one piece.
     private static let piecesMax = 64
 
     private var operations: [[UInt8]] = []
     private var options = NATSConnect()
-    /// As after CONNECT; before it they are taken, so that more is reached.
+    /// Whether headers are accepted.
+    ///
+    /// They are before CONNECT, so that the fuzzer reaches more code.
     private var takesHeaders = true
     private var table = SubjectTable(seed: 1)
     private var inserted: [(id: SubscriptionID, subject: [UInt8], queue: [UInt8]?)] = []
 
-    /// Looks at a client's bytes at once, and in pieces whose lengths follow from them.
+    /// Parses the bytes in one piece and in pseudorandom pieces, and traps if a property fails.
     public static func check(_ bytes: UnsafeRawBufferPointer) {
-        var whole = NATSProbe()
-        whole.receive([bytes])
+        var unsplit = NATSProbe()
+        unsplit.receive([bytes])
         var pieces: [UnsafeRawBufferPointer] = []
         var rest = bytes
         var sum: UInt64 = 0
@@ -34,23 +42,23 @@ public struct NATSProbe {
             rest = UnsafeRawBufferPointer(rebasing: rest[length...])
         }
         pieces.append(rest)
-        var parts = NATSProbe()
-        parts.receive(pieces)
-        invariant(whole.operations == parts.operations, "the pieces make no difference")
-        whole.giveBack()
+        var split = NATSProbe()
+        split.receive(pieces)
+        invariant(unsplit.operations == split.operations, "the pieces make no difference")
+        unsplit.removeSubscriptions()
     }
 
     private mutating func receive(_ pieces: [UnsafeRawBufferPointer]) {
         var inbox: [UInt8] = []
-        var isOver = false
-        for piece in pieces where !isOver {
+        var hasFailed = false
+        for piece in pieces where !hasFailed {
             inbox.append(contentsOf: piece)
-            let used = inbox.withUnsafeBytes { consume($0, &isOver) }
+            let used = inbox.withUnsafeBytes { consume($0, &hasFailed) }
             inbox.removeFirst(used)
         }
     }
 
-    private mutating func consume(_ bytes: UnsafeRawBufferPointer, _ isOver: inout Bool) -> Int {
+    private mutating func consume(_ bytes: UnsafeRawBufferPointer, _ hasFailed: inout Bool) -> Int {
         var offset = 0
         while true {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
@@ -62,7 +70,7 @@ public struct NATSProbe {
                 return offset
             case .failed(let failure):
                 operations.append(Array("failed \(failure.text ?? "")".utf8))
-                isOver = true
+                hasFailed = true
                 return bytes.count
             case .operation(let operation, let consumed):
                 invariant(
@@ -106,7 +114,7 @@ public struct NATSProbe {
         }
     }
 
-    /// Everything in them; by hand, as reflection would take most of the fuzzer's time.
+    /// Serializes the options by hand, because reflection would take most of the fuzzer's time.
     private static func bytes(of options: NATSConnect) -> [UInt8] {
         let flags = [
             options.isVerbose, options.isPedantic, options.echoes, options.hasHeaders,
@@ -116,13 +124,13 @@ public struct NATSProbe {
             + Array(options.language.utf8) + [0] + Array(options.version.utf8)
     }
 
-    private mutating func giveBack() {
+    private mutating func removeSubscriptions() {
         invariant(table.count == inserted.count, "the table has what it took")
         for entry in inserted {
-            let isThere = entry.subject.withUnsafeBytes {
+            let isRemoved = entry.subject.withUnsafeBytes {
                 table.remove(entry.id, $0, queue: entry.queue)
             }
-            invariant(isThere, "the table gives back what it took")
+            invariant(isRemoved, "the table gives back what it took")
         }
         invariant(table.count == 0, "the table is empty again")
     }

@@ -2,9 +2,9 @@ import Foundation
 import Testing
 import WiberFuzz
 
-@Suite("What the fuzzer has found worth keeping")
+@Suite("The fuzzer's corpus")
 struct NATSCorpusTests {
-    /// One input a line, in base64; `./dev fuzz` adds to it.
+    /// Loads the inputs, which `./dev fuzz` stores in base64, one per line.
     private func corpus() throws -> [[UInt8]] {
         let file = URL(filePath: #filePath).deletingLastPathComponent()
             .appending(path: "nats.corpus")
@@ -13,21 +13,21 @@ struct NATSCorpusTests {
         }
     }
 
-    @Test func `everything in the corpus passes, whole and in pieces`() throws {
+    @Test func `every input passes, in one piece and in many`() throws {
         let inputs = try corpus()
         #expect(inputs.count > 100)
         for input in inputs { input.withUnsafeBytes(NATSProbe.check) }
     }
 
-    @Test func `so it does with a byte more, less or other at any place`() throws {
+    @Test func `short inputs still pass with bytes changed, removed or inserted`() throws {
         for input in try corpus() where input.count <= 64 {
-            for place in input.indices {
+            for position in input.indices {
                 var changed = input
-                changed[place] ^= 0x20
+                changed[position] ^= 0x20
                 changed.withUnsafeBytes(NATSProbe.check)
-                changed.remove(at: place)
+                changed.remove(at: position)
                 changed.withUnsafeBytes(NATSProbe.check)
-                changed.insert(contentsOf: [13, 10], at: place)
+                changed.insert(contentsOf: [13, 10], at: position)
                 changed.withUnsafeBytes(NATSProbe.check)
             }
         }

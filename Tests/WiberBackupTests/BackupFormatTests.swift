@@ -3,12 +3,12 @@ import WiberBackup
 import WiberBase
 import WiberTopic
 
-@Suite("The format of backups")
+@Suite("The backup format")
 struct BackupFormatTests {
     private let blocks = SampleBackup.topic([3, 4, 9], next: 12)
 
     @Test(arguments: [1, 7, 1 << 20])
-    func `what was written is read, in pieces of any size`(piece: Int) throws {
+    func `a backup round-trips in pieces of any size`(piece: Int) throws {
         let items = try SampleBackup.read(try SampleBackup.stream(blocks), piece: piece)
         #expect(items.count == 6)
         guard case .topic(let topic)? = items.first, case .contents(let contents)? = items.last,
@@ -34,14 +34,14 @@ struct BackupFormatTests {
         #expect(payload == "hello")
     }
 
-    @Test func `a topic without messages has a backup, too`() throws {
+    @Test func `an empty topic can be backed up`() throws {
         let items = try SampleBackup.read(
             try SampleBackup.stream(SampleBackup.topic([], next: 7))
         )
         #expect(items.count == 3)
     }
 
-    @Test func `every flipped bit is noticed`() throws {
+    @Test func `every flipped bit is detected`() throws {
         let bytes = try SampleBackup.stream(blocks)
         for bit in 0..<bytes.count * 8 {
             var damaged = bytes
@@ -50,17 +50,17 @@ struct BackupFormatTests {
         }
     }
 
-    @Test func `every byte that is another one is noticed`() throws {
+    @Test func `every changed byte is detected`() throws {
         let bytes = try SampleBackup.stream(blocks)
         var random = RandomSource(seed: 5)
-        for place in bytes.indices {
+        for index in bytes.indices {
             var damaged = bytes
-            damaged[place] = damaged[place] &+ UInt8(1 + random.next() % 255)
-            #expect(throws: BackupError.self, "byte \(place)") { try SampleBackup.read(damaged) }
+            damaged[index] = damaged[index] &+ UInt8(1 + random.next() % 255)
+            #expect(throws: BackupError.self, "byte \(index)") { try SampleBackup.read(damaged) }
         }
     }
 
-    @Test func `every shorter stream is incomplete, and more than all is too much`() throws {
+    @Test func `truncated streams and trailing data are rejected`() throws {
         let bytes = try SampleBackup.stream(blocks)
         for count in 0..<bytes.count {
             #expect(throws: BackupError.self, "\(count) bytes") {
@@ -71,43 +71,43 @@ struct BackupFormatTests {
         #expect(throws: BackupError.self) { try SampleBackup.read(bytes + [0]) }
     }
 
-    @Test func `blocks that are missing, doubled or swapped are noticed`() throws {
+    @Test func `missing, duplicated and swapped blocks are detected`() throws {
         let contents = Array(try SampleBackup.stream(blocks).suffix(from: blocks.joined().count))
-        for place in blocks.indices {
+        for index in blocks.indices {
             var missing = blocks
-            missing.remove(at: place)
+            missing.remove(at: index)
             var doubled = blocks
-            doubled.insert(blocks[place], at: place)
+            doubled.insert(blocks[index], at: index)
             var swapped = blocks
-            swapped.swapAt(place, (place + 1) % blocks.count)
+            swapped.swapAt(index, (index + 1) % blocks.count)
             for wrong in [missing, doubled, swapped] {
-                #expect(throws: BackupError.self, "block \(place)") {
+                #expect(throws: BackupError.self, "block \(index)") {
                     try SampleBackup.read(wrong.flatMap { $0 } + contents)
                 }
             }
         }
     }
 
-    @Test func `a block of another backup does not fit in`() throws {
+    @Test func `a block from another backup is rejected`() throws {
         let other = SampleBackup.topic([3, 4, 9], next: 12, payload: "howdy")
         let contents = Array(try SampleBackup.stream(blocks).suffix(from: blocks.joined().count))
-        for place in blocks.indices {
+        for index in blocks.indices {
             var mixed = blocks
-            mixed[place] = other[place]
+            mixed[index] = other[index]
             guard mixed != blocks else { continue }
-            #expect(throws: BackupError.self, "block \(place)") {
+            #expect(throws: BackupError.self, "block \(index)") {
                 try SampleBackup.read(mixed.flatMap { $0 } + contents)
             }
         }
     }
 
-    @Test func `noise with a good checksum never traps, nor passes`() throws {
+    @Test func `random payloads with valid checksums neither trap nor pass`() throws {
         var random = RandomSource(seed: 9)
         for round in 0..<2_000 {
             let kind: BlockKind = [.topic, .messages, .end, .contents][round % 4]
             var payload = Array(blocks[min(round % 4, 3) % blocks.count].dropFirst(24))
-            for place in payload.indices where random.next() % 8 == 0 {
-                payload[place] = UInt8(truncatingIfNeeded: random.next())
+            for index in payload.indices where random.next() % 8 == 0 {
+                payload[index] = UInt8(truncatingIfNeeded: random.next())
             }
             var writer = BlockWriter()
             let block = try Block.decode(writer.block(kind, payload)[...])
@@ -121,7 +121,7 @@ struct BackupFormatTests {
         }
     }
 
-    @Test func `messages that are out of order, or no messages, are refused`() throws {
+    @Test func `out-of-order and malformed messages are rejected`() throws {
         func block(_ change: (inout [UInt8]) -> Void) throws -> Block {
             var builder = MessageBlockBuilder()
             SampleBackup.append(5, "one", to: &builder)
@@ -133,28 +133,28 @@ struct BackupFormatTests {
         }
         #expect(try MessageBlock(try block { _ in }).messages.count == 2)
         let changes: [(inout [UInt8]) -> Void] = [
-            { $0.setInteger(UInt64(5), at: 0) },  // after the first one
-            { $0.setInteger(UInt32(0), at: 8) },  // none
-            { $0.setInteger(UInt32.max, at: 8) },  // more than there are
-            { $0.setInteger(UInt64(9), at: 12) },  // the first after the second
+            { $0.setInteger(UInt64(5), at: 0) },  // `after` is not before the first message.
+            { $0.setInteger(UInt32(0), at: 8) },  // The count is zero.
+            { $0.setInteger(UInt32.max, at: 8) },  // The count is too high.
+            { $0.setInteger(UInt64(9), at: 12) },  // The sequences are out of order.
             { $0.setInteger(UInt64.max, at: 12) },
-            { $0.setInteger(UInt64(2_000), at: 20) },  // later than the second
+            { $0.setInteger(UInt64(2_000), at: 20) },  // The timestamps are out of order.
             { $0.setInteger(UInt64.max, at: 20) },
-            { $0.setInteger(UInt64.max, at: 28) },  // Lamport value
-            { $0.setInteger(UInt32.max, at: 36) },  // longer than all
+            { $0.setInteger(UInt64.max, at: 28) },  // The Lamport value is too high.
+            { $0.setInteger(UInt32.max, at: 36) },  // The body is too long.
             { $0.setInteger(UInt32(0), at: 36) },
-            { $0[40] = 255 },  // flags of a body
+            { $0[40] = 255 },  // The body's flags are invalid.
             { $0.removeLast() },
             { $0.append(0) },
         ]
-        for (place, change) in changes.enumerated() {
-            #expect(throws: BackupError.self, "change \(place)") {
+        for (index, change) in changes.enumerated() {
+            #expect(throws: BackupError.self, "change \(index)") {
                 try MessageBlock(try block(change))
             }
         }
     }
 
-    @Test func `totals that are not those of the topic are refused`() throws {
+    @Test func `totals that differ from the topic block are rejected`() throws {
         var writer = BlockWriter()
         let topic = TopicBlock(
             backup: SampleBackup.id,

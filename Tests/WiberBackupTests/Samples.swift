@@ -14,7 +14,7 @@ struct SampleBackup {
         return topic
     }
 
-    /// Messages with these sequences, one block each.
+    /// The blocks of a topic with these sequences, with one message per block.
     static func topic(
         _ sequences: [UInt64],
         next: UInt64? = nil,
@@ -52,7 +52,7 @@ struct SampleBackup {
         return result
     }
 
-    /// A builder behind the block with this payload.
+    /// A builder that continues after the block with this payload.
     private static func continued(_ payload: [UInt8]) -> MessageBlockBuilder {
         var writer = BlockWriter()
         var builder = MessageBlockBuilder()
@@ -64,7 +64,7 @@ struct SampleBackup {
         return builder
     }
 
-    /// Adds a message; returns the length of its body.
+    /// Adds a message, and returns the length of its body.
     @discardableResult
     static func append(
         _ sequence: UInt64,

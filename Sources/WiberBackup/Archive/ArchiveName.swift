@@ -1,29 +1,30 @@
 public import WiberBase
 
-/// Which messages of a topic an object of the archive decides about, and who wrote it.
+/// Identifies an archive object by the sequences that it covers and the attempt that wrote it.
 ///
-/// Its file is named by four numbers of 16 hexadecimal digits each: the first and the last sequence, the
-/// leader's term, and the number of the attempt in that leader's process. The higher term, and within
-/// it the later attempt, outranks another one.
+/// The file name consists of four numbers with 16 hexadecimal digits each: the first sequence, the
+/// last sequence, the leader's term, and the number of the attempt in that leader's process. A
+/// higher term *outranks* a lower one. Within a term, a later attempt outranks an earlier one.
 ///
-/// An object counts only below the first message of each one that outranks it. For that one was chosen
-/// by a leader whose topic began there: it knew of all that had been let go, so the older object is not
-/// what anything from there on went by, and may have messages that were removed since.
+/// An object is valid only before the first sequence of every object that outranks it. That
+/// sequence was still the head of the topic when the newer object was chosen. Retention therefore
+/// never relied on the older object from there on, and the older object may contain messages that
+/// were removed since (decision 18).
 public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
-    /// What a file's name ends with.
+    /// The suffix of an archive object's file name.
     public static let suffix = ".wba"
     private static let digits = 16
 
-    /// The first message that it is about.
+    /// The first sequence that the object covers.
     public let first: Sequence
-    /// The last one.
+    /// The last sequence that the object covers.
     public let last: Sequence
-    /// The term of the leader that wrote it.
+    /// The term of the leader that wrote the object.
     public let term: Term
-    /// The number of the attempt.
+    /// The number of the attempt in that leader's process.
     public let attempt: UInt64
 
-    /// An object's name.
+    /// Creates a name from its fields.
     ///
     /// - Precondition: `first` is not zero, and not after `last`.
     public init(first: Sequence, last: Sequence, term: Term, attempt: UInt64) {
@@ -34,7 +35,7 @@ public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
         self.attempt = attempt
     }
 
-    /// Reads a file's name; `nil` if it is that of something else.
+    /// Parses a file name, or returns `nil` if it is not that of an archive object.
     public init?(file: String) {
         guard file.hasSuffix(Self.suffix) else { return nil }
         let parts = file.dropLast(Self.suffix.count).split(
@@ -59,7 +60,7 @@ public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
         attempt = numbers[3]
     }
 
-    /// The name of its file.
+    /// The object's file name, including the suffix.
     public var file: String {
         [first.rawValue, last.rawValue, term.rawValue, attempt].map { number in
             let text = String(number, radix: 16)
@@ -67,35 +68,36 @@ public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
         }.joined(separator: "-") + Self.suffix
     }
 
-    /// The name of its file.
+    /// The same text as ``file``.
     public var description: String { file }
 
-    /// Whether it was chosen later than another one.
+    /// Whether this object comes from a later term or attempt than `other`.
     public func outranks(_ other: ArchiveName) -> Bool {
         (term, attempt) > (other.term, other.attempt)
     }
 
-    /// Where the objects of a topic are, below the archive.
+    /// The directory of a topic's objects, relative to the archive's root.
     ///
-    /// The numbers say whose they are; the name is for people, and cut to what a file system takes.
+    /// The cluster and group IDs identify the topic. Its name is included only for readability, and
+    /// is truncated to fit file system limits.
     public static func folder(cluster: UniqueID, group: GroupID, topic: String) -> String {
         "\(cluster)/\(group)-\(topic.prefix(200))"
     }
 }
 
-/// The object that decides about some messages in a row.
+/// A range of sequences, and the archive object that is valid for it.
 public struct ArchivePart: Equatable, Sendable {
-    /// The object.
+    /// The object that contains the messages.
     public let name: ArchiveName
-    /// The first of the messages.
+    /// The first sequence of the range.
     public let from: Sequence
-    /// The last of them.
+    /// The last sequence of the range.
     public let through: Sequence
 
-    /// The objects that count, and for what of them, in order of the messages; they never overlap.
+    /// The valid parts of all objects before `end`, sorted by sequence and without overlaps.
     public static func all(among names: [ArchiveName], before end: Sequence) -> [ArchivePart] {
         var parts: [ArchivePart] = []
-        // Nothing counts from where one that outranks it begins.
+        // An object is invalid from the first sequence of any object that outranks it.
         var bound = end
         for name in names.sorted(by: { $0.outranks($1) }) {
             let last = min(name.last.next, bound).previous
@@ -107,8 +109,7 @@ public struct ArchivePart: Equatable, Sendable {
         return parts.reversed()
     }
 
-    /// Finds the object that decides about `from`, or about the first message after it that there is one
-    /// for, below `end`.
+    /// The first valid part within `from..<end`, or `nil` if the archive has none.
     public static func find(
         among names: [ArchiveName],
         from: Sequence,

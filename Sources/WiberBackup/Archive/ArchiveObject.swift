@@ -1,32 +1,32 @@
 public import WiberBase
 public import WiberTopic
 
-/// Messages of a topic as the archive keeps them: blocks as in a backup, each of which names the one before.
+/// One file of a topic's archive, made of chained blocks in the format of a backup.
 ///
-/// An `archive` block says whose messages they are; `messages` blocks and an `end` block follow. The first
-/// block's payload:
+/// An `archive` block identifies the object. Any number of `messages` blocks and an `end` block
+/// follow. The first block has this payload:
 ///
 ///     byte  size  field
 ///     0     8     group
-///     8     8     first    sequence that the object is about
-///     16    8     last     one
+///     8     8     first    first sequence that the object covers
+///     16    8     last     last sequence that the object covers
 ///     24    8     term     of the leader that wrote it
 ///     32    8     attempt  of that leader
-///     40    4+n   topic    its name
+///     40    4+n   topic    the topic's name
 ///
-/// A sequence between `first` and `last` that has no message had gone before.
+/// A sequence in `first...last` without a message was deleted before the object was written.
 public struct ArchiveObject: Equatable, Sendable {
-    /// The longest object, in bytes.
+    /// The maximum size of an object, in bytes.
     public static let lengthMax = 32 << 20
 
-    /// What it is about.
+    /// The object's range and rank.
     public let name: ArchiveName
     /// The messages, in order.
     public let messages: [ImportedMessage]
 
-    /// Reads and verifies all of an object.
+    /// Decodes and verifies an entire object.
     ///
-    /// - Throws: ``BackupError`` unless it is the object of this name and group, bit by bit.
+    /// - Throws: ``BackupError`` unless `bytes` is an intact object with this name and group.
     public init(_ bytes: [UInt8], _ name: ArchiveName, _ group: GroupID) throws(BackupError) {
         var rest = bytes[...]
         var previous: UInt32 = 0
@@ -105,17 +105,17 @@ public struct ArchiveObject: Equatable, Sendable {
     }
 }
 
-/// Makes an object, message by message.
+/// Encodes an archive object, message by message.
 public struct ArchiveObjectBuilder: Sendable {
     private let name: ArchiveName
     private var writer = BlockWriter()
     private var block = MessageBlockBuilder()
     private var bytes: [UInt8]
     private var last = Sequence.zero
-    /// What was added.
+    /// The number and size of the messages added so far.
     public private(set) var totals = BackupTotals()
 
-    /// Before the first message.
+    /// Starts an object for the topic with this group and name.
     public init(_ name: ArchiveName, group: GroupID, topic: String) {
         self.name = name
         var payload: [UInt8] = []
@@ -124,11 +124,11 @@ public struct ArchiveObjectBuilder: Sendable {
         bytes = writer.block(.archive, payload)
     }
 
-    /// Adds the next message.
+    /// Adds a message, which must follow the previous one and lie within the name's range.
     public mutating func add(_ message: Message) {
         if block.isFull || !block.append(message) {
             bytes += writer.block(.messages, block.finish())
-            // Alone it fits: a body is at most as long as a chunk may be.
+            // Any message fits an empty block, because a body is no longer than a chunk.
             let isAdded = block.append(message)
             invariant(isAdded, "a message of \(message.length) bytes fits no block")
         }
@@ -137,7 +137,7 @@ public struct ArchiveObjectBuilder: Sendable {
         totals.bytes += UInt64(message.length)
     }
 
-    /// The whole object.
+    /// Ends the object and returns its bytes.
     public mutating func finish() -> [UInt8] {
         if block.count > 0 { bytes += writer.block(.messages, block.finish()) }
         let end = EndBlock(last: last, nextSequence: name.last.next, totals: totals)

@@ -1,60 +1,62 @@
 import WiberBase
 
-/// What a block of a backup is about.
+/// The type of a block's payload.
 public enum BlockKind: UInt16, Sendable {
-    /// A topic begins, see ``TopicBlock``.
+    /// The start of a topic (``TopicBlock``).
     case topic = 1
-    /// Some of its messages, see ``MessageBlock``.
+    /// A batch of the topic's messages (``MessageBlock``).
     case messages = 2
-    /// It is complete, see ``EndBlock``.
+    /// The end of a topic or an archive object (``EndBlock``).
     case end = 3
-    /// All topics of the backup, see ``ContentsBlock``.
+    /// The list of all topics in the backup (``ContentsBlock``).
     case contents = 4
-    /// Messages of a topic in the archive, see ``ArchiveObject``.
+    /// The start of an archive object (``ArchiveObject``).
     case archive = 5
 
-    /// The longest payload, in bytes.
+    /// The maximum payload length, in bytes.
     var lengthMax: Int { self == .contents ? 32 << 20 : Block.lengthMax }
 }
 
-/// A piece of a backup: a topic is a `topic` block, `messages` blocks and an `end` block; a stream is
-/// topics one after the other, then `contents`.
+/// The checksummed unit of which backups and archive objects consist.
 ///
-/// Integers are little-endian.
+/// A topic is a `topic` block, any number of `messages` blocks and an `end` block. A stream is a
+/// series of topics, followed by a `contents` block. Integers are little-endian.
 ///
 ///     byte  size  field
 ///     0     4     magic     "WBK1"
 ///     4     4     checksum  CRC-32C of bytes 8 ..< the end
-///     8     4     previous  the checksum of the topic's block before; 0 for its first, and for contents
+///     8     4     previous  checksum of the topic's previous block; 0 for its first and contents
 ///     12    4     length    of the payload, in bytes
 ///     16    2     kind      see ``BlockKind``
 ///     18    2     version   2
-///     20    4     number    in the topic, from 0; 0 for contents
+///     20    4     number    index in the topic, from 0; 0 for contents
 ///     24    n     payload
 ///
-/// Each block names the one before it, so that the end block's checksum stands for the whole topic.
+/// Each block includes the checksum of the previous one, so the end block's checksum covers the
+/// entire topic.
 public struct Block: Equatable, Sendable {
-    /// The size of what stands before the payload, in bytes.
+    /// The size of the header before the payload, in bytes.
     public static let headerSize = 24
-    /// The longest payload of a topic's block, in bytes.
+    /// The maximum payload length of all blocks except `contents`, in bytes.
     public static let lengthMax = 2 << 20
     static let magic: UInt32 = 0x314b_4257
     static let version: UInt16 = 2
 
-    /// What it is about.
+    /// The type of the payload.
     public let kind: BlockKind
-    /// Its place in the topic.
+    /// The block's index within its topic, from 0.
     public let number: UInt32
-    /// Names the block before it.
+    /// The checksum of the previous block, or 0 for the first.
     public let previous: UInt32
-    /// Names it.
+    /// The CRC-32C of everything after the checksum field.
     public let checksum: UInt32
-    /// What it says.
+    /// The bytes after the header.
     public let payload: ArraySlice<UInt8>
 
-    /// How long the block is that begins with these bytes; `nil` if there are too few to tell.
+    /// The total length of the block that starts with `bytes`, or `nil` if its header is
+    /// incomplete.
     ///
-    /// - Throws: ``BackupError`` if no block begins so; a checksum is not looked at.
+    /// - Throws: ``BackupError`` if the header is invalid. The checksum is not verified.
     public static func length(_ bytes: ArraySlice<UInt8>) throws(BackupError) -> Int? {
         guard bytes.count >= headerSize else { return nil }
         do throws(CodecError) {
@@ -64,7 +66,9 @@ public struct Block: Equatable, Sendable {
         }
     }
 
-    /// Reads and verifies a block, which is all of `bytes`.
+    /// Decodes and verifies a block that takes up exactly `bytes`.
+    ///
+    /// - Throws: ``BackupError/damaged(_:)`` if the header, length or checksum is wrong.
     public static func decode(_ bytes: ArraySlice<UInt8>) throws(BackupError) -> Block {
         do throws(CodecError) {
             let frame = try frame(bytes)
@@ -122,15 +126,15 @@ public struct Block: Equatable, Sendable {
     }
 }
 
-/// Makes the blocks of a topic, each of which names the one before.
+/// Encodes the blocks of one topic, numbering them and chaining their checksums.
 public struct BlockWriter: Sendable {
     private var previous: UInt32 = 0
     private var number: UInt32 = 0
 
-    /// Before the first block.
+    /// Creates a writer for a topic's first block.
     public init() {}
 
-    /// The next block.
+    /// Encodes the next block, and traps if `payload` is too long for its kind.
     public mutating func block(_ kind: BlockKind, _ payload: [UInt8]) -> [UInt8] {
         let bytes = Self.encode(kind, payload, number: number, previous: previous)
         previous = bytes[4..<8].reversed().reduce(0) { $0 << 8 | UInt32($1) }
@@ -161,7 +165,7 @@ public struct BlockWriter: Sendable {
 }
 
 extension ArraySlice<UInt8> {
-    /// Reads fields from the bytes.
+    /// Calls `body` with a reader over these bytes.
     func read<Value>(
         _ body: (inout ByteReader) throws(CodecError) -> Value
     ) throws(CodecError) -> Value {

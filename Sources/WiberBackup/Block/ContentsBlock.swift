@@ -1,27 +1,27 @@
 import WiberBase
 
-/// What a backup has: the last block of a stream, and a file of its own in a folder.
+/// The list of a backup's topics, which ends a stream and is a separate file in a folder.
 ///
-/// It is written last, so that a backup without it is not whole.
+/// It is written last, so a backup without it is incomplete.
 ///
 ///     byte  size  field
 ///     0     4     count   of topics: 1 ... topicsMax
-///     4     …     topics  name (32-bit length and text), checksum of the end block u32, messages u64,
-///                         bytes u64
+///     4     …     topics  name (32-bit length and text), checksum of the end block u32,
+///                         messages u64, bytes u64
 public struct ContentsBlock: Equatable, Sendable {
-    /// The most topics of a backup.
+    /// The maximum number of topics in a backup.
     public static let topicsMax = 1 << 16
 
-    /// A topic of the backup.
+    /// The summary of one topic in the backup.
     public struct Entry: Equatable, Sendable {
-        /// Its name.
+        /// The topic's name.
         public var name: String
-        /// The checksum of its end block, which stands for all of it.
+        /// The checksum of the topic's end block, which covers all of its blocks.
         public var checksum: UInt32
-        /// What it holds.
+        /// The number and size of the topic's messages.
         public var totals: BackupTotals
 
-        /// A topic.
+        /// Creates an entry from its fields.
         public init(name: String, checksum: UInt32, totals: BackupTotals) {
             self.name = name
             self.checksum = checksum
@@ -29,13 +29,13 @@ public struct ContentsBlock: Equatable, Sendable {
         }
     }
 
-    /// The topics, in their order.
+    /// The topics, in the order in which the backup contains them.
     public var topics: [Entry]
 
-    /// A backup of topics.
+    /// Creates a list, which must have 1 to ``topicsMax`` distinct topics to be readable.
     public init(topics: [Entry]) { self.topics = topics }
 
-    /// The whole block.
+    /// The encoded block, including its header.
     public var encoded: [UInt8] {
         var bytes: [UInt8] = []
         bytes.appendInteger(UInt32(topics.count))
@@ -47,7 +47,9 @@ public struct ContentsBlock: Equatable, Sendable {
         return BlockWriter.encode(.contents, bytes, number: 0, previous: 0)
     }
 
-    /// Reads a block's payload.
+    /// Decodes a `contents` block.
+    ///
+    /// - Throws: ``BackupError`` if the block has another kind or an invalid payload.
     public init(_ block: Block) throws(BackupError) {
         guard block.kind == .contents, block.number == 0, block.previous == 0 else {
             throw .misplaced(block.kind)

@@ -1,28 +1,28 @@
 public import WiberBase
 
-/// The end of a topic: all of its messages came before.
+/// The block that follows a topic's last message.
 ///
 ///     byte  size  field
-///     0     8     last          message; 0 without any
+///     0     8     last          sequence of the last message; 0 if there is none
 ///     8     8     nextSequence  of the topic
-///     16    8     messages
-///     24    8     bytes         of their bodies
+///     16    8     messages      count
+///     24    8     bytes         total size of their bodies
 public struct EndBlock: Equatable, Sendable {
-    /// The last message that is there; zero without any.
+    /// The sequence of the last message, or zero if there is none.
     public var last: Sequence
-    /// Where sequences go on.
+    /// The sequence that the topic's next message gets.
     public var nextSequence: Sequence
-    /// What came before.
+    /// The number and size of the messages in the preceding blocks.
     public var totals: BackupTotals
 
-    /// An end.
+    /// Creates an end block from its fields.
     public init(last: Sequence, nextSequence: Sequence, totals: BackupTotals) {
         self.last = last
         self.nextSequence = nextSequence
         self.totals = totals
     }
 
-    /// The block's payload.
+    /// The encoded payload, without the block's header.
     public var payload: [UInt8] {
         var bytes: [UInt8] = []
         bytes.appendInteger(last.rawValue)
@@ -31,7 +31,9 @@ public struct EndBlock: Equatable, Sendable {
         return bytes
     }
 
-    /// Reads a block's payload.
+    /// Decodes an `end` block.
+    ///
+    /// - Throws: ``BackupError`` if the block has another kind or an invalid payload.
     public init(_ block: Block) throws(BackupError) {
         guard block.kind == .end else { throw .misplaced(block.kind) }
         do throws(CodecError) {

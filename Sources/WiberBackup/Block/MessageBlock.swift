@@ -1,33 +1,37 @@
 public import WiberBase
 public import WiberTopic
 
-/// Messages of a topic, in order; sequences between them that are not there are gone.
+/// A batch of a topic's messages in order, in which missing sequences are deleted messages.
 ///
 ///     byte  size  field
-///     0     8     after     the last message of the block before; 0 in a topic's first
+///     0     8     after     last sequence of the previous block; 0 in a topic's first
 ///     8     4     count     of messages: 1 ... countMax
-///     12    …     messages  sequence u64, time u64, Lamport value u64, length u32, ``MessageBody``
+///     12    …     messages  sequence u64, time u64, Lamport value u64, length u32,
+///                           ``MessageBody``
 public struct MessageBlock: Equatable, Sendable {
-    /// The most messages of a block.
+    /// The maximum number of messages in a block.
     public static let countMax = 1 << 16
-    /// A block is closed once its payload has this many bytes.
+    /// The payload size in bytes at which a block counts as full.
     public static let target = 512 << 10
     static let rowSize = 28
-    /// Sequences are below this.
+    /// The exclusive upper limit for sequences and Lamport values.
     static let sequenceEnd = UInt64.max / 4
 
-    /// The message before the first one; zero if it is the backup's first.
+    /// The sequence of the previous block's last message, or zero in a topic's first block.
     public let after: Sequence
-    /// The messages; never none.
+    /// The messages, of which there is at least one.
     public let messages: [ImportedMessage]
 
-    /// The last message.
+    /// The sequence of the last message.
     public var last: Sequence { messages.last?.sequence ?? after }
 
-    /// The bytes of the messages' bodies.
+    /// The total size of the messages' bodies, in bytes.
     public var byteCount: UInt64 { messages.reduce(0) { $0 + UInt64($1.body.count) } }
 
-    /// Reads a block's payload: order and bodies included.
+    /// Decodes a `messages` block.
+    ///
+    /// - Throws: ``BackupError`` if the block has another kind, if sequences or timestamps do not
+    ///   increase, or if a body is malformed.
     public init(_ block: Block) throws(BackupError) {
         guard block.kind == .messages else { throw .misplaced(block.kind) }
         do throws(CodecError) {
@@ -89,25 +93,25 @@ public struct MessageBlock: Equatable, Sendable {
     }
 }
 
-/// Collects the messages of a block.
+/// Builds the payloads of a topic's consecutive `messages` blocks.
 public struct MessageBlockBuilder: Sendable {
     private var rows: [UInt8] = []
     private var after = Sequence.zero
     private var last = Sequence.zero
-    /// The messages so far.
+    /// The number of messages in the current block.
     public private(set) var count = 0
 
-    /// Before the topic's first message.
+    /// Creates a builder for a topic's first block.
     public init() {}
 
-    /// Whether there is enough for a block.
+    /// Whether the block has reached its target size or its maximum count.
     public var isFull: Bool {
         rows.count >= MessageBlock.target || count >= MessageBlock.countMax
     }
 
-    /// Adds a message, which comes after the last one.
+    /// Adds a message, whose sequence and timestamp must follow those of the previous one.
     ///
-    /// - Returns: `false` if it does not fit beside those that are there.
+    /// - Returns: `false`, without a change, if the message does not fit the current block.
     public mutating func append(
         _ sequence: Sequence,
         _ time: Timestamp,
@@ -132,9 +136,9 @@ public struct MessageBlockBuilder: Sendable {
         append(message.sequence, message.time, lamport: message.lamport, message.body)
     }
 
-    /// The payload of a block with the messages; starts over behind them.
+    /// Returns the current block's payload, and starts the next block.
     ///
-    /// - Precondition: there are some.
+    /// - Precondition: The block has at least one message.
     public mutating func finish() -> [UInt8] {
         invariant(count > 0, "a block without messages")
         var payload: [UInt8] = []

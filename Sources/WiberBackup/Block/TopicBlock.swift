@@ -1,31 +1,31 @@
 public import WiberBase
 import WiberMeta
 
-/// A topic as it was when its backup began.
+/// A topic's configuration and statistics at the start of its backup.
 ///
 ///     byte  size  field
-///     0     16    backup         what names the backup of this topic
+///     0     16    backup         ID of this topic's backup
 ///     16    8     takenAt        nanoseconds since 1970
 ///     24    8     firstSequence
 ///     32    8     nextSequence
-///     40    8     messages       that are there
-///     48    8     bytes          of their bodies
-///     56    n     configuration  a version (8 bits) and the topic, as the meta group's commands have it
+///     40    8     messages       number of retained messages
+///     48    8     bytes          total size of their bodies
+///     56    n     configuration  version u8 and settings, encoded as in the meta log
 public struct TopicBlock: Equatable, Sendable {
-    /// What names the backup: a restore goes on only with the same one.
+    /// The backup's ID, which an interrupted restore must match to continue.
     public var backup: UniqueID
-    /// When it was taken, by the clock of the node that was asked.
+    /// When the backup was taken, by the clock of the node that served it.
     public var takenAt: Timestamp
-    /// The first message.
+    /// The sequence of the oldest retained message.
     public var firstSequence: Sequence
-    /// The sequence after the last message's.
+    /// The sequence after the last message.
     public var nextSequence: Sequence
-    /// What the topic held.
+    /// The number and size of the retained messages.
     public var totals: BackupTotals
-    /// What somebody asked it to be.
+    /// The topic's settings.
     public var configuration: TopicConfiguration
 
-    /// A topic.
+    /// Creates a topic block, clearing any restore state in `configuration`.
     public init(
         backup: UniqueID,
         takenAt: Timestamp,
@@ -40,14 +40,14 @@ public struct TopicBlock: Equatable, Sendable {
         self.nextSequence = nextSequence
         self.totals = totals
         self.configuration = configuration
-        // Another backup's, if the topic was restored itself.
+        // These refer to another backup if the topic was itself restored.
         self.configuration.restoredFrom = nil
         self.configuration.isRestoring = false
     }
 
-    /// What the topic is while it is being restored under a name.
+    /// The configuration with which to restore the topic as `name`.
     ///
-    /// Messages without a subject keep the one that they had.
+    /// Messages without their own subject keep the subject that they had under the old name.
     public func restored(as name: String) -> TopicConfiguration {
         var topic = configuration
         let own = topic.ownSubject ?? topic.name
@@ -58,7 +58,7 @@ public struct TopicBlock: Equatable, Sendable {
         return topic
     }
 
-    /// The block's payload.
+    /// The encoded payload, without the block's header.
     public var payload: [UInt8] {
         var bytes: [UInt8] = []
         backup.encode(into: &bytes)
@@ -69,7 +69,9 @@ public struct TopicBlock: Equatable, Sendable {
         return bytes + MetaCommand.encodeVersioned(configuration)
     }
 
-    /// Reads a block's payload.
+    /// Decodes a `topic` block.
+    ///
+    /// - Throws: ``BackupError`` if the block has another kind or an invalid payload.
     public init(_ block: Block) throws(BackupError) {
         guard block.kind == .topic else { throw .misplaced(block.kind) }
         do throws(CodecError) {
@@ -107,14 +109,14 @@ public struct TopicBlock: Equatable, Sendable {
     }
 }
 
-/// How much a topic holds.
+/// The number and size of a set of messages.
 public struct BackupTotals: Equatable, Sendable {
-    /// The messages.
+    /// The number of messages.
     public var messages: UInt64
-    /// The bytes of their bodies.
+    /// The total size of their bodies, in bytes.
     public var bytes: UInt64
 
-    /// As much.
+    /// Creates totals, by default zero.
     public init(messages: UInt64 = 0, bytes: UInt64 = 0) {
         self.messages = messages
         self.bytes = bytes

@@ -1,20 +1,19 @@
 import WiberBase
 import WiberTopic
 
-/// A block whose place in the backup was checked.
+/// A decoded block whose position in the backup has been verified.
 public enum BackupItem: Equatable, Sendable {
-    /// A topic begins.
+    /// The start of a topic.
     case topic(TopicBlock)
-    /// Messages of it.
+    /// A batch of the current topic's messages.
     case messages(MessageBlock)
-    /// It is complete; its entry for the contents.
+    /// The end of the topic, with the entry that describes it in the backup's contents.
     case end(EndBlock, ContentsBlock.Entry)
-    /// The backup is complete.
+    /// The end of the backup.
     case contents(ContentsBlock)
 }
 
-/// Checks a backup block by block: that all of them are there, once, and in order, and that they have
-/// what they say.
+/// Verifies that a backup's blocks are complete, in order and consistent with their totals.
 public struct BackupCheck: Sendable {
     private struct Open {
         let topic: TopicBlock
@@ -26,20 +25,20 @@ public struct BackupCheck: Sendable {
     }
 
     private var open: Open?
-    /// The topics that are complete.
+    /// The topics that have been verified to their end.
     public private(set) var topics: [ContentsBlock.Entry] = []
-    /// Whether the contents came.
+    /// Whether the `contents` block has been verified.
     public private(set) var isComplete = false
 
-    /// Before the first block.
+    /// Creates a check that expects the backup's first block.
     public init() {}
 
-    /// Whether no topic is half there.
+    /// Whether every topic that has started has also ended.
     public var isBetweenTopics: Bool { open == nil }
 
-    /// Takes the next block.
+    /// Verifies and decodes the next block.
     ///
-    /// - Throws: ``BackupError`` if it is not what comes next; no other one may be given then.
+    /// - Throws: ``BackupError`` if the block cannot come next. The check must then not be reused.
     public mutating func take(_ block: Block) throws(BackupError) -> BackupItem {
         guard !isComplete else { throw .tooMuch }
         guard var current = open else { return try begin(block) }

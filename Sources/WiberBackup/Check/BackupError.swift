@@ -1,21 +1,21 @@
 public import WiberBase
 
-/// Why bytes are no whole backup, and what to do.
+/// The reason why a backup or an archive object cannot be read.
 public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
-    /// A block is not what was written.
+    /// A block is corrupt or has an unsupported version.
     case damaged(CodecError)
-    /// A block stands where it does not belong: others are missing, doubled or in another order.
+    /// A block is out of sequence, because blocks are missing, duplicated or reordered.
     case misplaced(BlockKind)
-    /// The bytes end before the backup does.
+    /// The data ends before the backup does.
     case incomplete
-    /// Something comes after the end.
+    /// Data follows the end of the backup.
     case tooMuch
-    /// The messages are not those that the topic had.
+    /// The messages do not add up to the totals in the topic block.
     case otherTotals(topic: String, expected: BackupTotals, found: BackupTotals)
-    /// The topics are not those that the backup says it has.
+    /// The topics do not match the backup's list of contents.
     case otherTopics
 
-    /// What is wrong, and what to do.
+    /// A message for the user that names the problem and the remedy.
     public var description: String {
         switch self {
         case .damaged(.invalid("version", let version)):

@@ -1,18 +1,18 @@
 /// The names of files in a backup's folder.
 public enum BackupFile {
-    /// What says which topics there are; written last.
+    /// The file that lists the topics, which is written last.
     public static let contents = "contents.wbk"
-    /// What a file's name ends with while it is being written.
+    /// The suffix of a file that is still being written.
     public static let temporarySuffix = ".partial"
-    /// The longest name without its end, in bytes: file systems take 255.
+    /// The maximum length of a name without suffixes, in bytes; file systems allow 255.
     private static let lengthMax = 200
 
-    /// The file of the topic at a place in the backup.
+    /// The file name for a topic, given its index in the backup.
     ///
-    /// Small letters, digits, `_` and `-` stay, and everything else is `%XX`, so that no name is a
-    /// path, and no two are one file where case does not count. A name that gets too long is cut, and
-    /// told apart by the place.
-    public static func name(of topic: String, place: Int) -> String {
+    /// Lowercase letters, digits, `_` and `-` are kept, and all other bytes become `%XX`. A name
+    /// therefore cannot be a path, or collide with another on a case-insensitive file system. A
+    /// name that is too long is truncated and gets the index as a suffix.
+    public static func name(of topic: String, place index: Int) -> String {
         var name = "topic-"
         for byte in topic.utf8 {
             switch byte {
@@ -25,7 +25,7 @@ public enum BackupFile {
             }
         }
         if name.utf8.count > lengthMax {
-            name = String(decoding: name.utf8.prefix(lengthMax - 20), as: UTF8.self) + "~\(place)"
+            name = String(decoding: name.utf8.prefix(lengthMax - 20), as: UTF8.self) + "~\(index)"
         }
         return name + ".wbk"
     }

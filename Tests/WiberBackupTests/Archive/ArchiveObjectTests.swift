@@ -3,7 +3,7 @@ import WiberBackup
 import WiberBase
 import WiberTopic
 
-@Suite("Objects of the archive")
+@Suite("Archive objects")
 struct ArchiveObjectTests {
     private static let group = GroupID(7)
     private static let name = ArchiveName(
@@ -37,13 +37,13 @@ struct ArchiveObjectTests {
         try ArchiveObject(bytes, Self.name, Self.group).messages.map(\.sequence.rawValue)
     }
 
-    @Test func `what was written is read, in one block and in many`() throws {
+    @Test func `an object round-trips with one block or many`() throws {
         #expect(try read(object()) == [3, 4, 9])
         #expect(try read(object([3, 5, 6, 12], length: 900_000)) == [3, 5, 6, 12])
         #expect(try read(object([])) == [])
     }
 
-    @Test func `every flipped bit is noticed`() {
+    @Test func `every flipped bit is detected`() {
         let bytes = object()
         for bit in 0..<bytes.count * 8 {
             var damaged = bytes
@@ -52,7 +52,7 @@ struct ArchiveObjectTests {
         }
     }
 
-    @Test func `every cut is noticed, and what comes after the end`() {
+    @Test func `truncated objects and trailing data are rejected`() {
         let bytes = object()
         for count in 0..<bytes.count {
             #expect(throws: BackupError.self, "\(count) bytes") {
@@ -63,7 +63,7 @@ struct ArchiveObjectTests {
         #expect(throws: BackupError.self) { try read(bytes + bytes) }
     }
 
-    @Test func `an object of another name or topic is none`() {
+    @Test func `an object that does not match its name or group is rejected`() {
         let bytes = object()
         let other = ArchiveName(
             first: Sequence(3),
@@ -77,7 +77,7 @@ struct ArchiveObjectTests {
         #expect(throws: BackupError.self) { try read(object([3, 13])) }
     }
 
-    @Test func `a name is read as it was written, and others are none`() {
+    @Test func `file names round-trip, and other names are rejected`() {
         #expect(ArchiveName(file: Self.name.file) == Self.name)
         for file in ["", ".wba", "x.wba", Self.name.file + "x", "0" + Self.name.file] {
             #expect(ArchiveName(file: file) == nil, "\(file)")
@@ -89,9 +89,9 @@ struct ArchiveObjectTests {
         #expect(ArchiveName(file: Self.name.file.uppercased()) == nil)
     }
 
-    /// For each message the one object that is about it and not outranked by one that begins before it.
+    /// The model picks the highest-ranked object that begins at or before each sequence.
     @Test(arguments: 1...40 as ClosedRange<UInt64>)
-    func `what a later attempt leaves out does not come back, whatever overlaps`(seed: UInt64) {
+    func `an outranked object is ignored from where a later one begins`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         let names = (0..<8).map { attempt in
             let first = 1 + random.next() % 30

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberRaft
 
-@Suite("Configurations: majorities and bytes")
+@Suite("Configurations: quorums and encoding")
 struct ConfigurationTests {
     private static func nodes(_ ids: [UInt64]) -> [NodeID] { ids.map { NodeID($0) } }
 
@@ -13,12 +13,12 @@ struct ConfigurationTests {
         learners: nodes([9, 7])
     )
 
-    @Test func `lists are sorted and without repeats`() {
+    @Test func `lists are sorted and deduplicated`() {
         #expect(joint.voters == Self.nodes([2, 3, 4]))
         #expect(joint.members == Self.nodes([1, 2, 3, 4, 5, 6, 7, 9]))
     }
 
-    @Test func `a quorum is what a count over all subsets says`() {
+    @Test func `a joint quorum needs both majorities, for every subset of nodes`() {
         for bits in 0..<128 {
             let yes = (0..<7).filter { bits >> $0 & 1 == 1 }.map { NodeID(UInt64($0)) }
             let incoming = joint.voters.filter { yes.contains($0) }.count
@@ -28,7 +28,7 @@ struct ConfigurationTests {
         }
     }
 
-    @Test func `a quorum's value is what sorting says`() {
+    @Test func `the quorum value agrees with sorting`() {
         var random = RandomSource(seed: 3)
         for _ in 0..<200 {
             let values = (0..<10).map { _ in random.next() % 20 }
@@ -39,14 +39,14 @@ struct ConfigurationTests {
         }
     }
 
-    @Test func `nobody decides in an empty configuration`() {
+    @Test func `an empty configuration has no quorum`() {
         let empty = Configuration(voters: [])
         #expect(!empty.isQuorum { _ in true })
         #expect(empty.quorumValue { _ in 7 } == 0)
     }
 
     @Test(arguments: [true, false])
-    func `what is encoded is decoded, and no prefix is`(isJoint: Bool) throws {
+    func `a configuration round-trips, and truncated input is rejected`(isJoint: Bool) throws {
         var configuration = joint
         if !isJoint { configuration.outgoing = nil }
         var bytes: [UInt8] = []
@@ -58,7 +58,7 @@ struct ConfigurationTests {
         }
     }
 
-    @Test func `no flipped bit traps`() {
+    @Test func `decoding never traps on a flipped bit`() {
         var bytes: [UInt8] = []
         joint.encode(into: &bytes)
         for bit in 0..<bytes.count * 8 {

@@ -3,9 +3,9 @@ import WiberBase
 
 @testable import WiberRaft
 
-@Suite("Durable before told (Raft §5.1)")
+@Suite("State is durable before it is sent (Raft §5.1)")
 struct DurabilityTests {
-    @Test func `a vote is durable before its answer leaves`() {
+    @Test func `a vote is durable before its reply is sent`() {
         var node = SingleNode()
         let request = VoteRequest(term: Term(1), last: .zero)
         let asked = node.receive(.voteRequest(request), from: 2)
@@ -18,7 +18,7 @@ struct DurabilityTests {
         )
     }
 
-    @Test func `an answer of an older term is not sent after a newer one is known`() {
+    @Test func `a held reply is dropped when a newer term begins`() {
         var node = SingleNode()
         _ = node.receive(.voteRequest(VoteRequest(term: Term(1), last: .zero)), from: 2)
         _ = node.receive(.voteRequest(VoteRequest(term: Term(2), last: .zero)), from: 3)
@@ -29,7 +29,7 @@ struct DurabilityTests {
         #expect(node.step(.hardStateDurable(new)) == [.send(.voteResponse(answer), to: NodeID(3))])
     }
 
-    @Test func `a candidate asks for votes only once its own is durable`() {
+    @Test func `a candidate requests votes only after its own vote is durable`() {
         var node = SingleNode()
         let voted = HardState(term: Term(1), votedFor: NodeID(1))
         let campaign = node.step(.campaign)
@@ -54,8 +54,8 @@ struct DurabilityTests {
         #expect(second.appendAnswers.map(\.match) == [LogIndex(2)])
     }
 
-    @Test func `a completion of another term counts for nothing`() {
-        // Entry 2 of term 1 was replaced by one of term 2 while the disk wrote the first.
+    @Test func `a write completion from an older term is ignored`() {
+        // A new leader replaces entry 2 while the old version is still being written.
         var node = SingleNode(hardState: HardState(term: Term(1)), log: [1])
         _ = node.append(term: 1, previous: (1, 1), [1])
         _ = node.append(from: 3, term: 2, previous: (1, 1), [2])
@@ -66,7 +66,7 @@ struct DurabilityTests {
         #expect(done.appendAnswers.map(\.match) == [LogIndex(2)])
     }
 
-    @Test func `a durable term vouches for what was appended before it`() {
+    @Test func `a durable hard state also covers the entries appended before it`() {
         var node = SingleNode()
         _ = node.append(term: 1, [1, 1, 1])
         _ = node.append(from: 3, term: 2, previous: (2, 1), [2])
@@ -75,7 +75,7 @@ struct DurabilityTests {
         #expect(node.raft.durableIndex == LogIndex(2), "entry 3 was replaced after the request")
     }
 
-    @Test func `only what this term's leader has verified is acknowledged`() {
+    @Test func `only entries that match the current leader's log are acknowledged`() {
         var node = SingleNode(hardState: HardState(term: Term(1)), log: [1, 1, 1, 1])
         let request = AppendRequest(
             term: Term(2),
@@ -98,7 +98,7 @@ struct DurabilityTests {
         #expect(durable.contains(.committed(through: LogIndex(2))))
     }
 
-    @Test func `entries without their term's hard state teach the term`() {
+    @Test func `a restarted node adopts a newer term from its last entry`() {
         let node = SingleNode(
             hardState: HardState(term: Term(1), votedFor: NodeID(2)),
             log: [1, 3]

@@ -3,9 +3,9 @@ import WiberBase
 
 @testable import WiberRaft
 
-@Suite("Who waits, who votes (Raft §5.2, thesis §4.2.3 and §9.6)")
+@Suite("Election timeouts and votes (Raft §5.2, thesis §4.2.3 and §9.6)")
 struct ElectionTests {
-    /// A follower of node `leader` in term 1, whose beats are fresh `later` milliseconds on.
+    /// A follower of `leader` in term 1, just after a heartbeat that came `later` milliseconds on.
     private func follower(of leader: UInt64, later: UInt64 = 0) -> SingleNode {
         var node = SingleNode()
         _ = node.append(from: leader, term: 1, [1])
@@ -28,21 +28,21 @@ struct ElectionTests {
         return nil
     }
 
-    @Test func `a leader's beats keep a follower waiting`() {
+    @Test func `the leader's heartbeats prevent an election`() {
         var node = follower(of: 2, later: 900)
         _ = node.step(.deadline)
         #expect(node.raft.role == .follower)
         #expect(node.raft.nextDeadline > node.now)
     }
 
-    @Test func `the beats of a leader that is no voter keep nobody waiting`() {
+    @Test func `heartbeats from a leader that is not a voter do not prevent an election`() {
         var node = follower(of: 9, later: 900)
         #expect(node.raft.leader == NodeID(9))
         _ = node.step(.deadline)
         #expect(node.raft.role == .preCandidate)
     }
 
-    @Test func `no vote and no term is taken while the leader lives`() {
+    @Test func `a follower with a live leader grants no vote and keeps its term`() {
         var node = follower(of: 2)
         let preVote = node.receive(request(preVote: true), from: 3)
         #expect(isGranted(preVote) == false)
@@ -51,27 +51,27 @@ struct ElectionTests {
         #expect(node.raft.currentTerm == Term(1))
     }
 
-    @Test func `a transfer gets its vote though the leader lives`() {
+    @Test func `a transfer gets a vote even though the leader is alive`() {
         var node = follower(of: 2)
         _ = node.receive(request(preVote: false, transfer: true), from: 3)
         #expect(isGranted(node.persisted()) == true)
     }
 
-    @Test func `a leader that another one followed keeps nobody from a vote`() {
+    @Test func `a candidate with an entry from a later term overrides stickiness`() {
         var node = follower(of: 2)
         var request = VoteRequest(term: Term(3), last: EntryID(index: LogIndex(2), term: Term(2)))
         request.isPreVote = true
         #expect(isGranted(node.receive(.voteRequest(request), from: 3)) == true)
     }
 
-    @Test func `a leader that asks for votes itself leads no more`() {
+    @Test func `a leader that requests votes no longer counts as the leader`() {
         var node = follower(of: 2)
         let effects = node.receive(request(preVote: true), from: 2)
         #expect(isGranted(effects) == true)
         #expect(node.raft.leader == nil)
     }
 
-    @Test func `stickiness ends with the leader's lane, and comes back with its word only`() {
+    @Test func `stickiness ends when the link closes, and resumes with the next append`() {
         var node = follower(of: 2)
         _ = node.step(.laneEnded(NodeID(2)))
         _ = node.step(.laneOpened(NodeID(2), isSameIncarnation: true))
@@ -82,7 +82,7 @@ struct ElectionTests {
         #expect(isGranted(refused) == false)
     }
 
-    @Test func `a lane that comes back while the leader's own stayed has changed nothing`() {
+    @Test func `stickiness resumes when the leader's link reopens without lost messages`() {
         var node = follower(of: 2)
         _ = node.step(.laneEnded(NodeID(2)))
         _ = node.step(.laneOpened(NodeID(3), isSameIncarnation: true, isNothingMissed: true))
@@ -91,7 +91,7 @@ struct ElectionTests {
         #expect(isGranted(node.receive(request(preVote: true), from: 3)) == false)
     }
 
-    @Test func `a refused connection to the leader begins a pre-vote at once`() {
+    @Test func `a refused connection to the leader starts a pre-vote at once`() {
         var node = follower(of: 2)
         let other = node.step(.laneRefused(NodeID(3)))
         #expect(other == [])
@@ -100,7 +100,7 @@ struct ElectionTests {
         #expect(node.raft.currentTerm == Term(1))
     }
 
-    @Test func `who has just granted a pre-vote lets the other go first`() {
+    @Test func `a node that just granted a pre-vote defers to that candidate`() {
         var node = follower(of: 2)
         _ = node.step(.laneEnded(NodeID(2)))
         _ = node.receive(request(preVote: true), from: 3)
@@ -109,7 +109,7 @@ struct ElectionTests {
         #expect(node.raft.nextDeadline <= node.now + .milliseconds(400))
     }
 
-    @Test func `the votes of nodes that are no voters count for nothing`() {
+    @Test func `votes from non-voters are ignored`() {
         var node = SingleNode()
         _ = node.step(.campaign)
         _ = node.persisted()
@@ -121,7 +121,7 @@ struct ElectionTests {
         #expect(node.raft.role == .leader)
     }
 
-    @Test func `a lower priority waits longer and votes all the same`() {
+    @Test func `a node with a lower priority waits longer but still votes`() {
         var options = RaftOptions(seed: 1)
         let usual = SingleNode(options: options).raft.nextDeadline
         options.priority = 0
@@ -131,7 +131,7 @@ struct ElectionTests {
         #expect(isGranted(patient.persisted()) == true)
     }
 
-    @Test func `where terms are divided, each voter stands in its own`() {
+    @Test func `with divided terms, each voter campaigns only in its own terms`() {
         var terms: Set<UInt64> = []
         for id: UInt64 in 1...3 {
             for last: UInt64 in 0...8 {

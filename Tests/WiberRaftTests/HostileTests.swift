@@ -3,10 +3,10 @@ import WiberBase
 
 @testable import WiberRaft
 
-@Suite("Peers that say anything")
+@Suite("Arbitrary messages from peers")
 struct HostileTests {
     @Test(arguments: 1...200)
-    func `no message traps`(seed: UInt64) {
+    func `no message causes a trap`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var node = SingleNode()
         if seed % 2 == 0 { node.lead() }

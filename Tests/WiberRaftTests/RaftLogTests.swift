@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("The log as runs of terms")
 struct RaftLogTests {
-    /// A list of terms, which is what runs must be equal to.
+    /// The reference model, which stores the term of every entry.
     private struct Plain {
         var base = EntryID.zero
         var terms: [Term] = []
@@ -27,7 +27,7 @@ struct RaftLogTests {
     }
 
     @Test(arguments: 1...40)
-    func `random changes give what a plain list gives`(seed: UInt64) {
+    func `random operations give the same results as a plain list`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var plain = Plain()
         var log = RaftLog(initial: Configuration(voters: []))
@@ -65,7 +65,7 @@ struct RaftLogTests {
         }
     }
 
-    @Test func `a configuration is in force from its append, and popped by truncation`() {
+    @Test func `a configuration takes effect when appended, and a truncation undoes it`() {
         let first = Configuration(voters: [NodeID(1)])
         let second = Configuration(voters: [NodeID(1), NodeID(2)])
         var log = RaftLog(initial: first)

@@ -5,17 +5,17 @@ import Testing
 @Suite("Random faults from a seed")
 struct RandomTests {
     @Test(arguments: [3, 5])
-    func `Raft's promises hold and a healed cluster makes progress`(count: Int) {
+    func `Raft stays safe and a healed cluster makes progress`(count: Int) {
         check(count: count, changesMembers: false)
     }
 
     @Test(arguments: [4, 6])
-    func `they hold and it does while members come and go`(count: Int) {
+    func `Raft stays safe and makes progress during membership changes`(count: Int) {
         check(count: count, changesMembers: true)
     }
 
     @Test(arguments: [300, 600, 1_200, 7_000] as [UInt64])
-    func `a cluster whose disks are slow finds a leader`(milliseconds: UInt64) {
+    func `a cluster with slow disks elects a leader`(milliseconds: UInt64) {
         for seed: UInt64 in 1...20 {
             let harness = RaftHarness(count: 3, seed: seed)
             let time = milliseconds * 1_000_000
@@ -54,8 +54,8 @@ struct RandomTests {
     }
 }
 
-/// How long random tests go on.
+/// The length of the random tests.
 enum Settings {
-    /// `WIBER_SEEDS` of them a test.
+    /// The number of seeds per test, which `WIBER_SEEDS` overrides.
     static let seeds = UInt64(environment("WIBER_SEEDS") ?? "") ?? 300
 }

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("Replication at the leader (Raft §5.3)")
 struct ReplicationTests {
-    @Test func `no more than the limit of appends is on its way to a follower`() {
+    @Test func `in-flight appends per follower are limited`() {
         var options = RaftOptions(seed: 1)
         options.inflightAppendsMax = 3
         var node = SingleNode(options: options)
@@ -21,7 +21,7 @@ struct ReplicationTests {
         #expect(node.acknowledge(from: 2, match: 2).replications == [NodeID(2)])
     }
 
-    @Test func `no more than the limit of bytes is on its way to a follower`() {
+    @Test func `in-flight bytes per follower are limited`() {
         var options = RaftOptions(seed: 1)
         options.inflightBytesMax = 1_000
         var node = SingleNode(options: options)
@@ -52,7 +52,7 @@ struct ReplicationTests {
         #expect(node.raft.refusal == nil)
     }
 
-    @Test func `what could not be sent is asked for again later`() {
+    @Test func `entries that the driver could not send are retried`() {
         var node = SingleNode()
         node.lead()
         #expect(node.step(.proposed(kind: .normal, bytes: 10)).replications.contains(NodeID(2)))
@@ -89,7 +89,7 @@ struct ReplicationTests {
         #expect(node.raft.commitIndex == LogIndex(3))
     }
 
-    /// A leader whose log begins at entry 9, and what it does once node 3 has said that it has nothing.
+    /// A leader whose log begins at entry 9, and its effects after node 3 reports an empty log.
     private func behindStart() -> (node: SingleNode, effects: [Effect]) {
         var node = SingleNode(voters: [1, 2, 3])
         node.lead()
@@ -113,7 +113,7 @@ struct ReplicationTests {
         return (node, effects)
     }
 
-    @Test func `a follower behind the log's start needs a snapshot, and goes on after it`() {
+    @Test func `a follower behind the log's start needs a snapshot, and resumes after it`() {
         var (node, answer) = behindStart()
         #expect(answer.contains(.snapshotNeeded(NodeID(3))))
         #expect(node.raft.progress(of: NodeID(3))?.state == .snapshot)
@@ -122,7 +122,7 @@ struct ReplicationTests {
         #expect(node.raft.progress(of: NodeID(3))?.next == LogIndex(9))
     }
 
-    @Test func `a snapshot that does not arrive is asked for again`() {
+    @Test func `a snapshot that does not arrive is requested again`() {
         var (node, answer) = behindStart()
         var asked = answer.count { $0 == .snapshotNeeded(NodeID(3)) }
         for _ in 0..<40 {
@@ -133,7 +133,7 @@ struct ReplicationTests {
         #expect((6...10).contains(asked), "\(asked) times in two seconds")
     }
 
-    @Test func `who has taken an entry and does not say that it is durable is asked`() {
+    @Test func `a follower that has not reported an entry as durable is probed`() {
         var node = SingleNode()
         node.lead()
         _ = node.step(.proposed(kind: .normal, bytes: 10))
@@ -159,7 +159,7 @@ struct ReplicationTests {
         #expect(commit.isEmpty == false || node.raft.progress(of: NodeID(3))?.state == .replicate)
     }
 
-    @Test func `a match survives a reconnect to the same process only`() {
+    @Test func `the match index survives a reconnect but not a restart`() {
         var node = SingleNode()
         node.lead()
         _ = node.step(.laneEnded(NodeID(2)))
@@ -171,7 +171,7 @@ struct ReplicationTests {
         #expect(node.raft.progress(of: NodeID(2))?.state == .probe)
     }
 
-    @Test func `who denies what it has acknowledged is asked again only when a retry is due`() {
+    @Test func `rejecting an acknowledged entry causes no probe before the next retry`() {
         var node = SingleNode()
         node.lead()
         _ = node.step(.laneEnded(NodeID(2)))
@@ -190,7 +190,7 @@ struct ReplicationTests {
         #expect(!node.step(.deadline).isEmpty)
     }
 
-    @Test func `a restored snapshot replaces a log that does not continue it`() {
+    @Test func `a snapshot replaces a log that lacks its last entry`() {
         var node = SingleNode(hardState: HardState(term: Term(1)), log: [1, 1])
         let entry = EntryID(index: LogIndex(10), term: Term(1))
         let configuration = Configuration(voters: [NodeID(1), NodeID(2)])
@@ -204,7 +204,7 @@ struct ReplicationTests {
         )
     }
 
-    @Test func `a stalled log makes the leader give way, and not come back at once`() {
+    @Test func `a leader whose log stalls steps down and delays its next campaign`() {
         var node = SingleNode()
         node.lead()
         _ = node.step(.proposed(kind: .normal, bytes: 10))

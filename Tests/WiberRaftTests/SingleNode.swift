@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberRaft
 
-/// One core and the words that it is given, for tests of a single rule.
+/// One Raft node whose inputs the test supplies by hand, to test a single rule.
 struct SingleNode {
     var raft: Raft
     var now = Instant(nanoseconds: 1_000_000_000)
@@ -16,8 +16,8 @@ struct SingleNode {
         options: RaftOptions = RaftOptions(seed: 1)
     ) {
         var runs: [EntryID] = []
-        for (place, term) in log.enumerated() where runs.last?.term != Term(term) {
-            runs.append(EntryID(index: LogIndex(UInt64(place + 1)), term: Term(term)))
+        for (offset, term) in log.enumerated() where runs.last?.term != Term(term) {
+            runs.append(EntryID(index: LogIndex(UInt64(offset + 1)), term: Term(term)))
         }
         raft = Raft(
             id: NodeID(id),
@@ -33,7 +33,7 @@ struct SingleNode {
         )
     }
 
-    /// Steps and returns what follows.
+    /// Delivers an input and returns its effects.
     mutating func step(_ input: Input) -> [Effect] {
         var effects: [Effect] = []
         raft.step(input, now: now, liveness: liveness, effects: &effects)
@@ -44,10 +44,10 @@ struct SingleNode {
         step(.received(message, from: NodeID(node)))
     }
 
-    /// Makes whatever hard state there is durable.
+    /// Reports the current hard state as durable.
     mutating func persisted() -> [Effect] { step(.hardStateDurable(raft.hardState)) }
 
-    /// Leads the next term; its no-op is durable, and committed by node 2.
+    /// Wins the next term and commits its no-op.
     mutating func lead() {
         _ = step(.campaign)
         if raft.role == .preCandidate {
@@ -76,14 +76,14 @@ struct SingleNode {
         )
     }
 
-    /// A follower takes everything up to `match`, or all.
+    /// Delivers a follower's acknowledgement up to `match`, by default of the entire log.
     mutating func acknowledge(from node: UInt64, match: UInt64? = nil) -> [Effect] {
         let index = match.map { LogIndex($0) } ?? raft.lastIndex
         let answer = AppendResponse(term: raft.currentTerm, match: index, verified: index)
         return receive(.appendResponse(answer), from: node)
     }
 
-    /// An append of node `leader` with entries of these terms.
+    /// Delivers an append from `leader` whose entries have these terms.
     mutating func append(
         from leader: UInt64 = 2,
         term: UInt64,
@@ -102,14 +102,14 @@ struct SingleNode {
 }
 
 extension [Effect] {
-    /// The answers to appends among them.
+    /// The append responses that these effects send.
     var appendAnswers: [AppendResponse] {
         compactMap {
             if case .send(.appendResponse(let answer), _) = $0 { answer } else { nil }
         }
     }
 
-    /// Whom entries are to be collected for.
+    /// The followers to which these effects replicate entries.
     var replications: [NodeID] {
         compactMap {
             if case .replicate(let node, _, _, _, _) = $0 { node } else { nil }

@@ -3,7 +3,7 @@ import Testing
 @Suite("Golden traces")
 struct TraceTests {
     @Test(arguments: try Trace.all())
-    func `a script gives the output in its file`(trace: Trace) throws {
+    func `a script produces the output recorded in its file`(trace: Trace) throws {
         let (output, violations) = try trace.play()
         #expect(violations == [])
         guard environment("WIBER_REWRITE") == nil else { return }

@@ -1,4 +1,4 @@
 import Foundation
 
-/// A variable of the environment; `nil` if it is not set.
+/// The value of an environment variable, or `nil` if it is not set.
 func environment(_ name: String) -> String? { ProcessInfo.processInfo.environment[name] }

@@ -4,16 +4,16 @@ import WiberBase
 @testable import WiberModelCheck
 @testable import WiberRaft
 
-/// A script and the output that it must give, in one file: the story first, as comments.
+/// A file with a description in comments, a script, and the script's expected output.
 ///
-///     nodes 5 voters=3 learners=1 seed=7   the cluster; spare nodes have no configuration yet
-///     disk 1 term=3 vote=0 log=1,1,2       what a node's disk has; it starts again with it
-///     run 500                              milliseconds
-///     run until leader                     at most ten seconds
-///     propose 1 3                          three entries at node 1
-///     campaign 1 · timeout 1               at once · as if its election timeout had passed
-///     crash 1 · restart 1                  what was on its way to the disk is lost
-///     stall 1 · unstall 1                  its disk
+///     nodes 5 voters=3 learners=1 seed=7   create the cluster; spare nodes have no configuration
+///     disk 1 term=3 vote=0 log=1,1,2       set a node's disk contents and restart it from them
+///     run 500                              run for this many milliseconds
+///     run until leader                     run for at most ten seconds
+///     propose 1 3                          propose three entries at node 1
+///     campaign 1 · timeout 1               campaign now · expire the election timeout
+///     crash 1 · restart 1                  a crash loses unsynced writes
+///     stall 1 · unstall 1                  stop or resume the node's disk
 ///     block 1 2 · partition 1 | 2 3 · heal
 ///     transfer 1 2 · read 1 77 · change 1 voters=1,2 learners=3
 ///     messages on · messages off · state
@@ -42,7 +42,7 @@ struct Trace: Sendable, CustomStringConvertible {
             .map { try Trace(path: folder + "/" + $0) }
     }
 
-    /// Runs the script; with `WIBER_REWRITE=1` its output becomes the expected one.
+    /// Runs the script, and records its output as the expected output if `WIBER_REWRITE` is set.
     func play() throws -> (output: [String], violations: [String]) {
         var player = TracePlayer()
         for line in script where !line.isEmpty && !line.hasPrefix("#") { player.play(line) }
@@ -63,47 +63,47 @@ struct TracePlayer {
         let words = line.split(separator: " ").map(String.init)
         if words[0] == "nodes" { create(words) }
         harness.show("> \(line)")
-        let place = words.count > 1 ? (Int(words[1]) ?? 1) - 1 : 0
+        let nodeIndex = words.count > 1 ? (Int(words[1]) ?? 1) - 1 : 0
         switch words[0] {
         case "nodes": break
-        case "disk": setDisk(place, words)
-        case "priority": harness.nodes[place].priority = UInt8(words[2]) ?? 3
+        case "disk": setDisk(nodeIndex, words)
+        case "priority": harness.nodes[nodeIndex].priority = UInt8(words[2]) ?? 3
         case "run": run(words)
         case "propose":
-            for _ in 0..<(Int(words.count > 2 ? words[2] : "1") ?? 1) where !harness.propose(place)
-            {
-                if let refusal = harness.nodes[place].raft?.refusal {
+            for _ in 0..<(Int(words.count > 2 ? words[2] : "1") ?? 1)
+            where !harness.propose(nodeIndex) {
+                if let refusal = harness.nodes[nodeIndex].raft?.refusal {
                     harness.show("refused: \(refusal)")
                 }
             }
-        case "campaign": harness.step(place, .campaign)
-        case "timeout": harness.loseContact(place)
-        case "crash": harness.crash(place, keeping: 0)
-        case "restart": harness.restart(place)
-        case "stall": harness.nodes[place].isDiskStalled = true
+        case "campaign": harness.step(nodeIndex, .campaign)
+        case "timeout": harness.loseContact(nodeIndex)
+        case "crash": harness.crash(nodeIndex, keeping: 0)
+        case "restart": harness.restart(nodeIndex)
+        case "stall": harness.nodes[nodeIndex].isDiskStalled = true
         case "unstall":
-            harness.nodes[place].isDiskStalled = false
-            harness.startDisk(place)
-        case "block": harness.block(from: place, to: (Int(words[2]) ?? 1) - 1)
+            harness.nodes[nodeIndex].isDiskStalled = false
+            harness.startDisk(nodeIndex)
+        case "block": harness.block(from: nodeIndex, to: (Int(words[2]) ?? 1) - 1)
         case "partition":
             let parts = line.dropFirst("partition".count).split(separator: "|")
             harness.partition(parts.map { $0.split(separator: " ").map { (Int($0) ?? 1) - 1 } })
         case "heal": harness.heal()
         case "transfer":
             harness.step(
-                place,
+                nodeIndex,
                 .transfer(to: words.count > 2 ? UInt64(words[2]).map(NodeID.init) : nil)
             )
-        case "read": harness.read(place, UInt64(words[2]) ?? 0)
+        case "read": harness.read(nodeIndex, UInt64(words[2]) ?? 0)
         case "change":
             let target = Configuration.Target(
                 voters: list(words, "voters"),
                 learners: list(words, "learners")
             )
-            if let refusal = harness.nodes[place].raft?.refusal(of: target) {
+            if let refusal = harness.nodes[nodeIndex].raft?.refusal(of: target) {
                 harness.show("refused: \(refusal)")
             }
-            harness.step(place, .changeConfiguration(target))
+            harness.step(nodeIndex, .changeConfiguration(target))
         case "messages": harness.showsMessages = words[1] == "on"
         case "state": harness.showState()
         default: harness.checks.fail("unknown command: \(line)")
@@ -132,18 +132,18 @@ struct TracePlayer {
         harness.lines = []
     }
 
-    private func setDisk(_ place: Int, _ words: [String]) {
+    private func setDisk(_ nodeIndex: Int, _ words: [String]) {
         let terms = (option(words, "log") ?? "").split(separator: ",").compactMap { UInt64($0) }
-        harness.nodes[place].diskHardState = HardState(
+        harness.nodes[nodeIndex].diskHardState = HardState(
             term: Term(option(words, "term").flatMap(UInt64.init) ?? 0),
             votedFor: NodeID(option(words, "vote").flatMap(UInt64.init) ?? 0)
         )
-        harness.nodes[place].diskLog = terms.enumerated().map { index, term in
+        harness.nodes[nodeIndex].diskLog = terms.enumerated().map { index, term in
             .init(term: Term(term), kind: .normal, payload: term * 1_000 + UInt64(index))
         }
-        harness.nodes[place].start(harness.now)
-        harness.nodes[place].incarnation = 1
-        harness.checks.appended(harness, place, from: LogIndex(1))
+        harness.nodes[nodeIndex].start(harness.now)
+        harness.nodes[nodeIndex].incarnation = 1
+        harness.checks.appended(harness, nodeIndex, from: LogIndex(1))
     }
 
     private func run(_ words: [String]) {

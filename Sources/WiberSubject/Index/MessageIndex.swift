@@ -69,7 +69,7 @@ public struct MessageIndex: Sendable {
         _ row: Row,
         isNew: Bool
     ) -> Int {
-        invariant(row.sequence == next, "\(row.sequence) in position of \(next)")
+        invariant(row.sequence == next, "\(row.sequence) in place of \(next)")
         next = row.sequence.next
         let hashed = entries.hash(subject)
         var number = entries.find(subject, hashed)

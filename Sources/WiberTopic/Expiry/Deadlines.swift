@@ -59,7 +59,7 @@ struct Deadlines {
         _ timeToLive: UInt64?,
         _ length: UInt32
     ) {
-        invariant(sequence == next, "\(sequence) in position of \(next)")
+        invariant(sequence == next, "\(sequence) in place of \(next)")
         next = sequence.next
         guard let timeToLive else { return }
         let (end, didOverflow) = time.rawValue.addingReportingOverflow(timeToLive)

@@ -1,13 +1,13 @@
-/// Bytes that are not what they should be: from a disk, a peer or a client, never trusted.
+/// An error in decoding untrusted bytes from a disk, a peer or a client.
 public enum CodecError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The bytes end before the field at `offset` does.
+    /// The input ended at `offset`, in the middle of a field.
     case truncated(offset: Int)
-    /// A field has a value that it cannot have.
+    /// A field is outside its valid range.
     case invalid(field: String, value: UInt64)
-    /// A checksum differs from what it covers.
+    /// A checksum does not match the bytes that it covers.
     case checksumMismatch(field: String)
 
-    /// What is wrong, and where.
+    /// The problem and its location.
     public var description: String {
         switch self {
         case .truncated(let offset): "unexpected end of data at byte \(offset)"
@@ -17,26 +17,27 @@ public enum CodecError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Reads little-endian fields one after the other from bytes that may lie.
+/// Reads consecutive little-endian fields from untrusted bytes.
 ///
-/// Borrows the memory it is given: use it inside the closure that lends that memory.
+/// The reader borrows its memory, so use it only inside the closure that lends that memory. Every
+/// read throws ``CodecError/truncated(offset:)`` if too few bytes remain.
 public struct ByteReader {
-    /// What is read.
+    /// The borrowed input.
     public let bytes: UnsafeRawBufferPointer
     /// The offset of the next field.
-    @inlinable public var offset: Int { place }
+    @inlinable public var offset: Int { position }
     @usableFromInline
-    var place: Int
+    var position: Int
 
-    /// Starts at `offset`.
+    /// Creates a reader whose first field is at `offset`.
     public init(_ bytes: UnsafeRawBufferPointer, at offset: Int = 0) {
         self.bytes = bytes
-        place = Swift.max(0, offset)
+        position = Swift.max(0, offset)
     }
 
-    /// How many bytes are left.
+    /// The number of unread bytes.
     @inlinable
-    public var remaining: Int { Swift.max(0, bytes.count - place) }
+    public var remaining: Int { Swift.max(0, bytes.count - position) }
 
     /// Reads an integer, little-endian.
     @inlinable
@@ -55,20 +56,22 @@ public struct ByteReader {
         T(rawValue: try integer(UInt64.self))
     }
 
-    /// Lends the next `count` bytes.
+    /// Returns the next `count` bytes without copying them.
     public mutating func slice(_ count: Int) throws(CodecError) -> UnsafeRawBufferPointer {
         let start = try advance(count)
         return UnsafeRawBufferPointer(rebasing: bytes[start..<start + count])
     }
 
-    /// Copies a blob: a 32-bit length, then that many bytes; at most `limit`.
+    /// Copies a blob, which is a 32-bit length followed by that many bytes.
+    ///
+    /// - Throws: ``CodecError`` if the length exceeds `limit` or the input.
     public mutating func blob(limit: Int = 1 << 26) throws(CodecError) -> [UInt8] {
         let count = try integer(UInt32.self)
         guard count <= limit else { throw .invalid(field: "length", value: UInt64(count)) }
         return [UInt8](try slice(Int(count)))
     }
 
-    /// Copies a string: a 32-bit length, then UTF-8 (repaired where it is not); at most `limit`.
+    /// Copies a blob of at most `limit` bytes as a string, replacing invalid UTF-8.
     public mutating func string(limit: Int = 1 << 16) throws(CodecError) -> String {
         String(decoding: try blob(limit: limit), as: UTF8.self)
     }
@@ -78,7 +81,7 @@ public struct ByteReader {
     @inline(__always)
     public mutating func advance(_ count: Int) throws(CodecError) -> Int {
         guard count >= 0, remaining >= count else { throw .truncated(offset: bytes.count) }
-        defer { place += count }
-        return place
+        defer { position += count }
+        return position
     }
 }

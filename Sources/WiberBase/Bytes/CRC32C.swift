@@ -1,8 +1,8 @@
 import CWiber
 
-/// CRC-32C (Castagnoli), the checksum of everything on disk and between nodes (RFC 3720 B.4).
+/// CRC-32C (Castagnoli), the checksum used on disk and between nodes (RFC 3720 B.4).
 public enum CRC32C {
-    /// Continues `crc` over `bytes`; start with 0.
+    /// Extends the checksum `crc` with `bytes`; a new checksum starts from 0.
     public static func checksum(_ bytes: UnsafeRawBufferPointer, from crc: UInt32 = 0) -> UInt32 {
         guard let start = bytes.baseAddress else { return crc }
         return wiber_crc32c(crc, start, bytes.count)

@@ -1,5 +1,7 @@
 extension UnsafeRawBufferPointer {
-    /// Whether every byte is zero; looks at a word at a time, because pages are mostly zeros.
+    /// Whether every byte is zero.
+    ///
+    /// The check reads 8 bytes at a time, because most pages that it sees are all zeros.
     public var isZero: Bool {
         let size = MemoryLayout<UInt64>.size
         var offset = 0

@@ -1,8 +1,8 @@
 import CWiber
 
-/// Frames of zstd (RFC 8878).
+/// Compresses and decompresses zstd frames (RFC 8878).
 public enum Zstd {
-    /// Compresses bytes; `nil` if the frame would have more than `room` bytes.
+    /// Compresses bytes into one frame, or returns `nil` if the frame would exceed `room` bytes.
     public static func compress(_ bytes: UnsafeRawBufferPointer, room: Int) -> [UInt8]? {
         guard let start = bytes.baseAddress, room > 0 else { return nil }
         let frame = [UInt8](unsafeUninitializedCapacity: room) { buffer, count in
@@ -12,11 +12,11 @@ public enum Zstd {
         return frame.isEmpty ? nil : frame
     }
 
-    /// Expands a frame and appends what it has: `count` bytes, no more and no fewer.
+    /// Decompresses a frame of exactly `count` bytes and appends them to `bytes`.
     ///
-    /// The caller has checked that there may be so many: room is made for them first.
+    /// The caller must bound `count`, because that much memory is allocated first.
     ///
-    /// - Returns: `false` if the frame is damaged, or has more or fewer; then nothing is appended.
+    /// - Returns: `false`, with `bytes` unchanged, if the frame is corrupt or has another size.
     public static func expand(
         _ frame: UnsafeRawBufferPointer,
         count: Int,

@@ -1,7 +1,8 @@
-/// Ends the process if `condition` does not hold: our own bug, never the world's fault.
+/// Ends the process if `condition` is false.
 ///
-/// Stays in every build, `-Ounchecked` included, because a replica that is wrong about itself
-/// must stop before it tells others.
+/// Use it only for bugs in Wiber, never for bad input or I/O errors. The check stays in every
+/// build, including `-Ounchecked`, because a replica with inconsistent state must stop before that
+/// state spreads to other nodes.
 @inlinable
 public func invariant(
     _ condition: @autoclosure () -> Bool,

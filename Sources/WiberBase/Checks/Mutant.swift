@@ -1,72 +1,72 @@
-/// Deliberate bugs, each of which the checks must catch: what proves that they see anything.
+/// Deliberate bugs that the checkers must catch, which proves that the checkers work.
 ///
-/// They exist only in a build with the package trait `Mutants`; otherwise ``isOn`` is a constant,
-/// and the compiler leaves nothing of them. `./dev mutants` runs them all.
+/// Mutants exist only in a build with the package trait `Mutants`. In other builds ``isOn`` is the
+/// constant `false`, and the compiler removes the hooks. `./dev mutants` runs all of them.
 package enum Mutant: String, CaseIterable, Sendable {
     // MARK: Elections (Raft §5.2, §5.4.1)
 
-    /// A vote is told before it is on disk.
+    /// A node sends its vote before the vote is on disk.
     case voteBeforeSync
-    /// A candidate asks for votes before its own is on disk.
+    /// A candidate requests votes before its own vote is on disk.
     case candidacyBeforeSync
-    /// Who follows a leader forgets whom it voted for in that term.
+    /// A node forgets its vote in the current term when it starts to follow a leader.
     case voteCleared
-    /// A vote goes to anybody, however old the log.
+    /// A node votes for a candidate whose log is behind its own.
     case upToDateSkipped
     /// Elections begin without a pre-vote.
     case preVoteSkipped
-    /// A leader goes on without a quorum (docs/invariants.md, "Heartbeats").
+    /// A leader stays leader without a quorum (docs/invariants.md, "Heartbeats").
     case quorumNotChecked
-    /// A pre-vote is granted though the granter hears its leader
+    /// A node grants a pre-vote although it still hears from its leader
     /// (docs/invariants.md, "Fast failover").
     case leaderNotSticky
-    /// What a node's former process had on disk counts for the new one
+    /// A leader keeps a follower's match index across the follower's restart
     /// (docs/invariants.md, "Incarnations").
     case matchKeptAcrossRestart
 
     // MARK: Replication (Raft §5.3, §5.4.2)
 
-    /// Entries of earlier terms are committed by counting (Raft, figure 8).
+    /// A leader commits entries of earlier terms by counting replicas (Raft, figure 8).
     case oldTermCommitted
-    /// A follower acknowledges what it has not synced.
+    /// A follower acknowledges entries before it has synced them.
     case acknowledgedBeforeSync
     /// A leader counts its own log before it is on disk.
     case ownLogBeforeSync
-    /// Any append with entries cuts the log, also where it agrees.
+    /// Every append with entries truncates the follower's log, even if the entries match.
     case appendTruncates
-    /// An append fits behind an entry of any term.
+    /// A follower ignores the term of the previous entry when it accepts an append.
     case previousTermIgnored
-    /// A follower commits what it has not compared with the leader's log.
+    /// A follower commits entries that it has not matched against the leader's log.
     case commitBeyondVerified
-    /// A completion of an earlier term counts for what was appended in its place.
+    /// A disk completion from an earlier term counts for the entries that replaced its own.
     case staleCompletionTrusted
 
     // MARK: Reads (Raft §8)
 
-    /// A leader answers reads without asking anybody.
+    /// A leader answers reads without confirming its leadership with a quorum.
     case readWithoutQuorum
-    /// A leader answers reads before it knows what is committed.
+    /// A leader answers reads before it has committed an entry of its own term.
     case readBeforeNoOp
-    /// HISTORY is served from the node's own log as it is
+    /// HISTORY is served from the local log without a read index
     /// (docs/invariants.md, "Linearizable reads").
     case historyLocal
 
     // MARK: Membership (Raft §6)
 
-    /// A configuration is in force only once it is committed.
+    /// A configuration takes effect when it is committed, instead of when it is appended.
     case configurationAtCommit
-    /// Another change may begin before the last one is over.
+    /// A membership change may begin before the previous one has finished.
     case changesOverlap
-    /// Votes are counted, whoever they are from.
+    /// A candidate counts votes from nodes that are not voters.
     case anyVoteCounts
-    /// A configuration stays in force though its entry was cut from the log.
+    /// A configuration stays in effect after its entry is truncated from the log.
     case configurationKept
-    /// Learners count as voters do.
+    /// Learners count towards a quorum.
     case learnerCounts
 
     // MARK: Disk
 
-    /// A tail that is appended again leaves out what is in a newer file already
+    /// Copying a log's tail skips the entries that are already in a newer WAL file
     /// (docs/invariants.md, "WAL replay").
     case tailCopiedInPart
     /// Only one of the two slots of a hard state is written (docs/invariants.md, "Hard state").
@@ -74,135 +74,140 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// The two slots of a hard state are written with one sync for both
     /// (docs/invariants.md, "Hard state").
     case hardStateSyncedOnce
-    /// What the page cache shows at a start is taken for durable
-    /// (docs/invariants.md, "Page cache").
+    /// Recovery treats data in the page cache as durable (docs/invariants.md, "Page cache").
     case cacheTrusted
-    /// A damaged batch is cut as if it were the torn end, with all that follows
+    /// A corrupt batch and everything after it are truncated like a torn write
     /// (docs/invariants.md, "Torn writes").
     case rotCutAsTorn
-    /// A log ends before its first damaged entry, and nobody is asked for it
+    /// A log is truncated at its first corrupt entry instead of being repaired from a replica
     /// (docs/invariants.md, "Torn writes").
     case holesCut
-    /// What cannot be read between two batches is passed over (docs/invariants.md, "Torn writes").
+    /// Recovery skips unreadable bytes between two batches (docs/invariants.md, "Torn writes").
     case gapIgnored
-    /// A lost entry is replaced by whatever is committed at its index
+    /// A lost entry is replaced by the committed entry at its index, even if the two differ
     /// (docs/invariants.md, "Suspect logs").
     case holeFilledAsIs
-    /// What a node has lost is not written down again at its next start
+    /// A node does not record its lost entries again at the next start
     /// (docs/invariants.md, "Suspect logs").
     case woundForgotten
-    /// A suspect log counts as soon as it has what its own segments prove
+    /// A suspect log is trusted as soon as it has the entries that its own segments prove
     /// (docs/invariants.md, "Suspect logs").
     case barrierSkipped
-    /// A log that rests does not say where it ends (docs/invariants.md, "Torn writes").
+    /// An idle WAL is not sealed, so nothing marks its end (docs/invariants.md, "Torn writes").
     case sealMissing
     /// Recovery does not compare the end of the log with the durable mark
     /// (docs/invariants.md, "Durable mark").
     case durableMarkIgnored
-    /// A damaged segment ends where the damage begins (docs/invariants.md, "Torn writes").
+    /// A corrupt segment is truncated where the corruption begins
+    /// (docs/invariants.md, "Torn writes").
     case segmentRotCut
-    /// Segments are not cut where the write-ahead log begins (docs/invariants.md, "Torn writes").
+    /// Recovery does not truncate segments at the first entry of the WAL
+    /// (docs/invariants.md, "Torn writes").
     case segmentsNotCut
-    /// A sync that failed is tried again (docs/invariants.md, "Write errors").
+    /// A failed sync is retried (docs/invariants.md, "Write errors").
     case failedSyncRetried
-    /// Nobody looks at the errors of writes and syncs (docs/invariants.md, "Write errors").
+    /// Errors from writes and syncs are ignored (docs/invariants.md, "Write errors").
     case diskErrorIgnored
-    /// A log file is used again though the segments are not synced
-    /// (docs/invariants.md, "File syncing").
+    /// A WAL file is reused before the segments are synced (docs/invariants.md, "File syncing").
     case segmentsNotSynced
-    /// The name of a new log file is not synced (docs/invariants.md, "File syncing").
+    /// The directory is not synced after a WAL file is created
+    /// (docs/invariants.md, "File syncing").
     case nameNotSynced
-    /// The new superblock is renamed, and the directory not synced.
+    /// The directory is not synced after the new superblock is renamed.
     case renameNotSynced
-    /// A group whose files are damaged or missing begins anew
+    /// A replica whose files are corrupt or missing starts with an empty log
     /// (docs/invariants.md, "Replica identity").
     case damagedIsNew
-    /// Messages that were read are not compared with their checksums
+    /// Message bodies are not verified against their checksums
     /// (docs/invariants.md, "Chunk format").
     case payloadNotVerified
 
     // MARK: Topics and clients
 
-    /// A leader takes what was meant for one of another term (docs/invariants.md, "Forwarding").
+    /// A leader accepts a publish that was forwarded to the leader of another term
+    /// (docs/invariants.md, "Forwarding").
     case staleForwardTaken
-    /// A forward whose answer is lost is sent again (docs/invariants.md, "Forwarding").
+    /// A forwarded publish is sent again when its reply is lost (docs/invariants.md, "Forwarding").
     case forwardSentTwice
-    /// Every process numbers its requests from 1: answers to the one before pass for its own
+    /// Every process numbers its requests from 1, so it accepts replies meant for its predecessor
     /// (docs/invariants.md, "Forwarding").
     case requestsNumberedAnew
-    /// A leader stores messages in a topic that may be about to end.
+    /// A leader stores messages in an idle topic without first claiming it against deletion.
     case claimIgnored
-    /// What may be stored is called not stored (docs/invariants.md, "Forwarding").
+    /// A publish with an unknown outcome is reported as not stored
+    /// (docs/invariants.md, "Forwarding").
     case unknownCalledRefused
-    /// A publish is answered as soon as it is in the leader's log.
+    /// A publish is acknowledged as soon as it is in the leader's log.
     case answeredBeforeCommit
-    /// A message's time is the leader's clock, even behind the last message
+    /// A message takes the leader's clock as its time, even if that precedes the last message
     /// (docs/invariants.md, "Log time").
     case timeNotAfterLast
-    /// Time goes on from the last committed entry, not from the last in the log
+    /// Log time continues from the last committed entry instead of the last appended one
     /// (docs/invariants.md, "Log time").
     case tailNotFollowed
-    /// A wiped node votes before it is known again (docs/invariants.md, "Cluster formation").
+    /// A wiped node votes before the cluster has recorded its new store
+    /// (docs/invariants.md, "Cluster formation").
     case unformedVotes
-    /// Two nodes may stand in one term before the cluster has formed
+    /// Two nodes may campaign in the same term before the cluster has formed
     /// (docs/invariants.md, "Cluster formation").
     case termsShared
-    /// Another store under a known node's name is let in (docs/invariants.md, "Cluster formation").
+    /// A peer is accepted with a known node's name but another store ID
+    /// (docs/invariants.md, "Cluster formation").
     case otherStoreAccepted
-    /// A restart forgets the ids of stored messages (docs/invariants.md, "Deduplication").
+    /// A restart forgets the IDs of stored messages (docs/invariants.md, "Deduplication").
     case idsForgotten
-    /// A truncation does not take the ids of its messages back
+    /// The IDs of truncated messages stay in the deduplication table
     /// (docs/invariants.md, "Deduplication").
     case idsKeptAfterTruncation
-    /// A repeat is answered before the first one is committed
+    /// A duplicate is acknowledged before the original is committed
     /// (docs/invariants.md, "Deduplication").
     case duplicateBeforeCommit
-    /// Files go although ids of messages in them are remembered: a snapshot lacks them.
+    /// Segments are deleted within the deduplication window, so a snapshot lacks their IDs.
     case idsTrimmed
-    /// A node that starts does not read which messages have gone from the middle of a topic.
+    /// A restarted node does not load the deletions in the middle of a topic.
     case removalsForgotten
-    /// Messages that a leader wanted to go stay gone for it when its entries are replaced.
+    /// Uncommitted deletions stay in effect on a former leader after its entries are replaced.
     case removalsNotUndone
-    /// A message counts for the limit of its subject until its removal is committed.
+    /// A deleted message counts towards its subject's limit until the deletion is committed.
     case removedCounts
-    /// When messages go is forgotten by a leader that leads no more.
+    /// A leader that steps down forgets the expiry deadlines of messages.
     case deadlinesForgotten
-    /// A message goes when its time is over, though the topic's floor keeps it.
+    /// A message expires by its TTL although a retention hold protects it.
     case floorIgnored
-    /// A node that comes back to a group is the member that it was.
+    /// A node that rejoins a group keeps its former member ID.
     case memberReused
-    /// A node that starts carries out what an old entry of the meta log says once more.
+    /// A restarted node acts on an old entry of the meta log again.
     case oldDecisionCarriedOut
-    /// A node that joins gets the number of one that has left.
+    /// A joining node gets the number of a node that has left.
     case nodeNumberReused
-    /// A node of a cluster takes its number from its configuration's list.
+    /// A cluster member takes its number from the node list in its configuration file.
     case nodeNumberListed
-    /// A node that leaves is forgotten while it still has a part in something.
+    /// A leaving node is forgotten while a group still uses it.
     case nodeForgottenEarly
-    /// The leader of meta says that a command is done while it hands over and takes none.
+    /// The meta leader reports a command as done although it dropped it during a leader transfer.
     case doneInTransfer
-    /// A leader stores what is more than the topic's quota.
+    /// A leader stores messages beyond the topic's quota.
     case quotaIgnored
-    /// Topics are put on nodes that lack their tags.
+    /// Topics are placed on nodes that lack the required tags.
     case placementIgnored
-    /// The cluster's feature level rises although not all nodes know it.
+    /// The cluster's feature level rises although some nodes do not support it.
     case levelRaisedEarly
-    /// A snapshot is in force before it is durable.
+    /// A snapshot takes effect before it is durable.
     case snapshotNotSynced
-    /// A snapshot takes the place of a log that has more.
+    /// A snapshot replaces a log that is ahead of it.
     case snapshotTakenAnyway
-    /// A snapshot names who is about to vote, not who votes.
+    /// A snapshot carries an uncommitted configuration.
     case snapshotOfUncommitted
-    /// The entry that follows a snapshot is taken for applied.
+    /// The entry after a snapshot is treated as already applied.
     case appliedPastSnapshot
-    /// What a publish depends on is compared with what is committed, not with what came before it.
+    /// A conditional publish is checked against committed messages only, not against pending ones.
     case conditionOnCommitted
 
-    // MARK: Segments written anew
+    // MARK: Compaction
 
-    /// A segment that is written anew gets its name before its bytes are durable.
+    /// A compacted segment is renamed before its contents are durable.
     case rewriteNotSynced
-    /// A segment that is written anew loses messages that are not gone.
+    /// Compaction drops messages that are not deleted.
     case rewriteErasesLive
 
     // MARK: Time
@@ -222,30 +227,30 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     // MARK: Archive
 
-    /// Limits let messages go before the archive has them.
+    /// Retention deletes messages before they are archived.
     case frontBeforeArchive
 
     // MARK: Erasing
 
-    /// What was to be erased is not looked for at a start.
+    /// A restarted node does not resume pending erasures.
     case eraseForgottenAtStart
 
     #if Mutants
-    /// The one that is on; set once, before anything else runs.
+    /// The active mutant, which is set once at startup.
     ///
-    /// SAFETY: the process has one thread then.
+    /// SAFETY: the process has only one thread at that time.
     nonisolated(unsafe) package static var active: Mutant?
 
     /// Whether this build has mutants.
     package static let areBuilt = true
 
-    /// Whether the code is to be wrong in this way.
+    /// Whether this mutant is the active one.
     package var isOn: Bool { Self.active == self }
     #else
     /// Whether this build has mutants.
     package static let areBuilt = false
 
-    /// Whether the code is to be wrong in this way: never in this build.
+    /// Whether this mutant is the active one, which is never the case in this build.
     @inlinable @inline(__always)
     package var isOn: Bool { false }
     #endif

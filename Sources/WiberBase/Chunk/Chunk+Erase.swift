@@ -1,25 +1,24 @@
-/// Chunks of which some bodies are erased, since their messages have left the topic.
+/// Erasure of the bodies of deleted messages.
 ///
-/// Header and table stay, and with them everything that the checksum covers: it is verified as ever,
-/// and the chunk is the same entry of the log. Rows of erased bodies are marked, and `length` says
-/// how long the bytes are without them.
+/// The header and table remain, so the checksum still verifies and the chunk is still the same log
+/// entry. The table marks the rows of erased bodies, and the stored `length` excludes those bodies.
 extension Chunk {
-    /// The same chunk without the bodies of messages that are gone.
+    /// Returns the chunk without the bodies of the messages for which `isGone` is true.
     ///
-    /// - Returns: `nil` if there is no such body.
+    /// - Returns: `nil` if there is no such body left to erase.
     public func erasing(_ isGone: (Sequence) -> Bool) -> Chunk? {
         guard header.kind == .messages, header.erasedCount < header.count else { return nil }
-        let made = header
-        var erased = Array(bytes[..<made.bodiesOffset])
-        var count = made.erasedCount
+        let original = header
+        var erased = Array(bytes[..<original.bodiesOffset])
+        var count = original.erasedCount
         bytes.withUnsafeBytes { raw in
-            var offset = made.bodiesOffset
-            for place in 0..<Int(made.count) {
-                let at = ChunkHeader.size + place * ChunkHeader.rowSize
+            var offset = original.bodiesOffset
+            for rowIndex in 0..<Int(original.count) {
+                let at = ChunkHeader.size + rowIndex * ChunkHeader.rowSize
                 let length = raw.loadUnaligned(fromByteOffset: at, as: UInt32.self).littleEndian
                 if length & ChunkHeader.erasedRow != 0 { continue }
                 let end = offset + Int(length)
-                if isGone(Sequence(made.baseSequence.rawValue &+ UInt64(place))) {
+                if isGone(Sequence(original.baseSequence.rawValue &+ UInt64(rowIndex))) {
                     erased.setInteger(length | ChunkHeader.erasedRow, at: at)
                     count += 1
                 } else {
@@ -28,14 +27,15 @@ extension Chunk {
                 offset = end
             }
         }
-        guard count > made.erasedCount else { return nil }
-        return Chunk(made, erased: erased, count: count)
+        guard count > original.erasedCount else { return nil }
+        return Chunk(original, erased: erased, count: count)
     }
 
-    /// Reads a chunk as if all its bodies were erased: `bytes` need not reach further than
-    /// ``ChunkHeader/checkedLength``.
+    /// Decodes a chunk as if all its bodies were erased.
     ///
-    /// - Throws: ``CodecError`` if header, table or removals are wrong.
+    /// `bytes` only needs to reach ``ChunkHeader/checkedLength``.
+    ///
+    /// - Throws: ``CodecError`` if the header, table or removals are invalid.
     public static func decodeWithoutBodies(
         _ bytes: UnsafeRawBufferPointer
     ) throws(CodecError) -> Chunk {
@@ -51,9 +51,9 @@ extension Chunk {
         return Chunk(header, erased: erased, count: header.count)
     }
 
-    /// Lets the header of bytes in which `count` rows are marked say so.
-    private init(_ made: ChunkHeader, erased: consuming [UInt8], count: UInt32) {
-        var header = made
+    /// Creates a chunk from bytes with `count` erased rows, and updates their header to match.
+    private init(_ original: ChunkHeader, erased: consuming [UInt8], count: UInt32) {
+        var header = original
         header.isErased = true
         header.erasedCount = count
         header.storedLength = UInt32(erased.count)
@@ -62,7 +62,7 @@ extension Chunk {
         self.init(header: header, bytes: erased)
     }
 
-    /// Checks header and table of a chunk with erased bodies against the checksum that it was made with.
+    /// Verifies the header and table of a chunk with erased bodies against its original checksum.
     static func verifyErased(
         _ bytes: UnsafeRawBufferPointer,
         at offset: Int,
@@ -70,12 +70,12 @@ extension Chunk {
     ) throws(CodecError) -> ChunkHeader {
         var header = header
         var reader = ByteReader(bytes, at: offset)
-        var made = [UInt8](try reader.slice(header.bodiesOffset))
+        var original = [UInt8](try reader.slice(header.bodiesOffset))
         var table = ByteReader(bytes, at: offset)
         _ = try table.advance(ChunkHeader.size)
         var length = header.bodiesOffset
         var storedLength = header.bodiesOffset
-        for place in 0..<Int(header.count) {
+        for rowIndex in 0..<Int(header.count) {
             let row = try table.integer(UInt32.self)
             _ = try table.advance(ChunkHeader.rowSize - 4)
             let bodyLength = row & ~ChunkHeader.erasedRow
@@ -83,7 +83,10 @@ extension Chunk {
             if row == bodyLength {
                 storedLength += Int(bodyLength)
             } else {
-                made.setInteger(bodyLength, at: ChunkHeader.size + place * ChunkHeader.rowSize)
+                original.setInteger(
+                    bodyLength,
+                    at: ChunkHeader.size + rowIndex * ChunkHeader.rowSize
+                )
                 header.erasedCount += 1
             }
         }
@@ -91,9 +94,9 @@ extension Chunk {
             header.erasedCount > 0
         else { throw .invalid(field: "length", value: UInt64(header.storedLength)) }
         header.length = UInt32(length)
-        made.setInteger(ChunkHeader.magic, at: 0)
-        made.setInteger(header.length, at: 12)
-        guard CRC32C.checksum(made, in: 8..<made.count) == header.checksum else {
+        original.setInteger(ChunkHeader.magic, at: 0)
+        original.setInteger(header.length, at: 12)
+        guard CRC32C.checksum(original, in: 8..<original.count) == header.checksum else {
             throw .checksumMismatch(field: "chunk \(header.id) of group \(header.group)")
         }
         return header

@@ -1,8 +1,8 @@
-/// A sealed Raft entry: its header, and the bytes that log, peers and segments hold.
+/// A sealed Raft entry, in the encoding that the WAL, peer frames and segments all use.
 public struct Chunk: Sendable {
     /// The decoded fixed part.
     public let header: ChunkHeader
-    /// The whole chunk, header included.
+    /// The encoded chunk, including its header.
     public let bytes: [UInt8]
 
     init(header: ChunkHeader, bytes: [UInt8]) {
@@ -11,13 +11,13 @@ public struct Chunk: Sendable {
         self.bytes = bytes
     }
 
-    /// Index and term.
+    /// The entry's index and term.
     public var id: EntryID { header.id }
 
-    /// The last message's time; the entry's if there is none.
+    /// The time of the last message, or of the entry if it has no messages.
     public var lastTime: Timestamp { bytes.withUnsafeBytes { Self.lastTime(in: $0, header) } }
 
-    /// The same of a chunk in borrowed memory, of which header and table are enough.
+    /// Returns ``lastTime`` for a chunk in borrowed memory, which may end after the table.
     public static func lastTime(
         in chunk: UnsafeRawBufferPointer,
         _ header: ChunkHeader
@@ -31,17 +31,17 @@ public struct Chunk: Sendable {
     /// The timestamp and Lamport value of a message; `nil` if this chunk does not have it.
     public func logicalTime(of sequence: Sequence) -> LogicalTime? {
         guard header.baseSequence <= sequence, sequence < header.nextSequence else { return nil }
-        let place = sequence.rawValue - header.baseSequence.rawValue
+        let rowIndex = sequence.rawValue - header.baseSequence.rawValue
         let delta = bytes.withUnsafeBytes { chunk -> UInt32 in
             var reader = ByteReader(
                 chunk,
-                at: ChunkHeader.size + Int(place) * ChunkHeader.rowSize + 4
+                at: ChunkHeader.size + Int(rowIndex) * ChunkHeader.rowSize + 4
             )
             return (try? reader.integer(UInt32.self)) ?? 0
         }
         return LogicalTime(
             hlc: Timestamp(header.baseTime.rawValue &+ UInt64(delta)),
-            lamport: header.baseLamport &+ place
+            lamport: header.baseLamport &+ rowIndex
         )
     }
 
@@ -53,7 +53,7 @@ public struct Chunk: Sendable {
         return seal(header, checked: control, bodies: [])
     }
 
-    /// Fills in length and checksum, and joins the parts.
+    /// Joins the parts of a chunk, and fills in its length and checksum.
     static func seal(_ header: ChunkHeader, checked: [UInt8], bodies: [UInt8]) -> Chunk {
         let length = ChunkHeader.size + checked.count + bodies.count
         invariant(length <= ChunkHeader.lengthMax, "a chunk of \(length) bytes")
@@ -70,9 +70,9 @@ public struct Chunk: Sendable {
         return Chunk(header: header, bytes: bytes)
     }
 
-    /// Reads and verifies the chunk that starts at `offset` and copies it out.
+    /// Verifies and copies the chunk that starts at `offset`.
     ///
-    /// - Throws: ``CodecError`` if anything about it is wrong, bodies included.
+    /// - Throws: ``CodecError`` if any part of the chunk is invalid, including its bodies.
     public static func decode(
         _ bytes: UnsafeRawBufferPointer,
         at offset: Int = 0
@@ -82,9 +82,9 @@ public struct Chunk: Sendable {
         return Chunk(header: header, bytes: [UInt8](bytes[offset..<end]))
     }
 
-    /// Verifies a chunk and keeps its bytes, without a copy.
+    /// Verifies a chunk and keeps its bytes without copying them.
     ///
-    /// - Throws: ``CodecError`` if anything about it is wrong, or there is more than the chunk.
+    /// - Throws: ``CodecError`` if the chunk is invalid or is followed by more bytes.
     public static func decode(whole bytes: [UInt8]) throws(CodecError) -> Chunk {
         let result = bytes.withUnsafeBytes { raw -> Result<ChunkHeader, CodecError> in
             do throws(CodecError) {
@@ -112,7 +112,7 @@ public struct Chunk: Sendable {
         return header
     }
 
-    /// Checks header and table, not the bodies: what names the chunk.
+    /// Verifies the header and table, which identify the chunk, but not the bodies.
     public static func verifyIdentity(
         _ bytes: UnsafeRawBufferPointer,
         at offset: Int = 0
@@ -137,16 +137,17 @@ public struct Chunk: Sendable {
         guard header.kind == .messages else { return }
         var table = ByteReader(chunk, at: ChunkHeader.size)
         var bodies = ByteReader(chunk, at: header.bodiesOffset)
-        for place in 0..<header.count {
+        for rowIndex in 0..<header.count {
             let length = try table.integer(UInt32.self)
             _ = try table.integer(UInt32.self)
-            let checksum = try table.integer(UInt32.self)
+            var checksum = try table.integer(UInt32.self)
             if header.isErased, length & ChunkHeader.erasedRow != 0 { continue }
             let body = try bodies.slice(Int(length))
-            guard CRC32C.checksum(body) == checksum || Mutant.payloadNotVerified.isOn else {
-                throw .checksumMismatch(field: "message \(place) of chunk \(header.id)")
+            if Mutant.payloadNotVerified.isOn { checksum = CRC32C.checksum(body) }
+            guard CRC32C.checksum(body) == checksum else {
+                throw .checksumMismatch(field: "message \(rowIndex) of chunk \(header.id)")
             }
-            // Without flags there is only a payload.
+            // A body without flags is only a payload, and needs no decoding.
             if body.first != 0 { _ = try MessageBody.decode(body) }
         }
         guard bodies.remaining == 0 else {
@@ -154,10 +155,11 @@ public struct Chunk: Sendable {
         }
     }
 
-    /// Calls `visit` with each message in order, until it returns `false`; not with erased ones, and not
-    /// with those before a sequence or a time.
+    /// Calls `visit` with each message in order, until it returns `false`.
     ///
-    /// - Precondition: the chunk was verified or made here.
+    /// Skips erased messages, and messages before the sequence `first` or the time `start`.
+    ///
+    /// - Precondition: the chunk was verified, or was built by this process.
     public func forEachMessage(
         from first: Sequence = .zero,
         since start: Timestamp = .zero,
@@ -168,7 +170,7 @@ public struct Chunk: Sendable {
         }
     }
 
-    /// The same over a chunk in borrowed memory; stops at the first row that does not fit.
+    /// Visits the messages of a chunk in borrowed memory, and stops at the first invalid row.
     public static func forEachMessage(
         in chunk: UnsafeRawBufferPointer,
         _ header: ChunkHeader,
@@ -179,21 +181,21 @@ public struct Chunk: Sendable {
         guard header.kind == .messages else { return }
         var table = ByteReader(chunk, at: ChunkHeader.size)
         var bodies = ByteReader(chunk, at: header.bodiesOffset)
-        for place in 0..<UInt64(header.count) {
+        for rowIndex in 0..<UInt64(header.count) {
             guard let length = try? table.integer(UInt32.self),
                 let delta = try? table.integer(UInt32.self),
                 (try? table.integer(UInt32.self)) != nil
             else { return }
             if length & ChunkHeader.erasedRow != 0 { continue }
             guard let body = try? bodies.slice(Int(length)) else { return }
-            let sequence = Sequence(header.baseSequence.rawValue &+ place)
+            let sequence = Sequence(header.baseSequence.rawValue &+ rowIndex)
             let time = Timestamp(header.baseTime.rawValue &+ UInt64(delta))
             guard sequence >= first, time >= start else { continue }
             guard let fields = try? MessageBody.decode(body) else { return }
             let message = Message(
                 sequence: sequence,
                 time: time,
-                lamport: header.baseLamport &+ place,
+                lamport: header.baseLamport &+ rowIndex,
                 length: body.count,
                 body: fields
             )

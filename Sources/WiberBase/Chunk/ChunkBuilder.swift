@@ -1,31 +1,31 @@
-/// Collects messages until a chunk is sealed at the end of a turn.
+/// Collects messages into a chunk, which is sealed at the end of an event-loop iteration.
 public struct ChunkBuilder: Sendable {
     private var table: [UInt8] = []
     private var bodies: [UInt8] = []
     private var baseTime = Timestamp.zero
     private var hasEventTimes = false
-    /// The messages so far.
+    /// The number of messages added since the last seal.
     public private(set) var count = 0
-    /// Whether some message has an id.
+    /// Whether any message has an ID.
     public private(set) var hasIDs = false
-    /// Whether some message has a time to live.
+    /// Whether any message has a TTL.
     public private(set) var hasTimesToLive = false
 
-    /// An empty chunk.
+    /// Creates an empty builder.
     public init() {}
 
-    /// The bytes of bodies so far.
+    /// The total size of the bodies, in bytes.
     public var byteCount: Int { bodies.count }
     /// Whether there is nothing to seal.
     public var isEmpty: Bool { count == 0 }
 
-    /// How many removals have room beside the messages so far.
+    /// The number of removals that still fit into the chunk.
     public var removalsMax: Int {
         let used = ChunkHeader.size + table.count + bodies.count
         return min(ChunkHeader.removalsMax, max(0, ChunkHeader.lengthMax - used) / Removal.size)
     }
 
-    /// Whether a message of `length` body bytes at `time` still belongs into this chunk.
+    /// Whether a message with a body of `length` bytes at `time` fits into this chunk.
     public func fits(length: Int, time: Timestamp) -> Bool {
         count == 0
             || (count < ChunkHeader.countMax
@@ -33,9 +33,10 @@ public struct ChunkBuilder: Sendable {
                 && time.rawValue - baseTime.rawValue <= UInt64(UInt32.max))
     }
 
-    /// Adds a message; returns the size of its body, in bytes.
+    /// Adds a message and returns the size of its body, in bytes.
     ///
-    /// - Precondition: it ``fits(length:time:)``, and `time` is not before the last one's.
+    /// - Precondition: the message ``fits(length:time:)``, and `time` is not before the last
+    ///   message's.
     @discardableResult
     public mutating func append(_ message: MessageBody, time: Timestamp) -> Int {
         let start = bodies.count
@@ -76,9 +77,11 @@ public struct ChunkBuilder: Sendable {
         count += 1
     }
 
-    /// Makes the chunk and starts over; `header` says everything but what the messages decide.
+    /// Returns the chunk and resets the builder.
     ///
-    /// - Precondition: there are no more `removals` than ``removalsMax``.
+    /// `header` supplies the fields that do not depend on the messages.
+    ///
+    /// - Precondition: there is at least one message, and at most ``removalsMax`` removals.
     public mutating func seal(_ header: ChunkHeader, removals: [Removal] = []) -> Chunk {
         invariant(count > 0 && count <= ChunkHeader.countMax, "\(count) messages")
         invariant(removals.count <= removalsMax, "\(removals.count) removals")

@@ -1,4 +1,4 @@
-/// What a Raft entry is about.
+/// The type of a Raft entry.
 public enum ChunkKind: UInt16, Sendable {
     /// Messages of a topic.
     case messages = 1
@@ -8,19 +8,19 @@ public enum ChunkKind: UInt16, Sendable {
     case configuration = 3
     /// A command of the meta group.
     case meta = 4
-    /// Moves the topic's first sequence, or takes messages out of the topic.
+    /// Advances the topic's first sequence, or deletes messages from the topic.
     case trim = 5
-    /// Advances log time on a quiet topic, so that event-time readers release what they hold.
+    /// Advances log time on an idle topic, so that event-time readers release buffered messages.
     case time = 6
 }
 
-/// The fixed part of a chunk, the Raft entry that goes byte-identical to log, peers and segments.
+/// The fixed part of a chunk, which is identical in the WAL, in peer frames and in segments.
 ///
 /// Integers are little-endian. Control chunks (every kind but `messages`) have count 0 and carry
-/// `control bytes` in place of table and bodies.
+/// control bytes instead of a table and bodies.
 ///
 ///     byte  size  field
-///     0     4     magic             "WCH1"; "WCE1": some bodies are erased, see ``Chunk/erasing(_:)``
+///     0     4     magic             "WCH1", or "WCE1" if bodies are erased (``Chunk/erasing(_:)``)
 ///     4     4     checksum          CRC-32C of bytes 8 ..< 96, then of table or control bytes
 ///     8     4     previousChecksum  of the chunk at the index before; 0 at index 1
 ///     12    4     length            of these bytes: 96 ... lengthMax
@@ -35,33 +35,34 @@ public enum ChunkKind: UInt16, Sendable {
 ///     80    2     count             of messages: 0 ... countMax
 ///     82    2     removalCount      of removals, of `messages` and `trim`: 0 ... removalsMax
 ///     84    2     kind              see ``ChunkKind``
-///     86    2     flags             1: some message has an id, 2: some message has a time to live,
-///                                   4: some removal asks for its bodies to be erased, 8: some message
-///                                   has an event time, 16: a `time` entry is still to follow
+///     86    2     flags             1: a message has an ID, 2: a message has a TTL, 4: a removal
+///                                   requests erasure, 8: a message has an event time, 16: a `time`
+///                                   entry must still follow
 ///     88    8     liveMessages      from firstSequence on, once this chunk is applied
-///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; in the
-///                                   highest bit of length: the body is erased
+///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; the
+///                                   highest bit of the length marks an erased body
 ///     …     12·m  removals          see ``Removal``; the checksum covers them
 ///     …           bodies            see ``MessageBody``
 ///
-/// Statistics travel in the header because the leader decides them: a follower adopts them with
-/// O(1) work a chunk, and recovery reads the last header instead of replaying the log.
+/// The leader computes the topic's statistics and puts them in the header. A follower therefore
+/// adopts them with O(1) work per chunk, and recovery reads the last header instead of replaying
+/// the log.
 public struct ChunkHeader: Equatable, Sendable {
     /// The size of the fixed part, in bytes.
     public static let size = 96
     /// The size of one row of the table, in bytes.
     public static let rowSize = 12
-    /// The largest chunk, in bytes: one message at the payload limit and what surrounds it.
+    /// The maximum size of a chunk in bytes, enough for the largest payload and its overhead.
     public static let lengthMax = (1 << 20) + (128 << 10)
-    /// The most messages in a chunk.
+    /// The maximum number of messages in a chunk.
     public static let countMax = 4_096
-    /// The most removals in a chunk.
+    /// The maximum number of removals in a chunk.
     public static let removalsMax = 8_192
     /// A chunk is closed once its bodies hold this many bytes (1 MiB).
     public static let bodiesTarget = 1 << 20
     static let magic: UInt32 = 0x3148_4357
     static let erasedMagic: UInt32 = 0x3145_4357
-    /// In the length of a row: its body is not here.
+    /// The bit in a row's length that marks its body as erased.
     public static let erasedRow: UInt32 = 1 << 31
     static let hasIDsFlag: UInt16 = 1
     static let hasTimesToLiveFlag: UInt16 = 2
@@ -69,57 +70,57 @@ public struct ChunkHeader: Equatable, Sendable {
     static let hasEventTimesFlag: UInt16 = 8
     static let awaitsTimeEntryFlag: UInt16 = 16
 
-    /// The checksum of header and table; names the chunk's content.
+    /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0
-    /// The checksum of the chunk before.
+    /// The checksum of the previous chunk in the log.
     public var previousChecksum: UInt32 = 0
-    /// The whole chunk's size as it was made, in bytes.
+    /// The chunk's original size, in bytes.
     public var length: UInt32 = 0
-    /// The size of its bytes as they are here; less if bodies are erased.
+    /// The chunk's current size in bytes, which is below ``length`` if bodies are erased.
     public var storedLength: UInt32 = 0
-    /// How many bodies are erased.
+    /// The number of erased bodies.
     public var erasedCount: UInt32 = 0
-    /// The group whose log this is.
+    /// The Raft group that the chunk belongs to.
     public var group = GroupID.zero
-    /// The place in that log.
+    /// The chunk's index in the group's log.
     public var index = LogIndex.zero
-    /// The term of the leader that made it.
+    /// The term of the leader that created the chunk.
     public var term = Term.zero
-    /// The first message's sequence, or the next message's.
+    /// The sequence of the first message, or the topic's next sequence if there is none.
     public var baseSequence = Sequence(1)
     /// The first message's time.
     public var baseTime = Timestamp.zero
     /// The first message's Lamport time.
     public var baseLamport: UInt64 = 0
-    /// The topic's first sequence once this is applied.
+    /// The topic's first sequence after this chunk is applied.
     public var firstSequence = Sequence(1)
-    /// The bytes of bodies that the topic holds once this is applied.
+    /// The total size of the topic's message bodies after this chunk is applied, in bytes.
     public var liveBytes: UInt64 = 0
-    /// The messages in this chunk.
+    /// The number of messages in this chunk.
     public var count: UInt32 = 0
-    /// The removals in this chunk.
+    /// The number of removals in this chunk.
     public var removalCount: UInt16 = 0
-    /// What it is about.
+    /// The type of the entry.
     public var kind = ChunkKind.noOp
-    /// Whether some message here has an id.
+    /// Whether any message in this chunk has an ID.
     public var hasIDs = false
-    /// Whether some message here has a time to live.
+    /// Whether any message in this chunk has a TTL.
     public var hasTimesToLive = false
-    /// Whether some removal here says that bodies are to be erased.
+    /// Whether any removal in this chunk requests erasure.
     public var isErasing = false
-    /// Whether some message here has an event time.
+    /// Whether any message in this chunk has an event time.
     public var hasEventTimes = false
     /// Whether a message with an event time, here or earlier, has no `time` entry after it yet.
     public var awaitsTimeEntry = false
-    /// The messages that the topic holds once this is applied.
+    /// The number of messages in the topic after this chunk is applied.
     public var liveMessages: UInt64 = 0
-    /// Whether some bodies are erased; then only the table says what ``length`` was.
+    /// Whether any body is erased; if so, the original ``length`` must be computed from the table.
     var isErased = false
 
-    /// A no-op with every other field at its start.
+    /// Creates the header of a no-op entry, with default values in all other fields.
     public init() {}
 
-    /// Index and term.
+    /// The entry's index and term.
     public var id: EntryID { EntryID(index: index, term: term) }
     /// The sequence after this chunk's last message.
     public var nextSequence: Sequence { Sequence(baseSequence.rawValue &+ UInt64(count)) }
@@ -127,12 +128,12 @@ public struct ChunkHeader: Equatable, Sendable {
     public var removalsOffset: Int { Self.size + Int(count) * Self.rowSize }
     /// Where the bodies start, in bytes from the chunk's start.
     public var bodiesOffset: Int { removalsOffset + Int(removalCount) * Removal.size }
-    /// How far the checksum reaches, in bytes from the chunk's start.
+    /// The end of the bytes that the checksum covers, as an offset from the chunk's start.
     public var checkedLength: Int { kind == .messages ? bodiesOffset : Int(length) }
 
     /// Reads a header and checks the ranges of its fields, not the checksum.
     ///
-    /// Where bodies are erased, ``length`` and ``erasedCount`` are known only once the table is read.
+    /// If bodies are erased, ``length`` and ``erasedCount`` are known only after the table is read.
     ///
     /// - Throws: ``CodecError`` if the bytes end early or a field is out of its range.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> ChunkHeader {
@@ -140,7 +141,7 @@ public struct ChunkHeader: Equatable, Sendable {
         guard magic == Self.magic || magic == Self.erasedMagic else {
             throw .invalid(field: "magic", value: UInt64(magic))
         }
-        // All lengths are checked at once: each read of a chunk begins here.
+        // Check the length once for all fields, because every read of a chunk runs this code.
         let rest = try reader.slice(size - 4)
         func field<T: FixedWidthInteger>(at byte: Int, _ type: T.Type = T.self) -> T {
             T(littleEndian: rest.loadUnaligned(fromByteOffset: byte - 4, as: T.self))
@@ -201,12 +202,12 @@ public struct ChunkHeader: Equatable, Sendable {
         }
     }
 
-    /// Whether removals can be here; a trim has nothing else then.
+    /// Whether this chunk may carry removals; a trim with removals must have no control bytes.
     private var mayRemove: Bool {
         kind == .messages || kind == .trim && bodiesOffset == Int(length)
     }
 
-    /// Appends the 96 bytes, of a chunk of which no body is erased.
+    /// Appends the 96-byte header of a chunk that has no erased bodies.
     public func encode(into bytes: inout [UInt8]) {
         bytes.appendInteger(Self.magic)
         bytes.appendInteger(checksum)

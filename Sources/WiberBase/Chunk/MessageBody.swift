@@ -1,4 +1,4 @@
-/// One message's own bytes, borrowed from the chunk that holds them.
+/// The encoded fields of one message, borrowed from its chunk.
 ///
 ///     byte  size  field
 ///     0     1     flags        1 subject, 2 event time, 4 message id, 8 headers, 16 time to live
@@ -11,25 +11,27 @@
 public struct MessageBody {
     /// The subject, or `nil` if it is the topic's name.
     public var subject: UnsafeRawBufferPointer?
-    /// The producer's own time.
+    /// The event time that the producer supplied.
     public var eventTime: Timestamp?
-    /// What identifies the message for deduplication.
+    /// The message ID for deduplication.
     public var id: UnsafeRawBufferPointer?
     /// The header block, as the producer sent it.
     public var headers: UnsafeRawBufferPointer?
-    /// How long the message stays, in nanoseconds of log time from its own on; `nil`: it has no such end.
+    /// The TTL in nanoseconds of log time, counted from the message's timestamp; `nil` for none.
     public var timeToLive: UInt64?
-    /// What the message says.
+    /// The application's data.
     public var payload: UnsafeRawBufferPointer
 
-    /// The most bytes that the leader adds from a message's headers: time to live and event time.
+    /// The maximum number of bytes that the leader adds for the TTL and event time headers.
     public static let growthMax = 16
     static let eventTimeFlag: UInt8 = 2
 
-    /// A message that is only a payload.
+    /// Creates a body that has only a payload.
     public init(payload: UnsafeRawBufferPointer) { self.payload = payload }
 
-    /// Reads a body.
+    /// Decodes a body, which keeps borrowing `bytes`.
+    ///
+    /// - Throws: ``CodecError`` for unknown flags or a truncated field.
     public static func decode(
         _ bytes: UnsafeRawBufferPointer
     ) throws(CodecError) -> MessageBody {
@@ -79,20 +81,20 @@ public struct MessageBody {
     }
 }
 
-/// A message in its place, borrowed from the chunk that holds it.
+/// A stored message, borrowed from its chunk.
 public struct Message {
-    /// Its place in the topic.
+    /// The message's sequence number in its topic.
     public var sequence: Sequence
-    /// Its log time.
+    /// The log time at which the leader stored the message.
     public var time: Timestamp
-    /// Its Lamport time.
+    /// The message's Lamport time.
     public var lamport: UInt64
-    /// The size of its body, in bytes: what it counts in `liveBytes`.
+    /// The size of the encoded body in bytes, as counted in `liveBytes`.
     public var length: Int
-    /// What the producer sent.
+    /// The fields that the producer sent.
     public var body: MessageBody
 
-    /// A message.
+    /// Creates a message.
     public init(
         sequence: Sequence,
         time: Timestamp,

@@ -1,32 +1,33 @@
-/// Messages in a row that a chunk takes out of the topic, from its middle.
+/// A range of consecutive messages that a chunk deletes from the middle of a topic.
 ///
 ///     byte  size  field
 ///     0     8     first
-///     8     4     count   1 ... countMax; highest bit: their bodies are to be erased at once
+///     8     4     count   1 ... countMax; the highest bit requests erasure
 ///
-/// They are gone once the chunk is applied. The chunk's header counts them no more.
+/// The deletion takes effect when the chunk is applied. The statistics in that chunk's header
+/// already exclude the messages.
 public struct Removal: Equatable, Sendable {
     /// The size of a removal, in bytes.
     public static let size = 12
-    /// The most messages in one.
+    /// The maximum number of messages in one removal.
     public static let countMax: UInt32 = 1 << 20
 
-    /// The first message.
+    /// The sequence of the first deleted message.
     public var first: Sequence
-    /// How many messages.
+    /// The number of deleted messages, from 1 to ``countMax``.
     public var count: UInt32
-    /// Whether each replica is to erase their bodies at once, wherever they are.
+    /// Whether each replica must promptly erase every copy of the bodies from its disk.
     public var isErasing = false
     private static let erasing: UInt32 = 1 << 31
 
-    /// Messages from `first` on.
+    /// Creates a removal of `count` messages that starts at `first`.
     public init(first: Sequence, count: UInt32, isErasing: Bool = false) {
         self.first = first
         self.count = count
         self.isErasing = isErasing
     }
 
-    /// The message after the last one.
+    /// The sequence after the last deleted message.
     public var end: Sequence { Sequence(first.rawValue &+ UInt64(count)) }
 
     /// Appends the 12 bytes.
@@ -37,9 +38,9 @@ public struct Removal: Equatable, Sendable {
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> Removal {
         let first: Sequence = try reader.identifier()
-        let word = try reader.integer(UInt32.self)
-        let isErasing = word & erasing != 0
-        let removal = Removal(first: first, count: word & ~erasing, isErasing: isErasing)
+        let field = try reader.integer(UInt32.self)
+        let isErasing = field & erasing != 0
+        let removal = Removal(first: first, count: field & ~erasing, isErasing: isErasing)
         guard removal.first.rawValue >= 1, removal.first.rawValue < UInt64.max / 2,
             removal.count >= 1, removal.count <= countMax
         else { throw .invalid(field: "removal", value: removal.first.rawValue) }
@@ -48,9 +49,9 @@ public struct Removal: Equatable, Sendable {
 }
 
 extension Chunk {
-    /// What the chunk takes out of the topic; of messages that exist once it is applied.
+    /// The chunk's removals, which may cover earlier messages and the chunk's own.
     ///
-    /// - Precondition: the chunk was verified or made here.
+    /// - Precondition: the chunk was verified, or was built by this process.
     public var removals: [Removal] {
         guard header.removalCount > 0 else { return [] }
         return bytes.withUnsafeBytes { (try? Self.removals(in: $0, header)) ?? [] }

@@ -20,10 +20,10 @@ public struct Heap<Element: Comparable> {
     /// Adds an element.
     @inlinable public mutating func insert(_ element: Element) {
         storage.append(element)
-        var place = storage.count - 1
-        while place > 0, element < storage[(place - 1) / 2] {
-            storage.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
+        var index = storage.count - 1
+        while index > 0, element < storage[(index - 1) / 2] {
+            storage.swapAt(index, (index - 1) / 2)
+            index = (index - 1) / 2
         }
     }
 
@@ -41,7 +41,7 @@ public struct Heap<Element: Comparable> {
     /// Removes the matching elements, in O(n).
     @inlinable public mutating func removeAll(where isRemoved: (Element) -> Bool) {
         storage.removeAll(where: isRemoved)
-        for place in (0..<storage.count / 2).reversed() { sink(from: place) }
+        for index in (0..<storage.count / 2).reversed() { sink(from: index) }
     }
 
     /// Moves the hole down to a leaf, then the element back up.
@@ -49,20 +49,20 @@ public struct Heap<Element: Comparable> {
     /// A sinking element usually belongs near the leaves, so this saves half of the comparisons.
     @inlinable mutating func sink(from start: Int) {
         storage.withUnsafeMutableBufferPointer { elements in
-            var place = start
-            let element = elements[place]
-            while 2 * place + 1 < elements.count {
-                let left = 2 * place + 1
+            var index = start
+            let element = elements[index]
+            while 2 * index + 1 < elements.count {
+                let left = 2 * index + 1
                 let right = min(left + 1, elements.count - 1)
                 let child = left &+ (elements[right] < elements[left] ? 1 : 0)
-                elements[place] = elements[child]
-                place = child
+                elements[index] = elements[child]
+                index = child
             }
-            while place > start, element < elements[(place - 1) / 2] {
-                elements[place] = elements[(place - 1) / 2]
-                place = (place - 1) / 2
+            while index > start, element < elements[(index - 1) / 2] {
+                elements[index] = elements[(index - 1) / 2]
+                index = (index - 1) / 2
             }
-            elements[place] = element
+            elements[index] = element
         }
     }
 }

@@ -1,4 +1,4 @@
-/// A seeded generator: the only randomness that pure code has (SplitMix64).
+/// A seeded SplitMix64 generator, which is the only source of randomness in pure targets.
 public struct RandomSource: RandomNumberGenerator, Sendable {
     private var state: UInt64
 

@@ -1,19 +1,19 @@
-/// A first-in, first-out queue that keeps its memory, up to a few thousand elements.
+/// A first-in, first-out queue in a circular buffer.
 ///
-/// Grows by doubling, and gives back three quarters of much memory once an eighth would do; whoever owns
-/// one bounds its length.
+/// The capacity doubles when the buffer is full. A buffer with more than 4,096 slots shrinks to a
+/// quarter when it is less than an eighth full. The owner must bound the queue's length.
 public struct RingBuffer<Element> {
     @usableFromInline var slots: [Element?]
     @usableFromInline var head = 0
     @usableFromInline var length = 0
-    /// How many elements wait.
+    /// The number of elements.
     @inlinable public var count: Int { length }
 
-    /// An empty queue.
+    /// Creates an empty queue.
     @inlinable
     public init() { slots = [] }
 
-    /// Whether nothing waits.
+    /// Whether the queue has no elements.
     @inlinable
     public var isEmpty: Bool { count == 0 }
     /// The oldest element.
@@ -23,7 +23,7 @@ public struct RingBuffer<Element> {
     @inlinable
     public var last: Element? { count == 0 ? nil : slots[position(count - 1)] }
 
-    /// The element that is `index` places behind the oldest.
+    /// The element at `index`, where 0 is the oldest.
     ///
     /// - Precondition: `index` is in `0 ..< count`.
     @inlinable
@@ -35,15 +35,15 @@ public struct RingBuffer<Element> {
         }
         _modify {
             precondition(index >= 0 && index < count, "index \(index) of \(count)")
-            let place = position(index)
-            guard var element = slots[place] else { fatalError("an empty slot") }
-            slots[place] = nil  // The only owner changes it in place, without a copy.
-            defer { slots[place] = element }
+            let slot = position(index)
+            guard var element = slots[slot] else { fatalError("an empty slot") }
+            slots[slot] = nil  // Keep the element uniquely referenced, to avoid a copy.
+            defer { slots[slot] = element }
             yield &element
         }
     }
 
-    /// Adds at the end.
+    /// Adds an element at the end, in amortized O(1).
     @inlinable
     public mutating func append(_ element: Element) {
         if count == slots.count { grow() }
@@ -51,7 +51,7 @@ public struct RingBuffer<Element> {
         length += 1
     }
 
-    /// Takes the oldest.
+    /// Removes and returns the oldest element.
     @inlinable
     @discardableResult
     public mutating func popFirst() -> Element? {
@@ -60,13 +60,13 @@ public struct RingBuffer<Element> {
             slots[head] = nil
             head = position(1)
             length -= 1
-            let isMuch = slots.count > Self.keptCount
-            if isMuch, length < slots.count / 8 { resize(to: slots.count / 4) }
+            let isLarge = slots.count > Self.keptCount
+            if isLarge, length < slots.count / 8 { resize(to: slots.count / 4) }
         }
         return slots[head]
     }
 
-    /// Takes the newest.
+    /// Removes and returns the newest element.
     @inlinable
     @discardableResult
     public mutating func popLast() -> Element? {
@@ -76,7 +76,7 @@ public struct RingBuffer<Element> {
         return slots[position(count)]
     }
 
-    /// Drops everything; a few thousand places stay.
+    /// Removes all elements, and keeps at most 4,096 slots of capacity.
     @inlinable
     public mutating func removeAll() {
         while popFirst() != nil {}
@@ -84,7 +84,7 @@ public struct RingBuffer<Element> {
 
     @inlinable func position(_ index: Int) -> Int { (head + index) & (slots.count - 1) }
 
-    /// How many places are never given back.
+    /// The capacity up to which the buffer never shrinks.
     @usableFromInline static var keptCount: Int { 4_096 }
 
     @inlinable mutating func grow() { resize(to: max(8, slots.count * 2)) }

@@ -1,9 +1,11 @@
-/// What one machine dials to reach another one: a name, or an IPv4 or IPv6 address, without a port.
+/// Validates a host, which is a DNS name or an IPv4 or IPv6 address without a port.
 public enum HostName {
-    /// The most bytes of one (RFC 1035, section 2.3.4).
+    /// The maximum length of a host, in bytes (RFC 1035 §2.3.4).
     public static let lengthMax = 253
 
-    /// Whether a text can be one: it goes into lines and headers of other protocols as it is.
+    /// Whether `text` has only the characters of a host.
+    ///
+    /// A valid host can be written into protocol lines and HTTP headers without escaping.
     public static func isValid(_ text: String) -> Bool {
         guard (1...lengthMax).contains(text.utf8.count) else { return false }
         let isAddress = text.utf8.count { $0 == UInt8(ascii: ":") } > 1

@@ -1,24 +1,24 @@
-/// What a node has or where it is, such as `ssd` or `zone:a`: topics ask for nodes with such tags.
+/// Validates and parses node tags such as `ssd` or `zone:a`, which constrain placement.
 ///
-/// 1 to 63 of `A-Z a-z 0-9 _ - . /`, and one colon at most, between a key and its value.
+/// A tag has 1 to 63 of `A-Z a-z 0-9 _ - . /`, with at most one colon between a key and its value.
 public enum NodeTag {
-    /// The most bytes of a tag.
+    /// The maximum length of a tag, in bytes.
     public static let lengthMax = 63
-    /// The most tags of a node, or that a topic asks for.
+    /// The maximum number of tags on a node or in a topic's placement.
     public static let countMax = 16
 
-    /// Whether a text can be a tag.
+    /// Whether `text` is a valid tag.
     public static func isValid(_ text: String) -> Bool {
         let parts = text.utf8.split(separator: colon, omittingEmptySubsequences: false)
         return text.utf8.count <= lengthMax && parts.count <= 2 && parts.allSatisfy(isWord)
     }
 
-    /// Whether a text can be what is before a tag's colon.
+    /// Whether `text` is a valid key, which is the part of a tag before its colon.
     public static func isValidKey(_ text: String) -> Bool {
         text.utf8.count < lengthMax && isWord(Substring(text).utf8)
     }
 
-    /// Why texts cannot be a node's tags together; `nil` if they can.
+    /// Explains why `tags` is not a valid set of tags, or returns `nil` if it is.
     public static func refusal(of tags: [String]) -> String? {
         guard tags.count <= countMax else {
             return "Too many tags (\(tags.count)): use at most \(countMax)."
@@ -37,7 +37,7 @@ public enum NodeTag {
         return nil
     }
 
-    /// The value of the tag with a key, as `a` of `zone:a`; `nil` if there is none.
+    /// Returns the value for a key, such as `a` for `zone:a`, or `nil` if no tag has the key.
     public static func value(of key: String, in tags: [String]) -> String? {
         guard let tag = tags.first(where: { self.key(of: $0) == key }) else { return nil }
         return String(tag.dropFirst(key.count + 1))

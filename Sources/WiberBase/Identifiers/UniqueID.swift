@@ -1,17 +1,17 @@
-/// 128 bits that name something for ever: a cluster, a store, a boot of a machine.
+/// A 128-bit ID of a cluster, a data directory, a backup or a boot of a machine.
 public struct UniqueID: Hashable, Sendable, CustomStringConvertible {
     /// The upper 64 bits.
     public var high: UInt64
     /// The lower 64 bits.
     public var low: UInt64
 
-    /// Joins two halves.
+    /// Creates an ID from its two halves.
     public init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
     }
 
-    /// Nothing: not known, or not formed yet.
+    /// The ID of something unknown or not yet created.
     public static let zero = UniqueID(high: 0, low: 0)
 
     /// Appends the 16 bytes.

@@ -1,15 +1,15 @@
-/// What all nodes of a cluster understand: a number that only rises, when every node knows the next
-/// one (docs/decisions/0014).
+/// A cluster-wide number that says which formats nodes may write (decision 14).
 ///
-/// Whatever is written to a log or told to other nodes belongs to a level. Below it nobody writes it.
+/// The level rises once every node supports the next one, and never falls. Every format on disk or
+/// on the wire belongs to a level, and is not written below it.
 public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     CustomStringConvertible
 {
-    /// The bare number.
+    /// The level number, from 1.
     public let rawValue: UInt16
     /// Wraps a number.
     public init(rawValue: UInt16) { self.rawValue = rawValue }
-    /// The bare number.
+    /// The decimal number.
     public var description: String { String(rawValue) }
     /// Orders by number.
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
@@ -22,21 +22,21 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable,
     public static let test = FeatureLevel(rawValue: 2)
 }
 
-/// The levels that a node can work at.
+/// The range of feature levels that a node supports.
 public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
-    /// The lowest: a cluster below it is not understood any more.
+    /// The lowest supported level.
     public let min: FeatureLevel
-    /// The highest: a cluster above it is not understood yet.
+    /// The highest supported level.
     public let max: FeatureLevel
 
-    /// What this binary can: the one place that says so.
+    /// The levels that this release supports.
     public static let supported = LevelRange(.base, .base)
     /// The supported levels and ``FeatureLevel/test``.
     public static let testing = LevelRange(.base, .test)
 
-    /// A range.
+    /// Creates a range.
     ///
-    /// - Precondition: `min` is 1 at least and not above `max`.
+    /// - Precondition: `1 <= min <= max`.
     public init(_ min: FeatureLevel, _ max: FeatureLevel) {
         precondition(min >= .base, "level \(min)")
         precondition(min <= max, "levels \(min) to \(max)")
@@ -47,22 +47,24 @@ public struct LevelRange: Hashable, Sendable, CustomStringConvertible {
     /// `1 to 2`, or `1` alone.
     public var description: String { min == max ? "\(min)" : "\(min) to \(max)" }
 
-    /// Whether a node can work in a cluster at a level.
+    /// Whether the range includes `level`.
     public func contains(_ level: FeatureLevel) -> Bool { level >= min && level <= max }
 
-    /// The same, held down to a level if that is less.
+    /// Returns the range with its maximum capped at `limit`, but not below its minimum.
     public func held(to limit: FeatureLevel?) -> LevelRange {
         guard let limit else { return self }
         return LevelRange(min, Swift.max(min, Swift.min(max, limit)))
     }
 
-    /// Appends both, 16 bits each.
+    /// Appends the minimum and the maximum, 16 bits each.
     public func encode(into bytes: inout [UInt8]) {
         bytes.appendInteger(min.rawValue)
         bytes.appendInteger(max.rawValue)
     }
 
-    /// Reads both.
+    /// Decodes a range.
+    ///
+    /// - Throws: ``CodecError`` unless `1 <= min <= max`.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> LevelRange {
         let min = FeatureLevel(rawValue: try reader.integer())
         let max = FeatureLevel(rawValue: try reader.integer())

@@ -1,17 +1,19 @@
-/// Why a node cannot work in a cluster at a level, in words for both sides.
+/// The error of a node that does not support the cluster's feature level.
+///
+/// The description makes sense in the log of either side.
 public struct LevelConflict: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The node.
+    /// The node's name.
     public var node: String
-    /// What it runs; empty if that is not known.
+    /// The node's release, or an empty string if it is unknown.
     public var software: String
-    /// The levels that it can work at.
+    /// The levels that the node supports.
     public var levels: LevelRange
-    /// The level that the cluster is at.
+    /// The cluster's level.
     public var level: FeatureLevel
-    /// Whether its configuration alone holds it below the level.
+    /// Whether only `feature_level_max` keeps the node below the cluster's level.
     public var isHeld: Bool
 
-    /// What is in the way, if anything is.
+    /// Creates a conflict, or returns `nil` if `levels` includes `level`.
     public init?(
         node: String,
         software: String,
@@ -27,7 +29,7 @@ public struct LevelConflict: Error, Hashable, Sendable, CustomStringConvertible 
         self.isHeld = isHeld
     }
 
-    /// What is wrong, and what to do.
+    /// The problem and its remedy.
     public var description: String {
         let release = software.isEmpty ? "" : " (wiber \(software))"
         let start =

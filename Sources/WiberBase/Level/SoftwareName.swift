@@ -1,9 +1,9 @@
-/// The name of a release, as nodes tell it each other, such as `0.1.0`.
+/// Validates the release names that nodes exchange, such as `0.1.0`.
 public enum SoftwareName {
-    /// The most bytes of one.
+    /// The maximum length of a name, in bytes.
     public static let lengthMax = 63
 
-    /// Whether a text can be one: it is printed as it is.
+    /// Whether `text` is a valid name, which can be printed without escaping.
     public static func isValid(_ text: String) -> Bool {
         (1...lengthMax).contains(text.utf8.count)
             && text.utf8.allSatisfy {

@@ -1,20 +1,23 @@
-/// The versions of the protocol between nodes that a node speaks; two nodes use the highest that both
-/// do.
+/// The range of peer protocol versions that a node supports.
+///
+/// Two nodes use the highest version that both support.
 public struct WireVersions: Hashable, Sendable, CustomStringConvertible {
-    /// The lowest.
+    /// The lowest supported version.
     public let lowest: UInt8
-    /// The highest.
+    /// The highest supported version.
     public let highest: UInt8
 
-    /// What this binary speaks: the one place that says so.
+    /// The versions that this release supports.
     public static let supported = WireVersions(5, 5)
-    /// The first version whose greeting says a range; greetings have this version for ever, and may
-    /// only grow at their end.
+    /// The version in the header of handshake frames.
+    ///
+    /// It never changes, so that any two releases can negotiate. Later releases may only append
+    /// fields to these frames.
     public static let greeting: UInt8 = 5
 
-    /// A range.
+    /// Creates a range.
     ///
-    /// - Precondition: `lowest` is not above `highest`.
+    /// - Precondition: `lowest <= highest`.
     public init(_ lowest: UInt8, _ highest: UInt8) {
         precondition(lowest <= highest, "versions \(lowest) to \(highest)")
         self.lowest = lowest
@@ -26,13 +29,13 @@ public struct WireVersions: Hashable, Sendable, CustomStringConvertible {
         lowest == highest ? "\(lowest)" : "\(lowest) to \(highest)"
     }
 
-    /// The version that two nodes use; `nil` if there is none that both speak.
+    /// Returns the highest version in both ranges, or `nil` if they do not overlap.
     public func common(with other: WireVersions) -> UInt8? {
         let version = min(highest, other.highest)
         return version >= max(lowest, other.lowest) ? version : nil
     }
 
-    /// Why two nodes cannot talk, in words for both sides.
+    /// Explains that two nodes have no common version, in words that suit the log of either.
     public static func conflict(
         _ node: String,
         _ versions: WireVersions,
@@ -47,10 +50,12 @@ public struct WireVersions: Hashable, Sendable, CustomStringConvertible {
             + " an older one."
     }
 
-    /// Appends both, 8 bits each.
+    /// Appends the lowest and the highest version, 8 bits each.
     public func encode(into bytes: inout [UInt8]) { bytes += [lowest, highest] }
 
-    /// Reads both.
+    /// Decodes a range.
+    ///
+    /// - Throws: ``CodecError`` unless `lowest <= highest`.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> WireVersions {
         let lowest = try reader.integer(UInt8.self)
         let highest = try reader.integer(UInt8.self)

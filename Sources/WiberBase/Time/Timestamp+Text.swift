@@ -1,8 +1,8 @@
 extension Timestamp {
-    /// Reads RFC 3339, as ``rfc3339`` writes it or with fewer digits, and with any offset:
-    /// `2026-11-23T00:36:04Z`, `2026-11-23T01:36:04.5+01:00`.
+    /// Parses an RFC 3339 time with any UTC offset and up to nine fractional digits.
     ///
-    /// `nil` if it is not that, or not a time from 1970 to 2553.
+    /// Examples are `2026-11-23T00:36:04Z` and `2026-11-23T01:36:04.5+01:00`. Returns `nil` for
+    /// other text, and for times outside the years 1970 to 2553.
     public init?(rfc3339 text: String) {
         var reader = DateReader(rest: Array(text.utf8)[...])
         guard let year = reader.number(4), reader.take("-"), let month = reader.number(2),
@@ -42,7 +42,7 @@ extension Timestamp {
         return lengths[month - 1]
     }
 
-    /// The days from 1970 to the first of a month.
+    /// The number of days from 1970-01-01 to the first day of a month.
     private static func days(before year: Int, _ month: Int) -> Int {
         let last = year - 1
         let leaps = last / 4 - last / 100 + last / 400 - (1_969 / 4 - 1_969 / 100 + 1_969 / 400)
@@ -51,7 +51,7 @@ extension Timestamp {
     }
 }
 
-/// Takes a date apart.
+/// Consumes the fields of an RFC 3339 time.
 private struct DateReader {
     var rest: ArraySlice<UInt8>
 
@@ -61,7 +61,7 @@ private struct DateReader {
         return true
     }
 
-    /// So many digits.
+    /// Reads a number of exactly `count` digits.
     mutating func number(_ count: Int) -> Int? {
         guard rest.count >= count, rest.prefix(count).allSatisfy({ (48...57).contains($0) }) else {
             return nil
@@ -70,7 +70,7 @@ private struct DateReader {
         return rest.prefix(count).reduce(0) { $0 * 10 + Int($1) - 48 }
     }
 
-    /// Nanoseconds, of one to nine digits after a point; 0 without a point.
+    /// Reads a decimal point and one to nine digits as nanoseconds; 0 if there is no point.
     mutating func fraction() -> UInt64? {
         guard take(".") else { return 0 }
         let count = rest.prefix { (48...57).contains($0) }.count
@@ -78,7 +78,7 @@ private struct DateReader {
         return (count..<9).reduce(UInt64(digits)) { value, _ in value * 10 }
     }
 
-    /// Seconds east of UTC.
+    /// Reads the UTC offset, in seconds east of UTC.
     mutating func offset() -> Int? {
         if take("Z") || take("z") { return 0 }
         let isWest = take("-")

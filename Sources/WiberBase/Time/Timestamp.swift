@@ -14,7 +14,7 @@ public struct Timestamp: Identifier {
 
     /// Appends ``rfc3339`` as 30 ASCII bytes.
     ///
-    /// Days to civil date after Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
+    /// The date conversion follows Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
     public func appendRFC3339(to bytes: inout [UInt8]) {
         let seconds = rawValue / 1_000_000_000
         let shifted = seconds / 86_400 + 719_468
@@ -30,10 +30,10 @@ public struct Timestamp: Identifier {
         let start = bytes.count
         bytes.appendLiteral("0000-00-00T00:00:00.000000000Z")
         bytes.withUnsafeMutableBufferPointer { text in
-            func write(_ value: UInt64, _ places: Range<Int>) {
+            func write(_ value: UInt64, _ positions: Range<Int>) {
                 var rest = value
-                for place in places.reversed() {
-                    text[start + place] += UInt8(rest % 10)
+                for position in positions.reversed() {
+                    text[start + position] += UInt8(rest % 10)
                     rest /= 10
                 }
             }

@@ -1,12 +1,12 @@
 /// Subjects that no topic may capture.
 ///
-/// A topic acknowledges every message that it captures. On these subjects that acknowledgement would
-/// take the place of a real reply (docs/decisions/0022-reading-never-creates-a-topic.md).
+/// A topic acknowledges every message that it captures. On these subjects a client would mistake
+/// that acknowledgement for the real reply (decision 22).
 public enum ReservedSubjects {
     /// Explains why a topic cannot capture `pattern`, or returns `nil` if it can.
     ///
-    /// A pattern is refused if it starts with a wildcard, or overlaps `$SYS.>`, `_INBOX.>` or the part
-    /// of `$JS.>` that is outside `$JS.EVENT.>`.
+    /// A pattern is refused if it starts with a wildcard, or overlaps `$SYS.>`, `_INBOX.>` or the
+    /// part of `$JS.>` that is outside `$JS.EVENT.>`.
     public static func refusal(of pattern: String) -> String? {
         let tokens = pattern.utf8.split(separator: UInt8(ascii: "."))
             .map { String(decoding: $0, as: UTF8.self) }

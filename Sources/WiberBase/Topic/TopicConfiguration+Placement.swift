@@ -1,47 +1,48 @@
 extension TopicConfiguration {
-    /// On which nodes a topic may be.
+    /// The constraints on which nodes may have a replica of a topic.
     public struct Placement: Equatable, Sendable {
-        /// What each of its nodes must have.
+        /// The tags that each of the nodes must have.
         public var tags: [String]
-        /// The key of a tag of which no two of its nodes have the same value, as `zone`; nodes without
-        /// such a tag do not hold the topic.
+        /// A tag key, such as `zone`, whose value must differ between all replicas.
+        ///
+        /// A node without this key gets no replica.
         public var spread: String?
 
-        /// Any nodes, unless something is given.
+        /// Creates a placement, which by default allows every node.
         public init(tags: [String] = [], spread: String? = nil) {
             self.tags = tags
             self.spread = spread
         }
 
-        /// Whether every node will do.
+        /// Whether the placement allows every node.
         public var isAnywhere: Bool { tags.isEmpty && spread == nil }
 
-        /// Whether it can be a topic's: its tags are tags, and not too many.
+        /// Whether the tags and the spread key are valid.
         public var isValid: Bool {
             NodeTag.refusal(of: tags) == nil && spread.map(NodeTag.isValidKey) ?? true
         }
 
-        /// Whether a node with these tags will do, apart from the others.
+        /// Whether a node with these tags is eligible, regardless of where the other replicas are.
         public func allows(_ nodeTags: [String]) -> Bool {
             tags.allSatisfy(nodeTags.contains)
                 && spread.map { NodeTag.value(of: $0, in: nodeTags) != nil } ?? true
         }
     }
 
-    /// What a topic may hold: a publish beyond it is refused, and nothing goes to make room.
+    /// Limits beyond which a publish is refused; unlike retention, a quota deletes nothing.
     public struct Quota: Equatable, Sendable {
-        /// The most bytes of message bodies; `nil`: as many as there are.
+        /// The maximum total size of message bodies in bytes, or `nil` for no limit.
         public var bytes: UInt64?
-        /// The most messages.
+        /// The maximum number of messages, or `nil` for no limit.
         public var messages: UInt64?
 
-        /// No quota, unless one is given.
+        /// Creates a quota, which by default has no limits.
         public init(bytes: UInt64? = nil, messages: UInt64? = nil) {
             self.bytes = bytes
             self.messages = messages
         }
 
-        /// Whether there is none.
+        /// Whether neither limit is set.
         public var isUnlimited: Bool { bytes == nil && messages == nil }
     }
 }

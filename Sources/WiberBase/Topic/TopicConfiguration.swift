@@ -1,16 +1,16 @@
-/// What somebody asked a topic to be; replicated in the meta group, the same on every node.
+/// A topic's settings, which the meta group replicates to every node.
 public struct TopicConfiguration: Equatable, Sendable {
-    /// When messages leave the topic from its front; `nil` means never.
+    /// Limits beyond which the oldest messages are deleted; `nil` means no limit.
     public struct Retention: Equatable, Sendable {
-        /// The longest a message stays, in nanoseconds of log time.
+        /// The maximum age of a message, in nanoseconds of log time.
         public var maxAge: UInt64?
-        /// The most bytes of message bodies.
+        /// The maximum total size of message bodies, in bytes.
         public var maxBytes: UInt64?
-        /// The most messages.
+        /// The maximum number of messages.
         public var maxMessages: UInt64?
-        /// The most messages of a subject.
+        /// The maximum number of messages per subject.
         public var maxPerSubject: UInt64?
-        /// Keeps everything, unless limits are given.
+        /// Creates a retention policy, which by default keeps all messages.
         public init(
             maxAge: UInt64? = nil,
             maxBytes: UInt64? = nil,
@@ -22,31 +22,31 @@ public struct TopicConfiguration: Equatable, Sendable {
             self.maxMessages = maxMessages
             self.maxPerSubject = maxPerSubject
         }
-        /// Whether nothing ever leaves from the front.
+        /// Whether no limit deletes from the head of the topic; ignores ``maxPerSubject``.
         public var isUnlimited: Bool { maxAge == nil && maxBytes == nil && maxMessages == nil }
     }
 
-    /// What makes two messages the same one.
+    /// The key by which duplicate messages are detected.
     public enum DedupKey: UInt8, Sendable {
-        /// Nothing: every publish is stored.
+        /// No deduplication: every publish is stored.
         case none = 0
-        /// The message id that the publisher gave; without one a message is never a duplicate.
+        /// The publisher's message ID; a message without an ID is never a duplicate.
         case id = 1
-        /// The payload, by SHA-256.
+        /// The SHA-256 digest of the payload.
         case content = 2
     }
 
     /// How a topic's closed segments are kept on disk.
     public enum Compression: UInt8, Sendable {
-        /// As they were written.
+        /// Uncompressed.
         case none = 0
-        /// In blocks that zstd has compressed.
+        /// In zstd-compressed blocks.
         case zstd = 1
     }
 
     /// How many replicas a topic should have.
     public enum ReplicaGoal: Equatable, Sendable {
-        /// As many as it has.
+        /// The current number.
         case current
         /// The default for the cluster's size, because no count was requested.
         case clusterDefault
@@ -56,53 +56,55 @@ public struct TopicConfiguration: Equatable, Sendable {
 
     /// The topic's name: 1 to 255 of `A-Z a-z 0-9 _ -`.
     public var name: String
-    /// For people.
+    /// Free text for operators.
     public var description: String
     /// The subjects that the topic captures, NATS wildcards allowed.
     public var subjects: [String]
-    /// How many nodes hold it.
+    /// The current number of replicas.
     public var replicas: Int
-    /// How many nodes should hold it.
+    /// The number of replicas that balancing aims for.
     public var replicaGoal = ReplicaGoal.current
-    /// When messages leave.
+    /// The limits beyond which messages are deleted.
     public var retention: Retention
-    /// What makes two messages the same one.
+    /// The key by which duplicate messages are detected.
     public var dedupKey: DedupKey
-    /// For how long a message is remembered for that, in nanoseconds of log time.
+    /// How long a message's key is remembered, in nanoseconds of log time.
     public var dedupWindow: UInt64
-    /// The topic is deleted after this time without a publish or a subscriber, in nanoseconds;
-    /// `nil`: never.
+    /// The time without a publish or a subscriber after which the topic is deleted.
+    ///
+    /// The unit is nanoseconds, and `nil` means never.
     public var deleteAfterIdle: UInt64?
 
-    /// Whether a publish may take earlier messages along, of its subject or all.
+    /// Whether a publish may delete the earlier messages of its subject or of the topic.
     public var allowsRollup = false
-    /// The subject of messages that have none of their own; `nil`: the topic's name.
+    /// The subject of messages that are stored without one; `nil` means the topic's name.
     ///
-    /// Another one only where a backup was restored under another name.
+    /// It is set only when a backup is restored under another name.
     public var ownSubject: String?
     /// The backup that the topic was restored from, or is being restored from.
     public var restoredFrom: UniqueID?
-    /// Whether the topic waits for the rest of that backup: until then it takes no publish, and nothing
-    /// leaves it.
+    /// Whether the restore is still in progress.
+    ///
+    /// Until it ends, the topic accepts no publishes and deletes no messages.
     public var isRestoring = false
-    /// On which nodes it may be.
+    /// The constraints on which nodes may have a replica.
     public var placement = Placement()
-    /// What it may hold, beside what its retention lets go.
+    /// The limits beyond which publishes are refused.
     public var quota = Quota()
 
-    /// Whether a publish may say how long its message stays.
+    /// Whether a publish may set a TTL for its message.
     public var allowsTimeToLive = false
-    /// How long the message of a publish stays that does not say it, in nanoseconds of log time; `nil`: as
-    /// the retention has it.
+    /// The TTL of messages that set none, in nanoseconds of log time; `nil` for no TTL.
     public var timeToLiveDefault: UInt64?
-    /// The floor: messages from this sequence on never leave, whatever limits say; `nil`: there is none.
+    /// The retention hold: no limit deletes messages from this sequence on; `nil` for no hold.
     public var keepFrom: UInt64?
-    /// How its closed segments are kept on disk from now on.
+    /// The compression of closed segments; a change affects only segments written later.
     public var compression = Compression.none
-    /// Whether what limits let go is kept in the archive of the nodes.
+    /// Whether messages are archived before retention deletes them.
     public var isArchived = false
 
-    /// A topic with the contract's defaults: subjects `name` and `name.>`, a two-minute window.
+    /// Creates a topic with the subjects `name` and `name.>`, and deduplication by ID for two
+    /// minutes.
     public init(name: String, replicas: Int) {
         self.name = name
         description = ""
@@ -122,7 +124,7 @@ public struct TopicConfiguration: Equatable, Sendable {
         }
     }
 
-    /// Whether `name` may name a topic.
+    /// Whether `name` has 1 to 255 of `A-Z a-z 0-9 _ -`.
     public static func isValidName(_ name: some Collection<UInt8>) -> Bool {
         !name.isEmpty && name.count <= 255
             && name.allSatisfy { byte in

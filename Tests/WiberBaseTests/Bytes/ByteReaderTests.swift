@@ -14,7 +14,7 @@ struct ByteReaderTests {
         #expect(bytes[1] == 0xee && bytes[2] == 0xff)
     }
 
-    @Test func `what was written is read, and every prefix is refused`() throws {
+    @Test func `fields round-trip, and every truncated input is refused`() throws {
         var bytes: [UInt8] = []
         bytes.appendInteger(UInt16(7))
         bytes.appendString("größer")
@@ -81,13 +81,13 @@ struct ByteReaderTests {
     }
 
     @Test(arguments: [0, 9, 10, 99, 100, 12_345, UInt64.max])
-    func `a decimal is what Swift writes`(value: UInt64) {
+    func `decimals match Swift's formatting`(value: UInt64) {
         var bytes: [UInt8] = []
         bytes.appendDecimal(value)
         #expect(String(decoding: bytes, as: UTF8.self) == String(value))
     }
 
-    @Test func `a literal is its bytes`() {
+    @Test func `a literal is appended as its UTF-8 bytes`() {
         var bytes: [UInt8] = []
         bytes.appendLiteral("OK ü")
         bytes.appendLiteral("")

@@ -19,7 +19,7 @@ struct CRC32CTests {
         #expect(CRC32C.checksum(bytes) == expected)
     }
 
-    @Test func `the CPU's instruction and the portable loop agree at every length and place`() {
+    @Test func `the CPU instruction and the portable loop agree at every length and offset`() {
         var random = RandomSource(seed: 1)
         let bytes = (0..<4_820).map { _ in UInt8(truncatingIfNeeded: random.next()) }
         bytes.withUnsafeBytes { raw in

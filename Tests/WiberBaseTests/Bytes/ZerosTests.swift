@@ -3,7 +3,7 @@ import WiberBase
 
 @Suite("Zeros")
 struct ZerosTests {
-    @Test func `one bit anywhere makes bytes other than zero`() {
+    @Test func `a set bit is found at any position`() {
         for count in [0, 1, 7, 8, 9, 23] {
             let zeros = [UInt8](repeating: 0, count: count)
             #expect(zeros.withUnsafeBytes { $0.isZero })

@@ -3,13 +3,13 @@ import WiberBase
 
 @Suite("Invariants")
 struct InvariantTests {
-    @Test func `one that does not hold ends the process`() async {
+    @Test func `a violated invariant ends the process`() async {
         await #expect(processExitsWith: .failure) {
             invariant(1 + 1 == 3, "arithmetic")
         }
     }
 
-    @Test func `one that holds does not even make its message`() {
+    @Test func `a satisfied invariant does not evaluate its message`() {
         func message() -> String {
             Issue.record("a message without a need")
             return ""

@@ -9,7 +9,7 @@ struct ChunkBuilderTests {
         }
     }
 
-    @Test func `it starts over when it is sealed`() {
+    @Test func `sealing resets the builder`() {
         var builder = ChunkBuilder()
         #expect(append(3, to: &builder) == 4)
         #expect(builder.byteCount == 4 && builder.count == 1)
@@ -22,7 +22,7 @@ struct ChunkBuilderTests {
         #expect(second.header.count == 1)
     }
 
-    @Test func `a body that is encoded already gives the same chunk`() {
+    @Test func `a pre-encoded body gives the same chunk`() {
         var (one, two) = (ChunkBuilder(), ChunkBuilder())
         [UInt8]("hello".utf8).withUnsafeBytes { payload in
             var body = MessageBody(payload: payload)
@@ -37,7 +37,7 @@ struct ChunkBuilderTests {
         #expect(one.seal(ChunkHeader()).bytes == two.seal(ChunkHeader()).bytes)
     }
 
-    @Test func `it is full by count, by bytes and by time`() {
+    @Test func `a chunk is limited by count, size and time span`() {
         var builder = ChunkBuilder()
         #expect(builder.fits(length: ChunkHeader.lengthMax, time: Timestamp(.max)))
         for _ in 0..<ChunkHeader.countMax { _ = append(0, to: &builder) }
@@ -68,7 +68,7 @@ struct ChunkBuilderTests {
         }
     }
 
-    @Test func `time that goes back ends the process`() async {
+    @Test func `a decreasing timestamp ends the process`() async {
         await #expect(processExitsWith: .failure) {
             var builder = ChunkBuilder()
             let nothing = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))

@@ -1,7 +1,7 @@
 import Testing
 import WiberBase
 
-@Suite("A chunk without some of its bodies")
+@Suite("Chunks with erased bodies")
 struct ChunkErasureTests {
     private let whole = ChunkTests.chunk(
         ["hello", "", "world"],
@@ -22,7 +22,7 @@ struct ChunkErasureTests {
         try chunk.bytes.withUnsafeBytes { try Chunk.decode($0) }
     }
 
-    @Test func `it is the same entry, with what is left of it`() throws {
+    @Test func `an erased chunk keeps its identity and its other messages`() throws {
         let erased = try #require(whole.erasing { $0 == Sequence(10) })
         #expect(sequences(erased) == [11, 12])
         #expect(erased.bytes.count == whole.bytes.count - 6)
@@ -36,7 +36,7 @@ struct ChunkErasureTests {
         #expect(back.removals == whole.removals)
     }
 
-    @Test func `it can lose more later, and all at last`() throws {
+    @Test func `bodies can be erased in several steps until none is left`() throws {
         let once = try #require(whole.erasing { $0 == Sequence(10) })
         let twice = try #require(try read(once).erasing { $0 <= Sequence(11) })
         #expect(sequences(twice) == [12])
@@ -47,7 +47,7 @@ struct ChunkErasureTests {
         #expect(try read(none).header.erasedCount == 3)
     }
 
-    @Test func `nothing is erased where nothing is gone, or has a body`() throws {
+    @Test func `erasing does nothing if no deleted message has a body`() throws {
         #expect(whole.erasing { _ in false } == nil)
         let none = try #require(whole.erasing { _ in true })
         #expect(none.erasing { _ in true } == nil)
@@ -55,7 +55,7 @@ struct ChunkErasureTests {
         #expect(ChunkTests.trim.erasing { _ in true } == nil)
     }
 
-    @Test func `any flipped bit is seen`() throws {
+    @Test func `any flipped bit is detected`() throws {
         let erased = try #require(whole.erasing { $0 == Sequence(11) })
         for bit in 0..<erased.bytes.count * 8 {
             var bytes = erased.bytes
@@ -66,11 +66,11 @@ struct ChunkErasureTests {
         }
     }
 
-    @Test func `a length that would be too much is refused`() throws {
+    @Test func `an excessive body length is refused`() throws {
         let erased = try #require(whole.erasing { _ in true })
-        for place in 0..<3 {
+        for index in 0..<3 {
             var bytes = erased.bytes
-            bytes.setInteger(UInt32.max, at: ChunkHeader.size + place * ChunkHeader.rowSize)
+            bytes.setInteger(UInt32.max, at: ChunkHeader.size + index * ChunkHeader.rowSize)
             #expect(throws: CodecError.self) {
                 try bytes.withUnsafeBytes { _ = try Chunk.decode($0) }
             }

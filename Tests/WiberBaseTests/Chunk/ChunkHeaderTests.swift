@@ -3,7 +3,7 @@ import WiberBase
 
 @Suite("A chunk's header")
 struct ChunkHeaderTests {
-    /// A header with another value in each field.
+    /// A header with a distinct value in each field.
     static var sample: ChunkHeader {
         var header = ChunkHeader()
         header.checksum = 0x0101
@@ -25,7 +25,7 @@ struct ChunkHeaderTests {
         return header
     }
 
-    @Test func `every field is where the table says`() {
+    @Test func `every field is at its documented offset`() {
         var bytes: [UInt8] = []
         Self.sample.encode(into: &bytes)
         #expect(bytes.count == ChunkHeader.size)
@@ -42,11 +42,11 @@ struct ChunkHeaderTests {
         }
     }
 
-    @Test func `what was written is read`() throws {
+    @Test func `a header round-trips`() throws {
         #expect(try decoded(Self.sample) == Self.sample)
     }
 
-    @Test func `a field out of its range is refused before anybody uses it`() {
+    @Test func `a field outside its range is refused`() {
         let changes: [(inout ChunkHeader) -> Void] = [
             { $0.length = UInt32(ChunkHeader.size - 1) },
             { $0.length = UInt32(ChunkHeader.lengthMax + 1) },
@@ -61,10 +61,10 @@ struct ChunkHeaderTests {
             { $0.firstSequence = Sequence(10) },
             { $0.index = LogIndex(.max / 2) },
         ]
-        for (place, change) in changes.enumerated() {
+        for (index, change) in changes.enumerated() {
             var header = Self.sample
             change(&header)
-            #expect(throws: CodecError.self, "change \(place)") { try decoded(header) }
+            #expect(throws: CodecError.self, "change \(index)") { try decoded(header) }
         }
     }
 

@@ -42,13 +42,13 @@ struct ChunkTests {
 
     static func chunk(_ texts: [String], id: String?, removals: [Removal] = []) -> Chunk {
         var builder = ChunkBuilder()
-        for (place, text) in texts.enumerated() {
+        for (index, text) in texts.enumerated() {
             var (text, name) = (text, id ?? "")
             text.withUTF8 { payload in
                 name.withUTF8 { id in
                     var body = MessageBody(payload: UnsafeRawBufferPointer(payload))
-                    if place == 1, !id.isEmpty { body.id = UnsafeRawBufferPointer(id) }
-                    builder.append(body, time: Timestamp(1_000 + UInt64(place) * 5))
+                    if index == 1, !id.isEmpty { body.id = UnsafeRawBufferPointer(id) }
+                    builder.append(body, time: Timestamp(1_000 + UInt64(index) * 5))
                 }
             }
         }
@@ -66,7 +66,7 @@ struct ChunkTests {
     }
 
     @Test(arguments: [messages, control, empty, removing, trim, erasing])
-    func `what was sealed is read`(chunk: Chunk) throws {
+    func `a sealed chunk round-trips`(chunk: Chunk) throws {
         try chunk.bytes.withUnsafeBytes { raw in
             let read = try Chunk.decode(raw)
             #expect(read.header == chunk.header)
@@ -75,7 +75,7 @@ struct ChunkTests {
     }
 
     @Test(arguments: [messages, control, empty, removing, trim, erasing])
-    func `a chunk is found at its place among others`(chunk: Chunk) throws {
+    func `a chunk is decoded at an offset between other chunks`(chunk: Chunk) throws {
         let bytes = [1, 2, 3] + chunk.bytes + [4, 5, 6]
         let read = try bytes.withUnsafeBytes { try Chunk.decode($0, at: 3) }
         #expect(read.bytes == chunk.bytes)
@@ -89,7 +89,7 @@ struct ChunkTests {
     }
 
     @Test(arguments: [messages, control, empty, removing, trim, erasing])
-    func `every flipped bit is found, whatever comes behind`(chunk: Chunk) {
+    func `every flipped bit is detected, regardless of the following bytes`(chunk: Chunk) {
         for tail in [[], [UInt8](repeating: 0, count: 500), chunk.bytes] {
             for bit in 0..<chunk.bytes.count * 8 {
                 var bytes = chunk.bytes + tail
@@ -99,13 +99,13 @@ struct ChunkTests {
         }
     }
 
-    @Test func `removals are read as they were given`() {
+    @Test func `removals round-trip`() {
         #expect(Self.removing.removals == Self.removals)
         #expect(Self.trim.removals == Self.removals)
         #expect(Self.messages.removals == [] && Self.control.removals == [])
     }
 
-    @Test func `what is to be erased is told apart, and only where the header says so`() {
+    @Test func `an erasing removal is accepted only with the header's flag`() {
         #expect(Self.erasing.removals == [Self.erasure])
         var header = Self.erasing.header
         header.isErasing = false
@@ -121,12 +121,12 @@ struct ChunkTests {
         Removal(first: Sequence(1), count: 0), Removal(first: Sequence(12), count: 1),
         Removal(first: Sequence(1), count: .max), Removal(first: Sequence(11), count: 2),
     ])
-    func `what is not there cannot be removed`(removal: Removal) {
+    func `a removal of future messages is refused`(removal: Removal) {
         #expect(!isValid(Self.chunk(["a", "b"], id: nil, removals: [removal]).bytes))
     }
 
     @Test(arguments: [messages, removing])
-    func `its name covers header and table, not the bodies`(chunk: Chunk) {
+    func `the checksum covers the header and table, but not the bodies`(chunk: Chunk) {
         for bit in 0..<chunk.bytes.count * 8 {
             var bytes = chunk.bytes
             bytes[bit / 8] ^= 1 << UInt8(bit % 8)
@@ -157,7 +157,7 @@ struct ChunkTests {
         #expect(!Self.chunk(["a"], id: nil).header.hasIDs)
     }
 
-    @Test func `a visit ends when it is told to`() {
+    @Test func `iteration stops when the visitor returns false`() {
         var count = 0
         Self.messages.forEachMessage { _ in
             count += 1
@@ -170,13 +170,13 @@ struct ChunkTests {
         }
     }
 
-    @Test func `a visit of bytes that were not verified never traps`() {
+    @Test func `iterating over unverified bytes never traps`() {
         var random = RandomSource(seed: 5)
         for _ in 0..<2_000 {
             var bytes = Self.messages.bytes
             for _ in 0..<3 {
-                let place = Int.random(in: ChunkHeader.size..<bytes.count, using: &random)
-                bytes[place] = UInt8(truncatingIfNeeded: random.next())
+                let index = Int.random(in: ChunkHeader.size..<bytes.count, using: &random)
+                bytes[index] = UInt8(truncatingIfNeeded: random.next())
             }
             bytes.removeLast(Int.random(in: 0..<40, using: &random))
             bytes.withUnsafeBytes { raw in

@@ -8,7 +8,7 @@ struct MessageBodyTests {
     private static let headers = Array("NATS/1.0\r\n\r\n".utf8)
     private static let payload = Array("hello".utf8)
 
-    /// Encodes a body with the fields that the flags name, as the format's table says.
+    /// Encodes a body by hand, with the fields that the flags select.
     private func encoded(_ flags: UInt8, payload: [UInt8] = payload) -> [UInt8] {
         var bytes: [UInt8] = []
         Self.subject.withUnsafeBytes { subject in
@@ -31,7 +31,7 @@ struct MessageBodyTests {
     }
 
     @Test(arguments: UInt8(0)..<32)
-    func `every choice of fields comes back`(flags: UInt8) throws {
+    func `every combination of fields round-trips`(flags: UInt8) throws {
         let bytes = encoded(flags)
         #expect(bytes[0] == flags)
         try bytes.withUnsafeBytes { raw in
@@ -58,7 +58,7 @@ struct MessageBodyTests {
     }
 
     @Test(arguments: UInt8(32)...255)
-    func `a flag of the future is refused`(flags: UInt8) {
+    func `an unknown flag is refused`(flags: UInt8) {
         [flags, 0, 0, 0, 0].withUnsafeBytes { raw in
             _ = #expect(throws: CodecError.invalid(field: "flags", value: UInt64(flags))) {
                 try MessageBody.decode(raw)
@@ -66,7 +66,7 @@ struct MessageBodyTests {
         }
     }
 
-    @Test func `an empty payload is one`() throws {
+    @Test func `the payload may be empty`() throws {
         let bytes = encoded(0, payload: [])
         #expect(bytes == [0])
         let isEmpty = try bytes.withUnsafeBytes { try MessageBody.decode($0).payload.isEmpty }

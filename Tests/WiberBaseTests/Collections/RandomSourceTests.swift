@@ -3,7 +3,7 @@ import WiberBase
 
 @Suite("Seeded randomness")
 struct RandomSourceTests {
-    @Test func `it is SplitMix64, the same everywhere and for ever`() {
+    @Test func `the output matches SplitMix64`() {
         var zero = RandomSource(seed: 0)
         #expect(zero.next() == 0xe220_a839_7b1d_cdaf)
         #expect(zero.next() == 0x6e78_9e6a_a1b9_65f4)

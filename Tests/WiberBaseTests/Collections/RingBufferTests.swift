@@ -4,7 +4,7 @@ import WiberBase
 @Suite("The ring buffer")
 struct RingBufferTests {
     @Test(arguments: UInt64(1)...20)
-    func `it does what an array does`(seed: UInt64) {
+    func `it behaves like an array`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var ring = RingBuffer<Int>()
         var array: [Int] = []
@@ -18,9 +18,9 @@ struct RingBufferTests {
             case 12..<14:
                 #expect(ring.popLast() == array.popLast())
             case 14:
-                guard let place = array.indices.randomElement(using: &random) else { continue }
-                ring[place] = -step
-                array[place] = -step
+                guard let index = array.indices.randomElement(using: &random) else { continue }
+                ring[index] = -step
+                array[index] = -step
             default:
                 guard random.next() % 50 == 0 else { continue }
                 ring.removeAll()
@@ -30,12 +30,12 @@ struct RingBufferTests {
             #expect(ring.isEmpty == array.isEmpty)
             #expect(ring.first == array.first)
             #expect(ring.last == array.last)
-            for place in array.indices.suffix(3) { #expect(ring[place] == array[place]) }
+            for index in array.indices.suffix(3) { #expect(ring[index] == array[index]) }
         }
         #expect((0..<ring.count).map { ring[$0] } == array)
     }
 
-    @Test func `it lets go of what was taken`() {
+    @Test func `it releases removed elements`() {
         final class Thing {}
         var ring = RingBuffer<Thing>()
         weak var first: Thing?

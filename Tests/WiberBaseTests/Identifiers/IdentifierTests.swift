@@ -3,7 +3,7 @@ import WiberBase
 
 @Suite("Identifiers")
 struct IdentifierTests {
-    @Test func `the ends of the range stay where they are`() {
+    @Test func `next and previous saturate`() {
         #expect(Sequence(.max).next == Sequence(.max))
         #expect(Sequence.zero.previous == .zero)
         #expect(Sequence(4).next == Sequence(5))

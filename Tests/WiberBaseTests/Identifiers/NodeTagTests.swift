@@ -4,7 +4,7 @@ import WiberBase
 @Suite("Tags of nodes")
 struct NodeTagTests {
     @Test(arguments: ["ssd", "zone:a", "rack.7/b", "K-1_2:v", String(repeating: "x", count: 63)])
-    func `a word is a tag, and a word with a value`(text: String) {
+    func `a tag is a name with an optional value`(text: String) {
         #expect(NodeTag.isValid(text))
         #expect(NodeTag.refusal(of: [text]) == nil)
     }
@@ -15,12 +15,12 @@ struct NodeTagTests {
             String(repeating: "x", count: 64),
         ]
     )
-    func `anything else is none, and the reason says what is one`(text: String) {
+    func `an invalid tag is refused with the valid format`(text: String) {
         #expect(!NodeTag.isValid(text))
         #expect(NodeTag.refusal(of: [text])?.contains("as ssd or zone:a") == true)
     }
 
-    @Test func `a node has sixteen tags at most, and one of each`() {
+    @Test func `a node has at most sixteen tags, without duplicates`() {
         let many = (0..<17).map { "t\($0)" }
         #expect(NodeTag.refusal(of: Array(many.dropLast())) == nil)
         #expect(NodeTag.refusal(of: many)?.contains("at most 16") == true)
@@ -31,7 +31,7 @@ struct NodeTagTests {
         #expect(NodeTag.refusal(of: ["zone", "zone:a"]) == nil)
     }
 
-    @Test func `a key has the value of its tag`() {
+    @Test func `a value is found by its key`() {
         let tags = ["ssd", "zone", "zone:a", "rack:7"]
         #expect(NodeTag.value(of: "zone", in: tags) == "a")
         #expect(NodeTag.value(of: "rack", in: tags) == "7")
@@ -39,7 +39,7 @@ struct NodeTagTests {
         #expect(NodeTag.value(of: "", in: tags) == nil)
     }
 
-    @Test func `a placement allows the nodes that have all of it`() {
+    @Test func `a placement allows only nodes with all its tags`() {
         typealias Placement = TopicConfiguration.Placement
         #expect(Placement().allows([]) && Placement().isAnywhere)
         #expect(Placement(tags: ["ssd"]).allows(["hot", "ssd"]))

@@ -1,12 +1,12 @@
 import Testing
 import WiberBase
 
-@Suite("Feature levels and versions of the protocol between nodes")
+@Suite("Feature levels and peer protocol versions")
 struct LevelTests {
     private let one = LevelRange(.base, .base)
     private let two = LevelRange(.base, .test)
 
-    @Test func `a range is read as it was written, and one that is none is refused`() throws {
+    @Test func `a range round-trips, and an invalid range is refused`() throws {
         for range in [one, two, LevelRange(.test, FeatureLevel(rawValue: .max))] {
             var bytes: [UInt8] = []
             range.encode(into: &bytes)
@@ -27,14 +27,14 @@ struct LevelTests {
         }
     }
 
-    @Test func `a range is held down, and never below what a release can`() {
+    @Test func `a range can be capped, but not below its minimum`() {
         #expect(two.held(to: nil) == two)
         #expect(two.held(to: .base) == one)
         #expect(two.held(to: FeatureLevel(rawValue: 9)) == two)
         #expect(LevelRange(.test, .test).held(to: .base).max == .test)
     }
 
-    @Test func `two nodes use the highest version that both speak`() {
+    @Test func `two nodes use the highest version that both support`() {
         let old = WireVersions(5, 5)
         #expect(old.common(with: WireVersions(5, 7)) == 5)
         #expect(WireVersions(5, 6).common(with: WireVersions(6, 9)) == 6)
@@ -42,7 +42,7 @@ struct LevelTests {
         #expect(WireVersions(6, 9).common(with: old) == nil)
     }
 
-    @Test func `who cannot work together is told both versions and what to do`() {
+    @Test func `a conflict names both versions and the remedy`() {
         let text = WireVersions.conflict("n1", WireVersions(6, 7), "n2", WireVersions(5, 5))
         #expect(text.contains("Node n1 supports peer protocol version 6 to 7"))
         #expect(text.contains("node n2 supports version 5. Start n2 with a newer release"))
@@ -69,7 +69,7 @@ struct LevelTests {
         #expect(held?.description.contains("feature_level_max") == true)
     }
 
-    @Test func `the name of a release is a short word`() {
+    @Test func `a release name is short and printable`() {
         #expect(SoftwareName.isValid("0.1.0-rc.1+linux"))
         for text in ["", "a b", "a\n", "ä", "a\"b", String(repeating: "x", count: 64)] {
             #expect(!SoftwareName.isValid(text))

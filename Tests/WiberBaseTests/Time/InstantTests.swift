@@ -10,7 +10,7 @@ struct InstantTests {
         #expect(Instant.zero.since(.distantFuture) == Instant.Span(nanoseconds: 0))
     }
 
-    @Test func `what was added is what has passed`() {
+    @Test func `since is the inverse of adding a span`() {
         let start = Instant(nanoseconds: 5)
         let end = start + .milliseconds(3)
         #expect(end.since(start) == .milliseconds(3))

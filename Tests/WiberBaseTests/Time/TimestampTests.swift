@@ -18,11 +18,11 @@ struct TimestampTests {
         (4_107_542_400_000_000_000, "2100-03-01T00:00:00.000000000Z"),
         (UInt64.max, "2554-07-21T23:34:33.709551615Z"),
     ])
-    func `known moments`(nanoseconds: UInt64, text: String) {
+    func `known times are formatted correctly`(nanoseconds: UInt64, text: String) {
         #expect(Timestamp(nanoseconds).rfc3339 == text)
     }
 
-    @Test func `every day of a hundred and fifty years, counted one by one`() {
+    @Test func `every day of 150 years is formatted correctly`() {
         var (year, month, day) = (1970, 1, 1)
         for count in UInt64(0)..<54_786 {
             let text = Timestamp(count * 86_400_000_000_000).rfc3339
@@ -47,13 +47,13 @@ struct TimestampTests {
         return [31, isLeap ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31][month - 1]
     }
 
-    @Test func `text is appended to what is there`() {
+    @Test func `the text is appended after existing bytes`() {
         var bytes = Array("MSG ".utf8)
         Timestamp(1).appendRFC3339(to: &bytes)
         #expect(String(decoding: bytes, as: UTF8.self) == "MSG 1970-01-01T00:00:00.000000001Z")
     }
 
-    @Test func `what was written is read again, for every day of two centuries and by chance`() {
+    @Test func `times round-trip for every day of two centuries, and at random`() {
         var random = RandomSource(seed: 7)
         for day in 0..<73_049 as Range<UInt64> {
             let time = Timestamp(day * 86_400_000_000_000 + random.next() % 86_400_000_000_000)
@@ -72,7 +72,7 @@ struct TimestampTests {
         ("2001-09-09T03:16:40.000000001+01:30", 1_000_000_000_000_000_001),
         ("2001-09-08T17:46:40-08:00", 1_000_000_000_000_000_000),
     ])
-    func `fewer digits and offsets are understood`(text: String, value: UInt64) {
+    func `shorter fractions and UTC offsets are parsed`(text: String, value: UInt64) {
         #expect(Timestamp(rfc3339: text)?.rawValue == value)
     }
 
@@ -86,7 +86,7 @@ struct TimestampTests {
         "9999-12-31T23:59:59Z", "2001-09-09T01:46:40ZZ", "-001-09-09T01:46:40Z",
         "２001-09-09T01:46:40Z",
     ])
-    func `what is no time is refused`(text: String) {
+    func `invalid times are refused`(text: String) {
         #expect(Timestamp(rfc3339: text) == nil)
     }
 }

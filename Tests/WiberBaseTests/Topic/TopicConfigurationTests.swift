@@ -3,7 +3,7 @@ import WiberBase
 
 @Suite("A topic's configuration")
 struct TopicConfigurationTests {
-    @Test func `the defaults are those of the contract`() {
+    @Test func `a new topic has the documented defaults`() {
         let topic = TopicConfiguration(name: "notifications", replicas: 3)
         #expect(topic.subjects == ["notifications", "notifications.>"])
         #expect(topic.retention.isUnlimited)
@@ -17,11 +17,11 @@ struct TopicConfigurationTests {
     }
 
     @Test(arguments: ["", "a b", "a.b", "größe", "a/b", "a\0", String(repeating: "x", count: 256)])
-    func `another is not`(name: String) {
+    func `any other name is invalid`(name: String) {
         #expect(!TopicConfiguration.isValidName(Array(name.utf8)))
     }
 
-    @Test func `one limit is enough to be limited`() {
+    @Test func `a single limit makes retention limited`() {
         #expect(!TopicConfiguration.Retention(maxAge: 1).isUnlimited)
         #expect(!TopicConfiguration.Retention(maxBytes: 1).isUnlimited)
         #expect(!TopicConfiguration.Retention(maxMessages: 0).isUnlimited)

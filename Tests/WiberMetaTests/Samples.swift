@@ -14,7 +14,7 @@ func sampleNode(_ id: UInt64, store: UInt64 = 0) -> NodeRecord {
     )
 }
 
-/// A topic that captures its name and all below it, unless told otherwise.
+/// A topic that captures its name and its subtree by default.
 func topic(_ name: String, _ subjects: [String]? = nil) -> TopicConfiguration {
     var topic = TopicConfiguration(name: name, replicas: 1)
     topic.subjects = subjects ?? topic.subjects
@@ -24,7 +24,7 @@ func topic(_ name: String, _ subjects: [String]? = nil) -> TopicConfiguration {
 let sampleCluster = UniqueID(high: 1, low: 2)
 
 extension MetaState {
-    /// A cluster of as many nodes.
+    /// A formed cluster with the given number of nodes.
     static func formed(nodes count: UInt64 = 3) -> MetaState {
         var state = MetaState()
         let nodes = (1...count).map { sampleNode($0) }
@@ -32,7 +32,7 @@ extension MetaState {
         return state
     }
 
-    /// Makes a topic where its place is by the load.
+    /// Creates a topic on the least loaded nodes.
     mutating func create(_ topic: TopicConfiguration, replicas: Int, at index: UInt64) {
         let command = MetaCommand.createTopic(topic, replicas: place(replicas: replicas))
         _ = apply(command, at: LogIndex(index))

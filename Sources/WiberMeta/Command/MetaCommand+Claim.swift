@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Claims in commands: group and term (64 bits each), round (32 bits).
+/// The encoding of a claim: the group and the term (64 bits each), then the round (32 bits).
 extension MetaCommand {
     static func encode(_ group: GroupID, _ claim: TopicClaim, into bytes: inout [UInt8]) {
         bytes.appendInteger(group.rawValue)

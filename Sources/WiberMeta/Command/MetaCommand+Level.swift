@@ -1,11 +1,11 @@
 public import WiberBase
 
-/// What belongs to feature levels.
+/// The feature level of each command, and the encoding of level announcements.
 extension MetaCommand {
-    /// The level from which on the command may be written.
+    /// The lowest feature level at which the command may be written.
     ///
-    /// That of ``raise(_:)`` is the lowest: a release that knows the new level no more than this
-    /// command must still see that it is left behind.
+    /// ``raise(_:)`` has the base level, because a release that does not support the new level must
+    /// still be able to read that it is now too old.
     public var level: FeatureLevel {
         switch self {
         case .form, .bindStore, .createTopic, .deleteTopic, .updateTopic, .move, .resize, .settled,
@@ -18,7 +18,7 @@ extension MetaCommand {
 
     private static let softwareFlag: UInt8 = 1
 
-    /// Node, levels, and flags (8 bits, 1: the name of a release follows).
+    /// Appends the node, its levels and flags (8 bits; 1 means that the release name follows).
     static func encode(
         _ node: NodeID,
         _ levels: LevelRange,

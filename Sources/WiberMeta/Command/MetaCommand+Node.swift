@@ -1,7 +1,7 @@
 public import WiberBase
 
-/// A node in a command: number, name, host, the ports for clients, nodes and HTTP (16 bits each), and
-/// its store.
+/// The encoding of a node: its number, name, host, the client, RPC and HTTP ports (16 bits each),
+/// and its store ID.
 extension MetaCommand {
     static func encode(_ node: NodeRecord, into bytes: inout [UInt8]) {
         bytes.appendInteger(node.id.rawValue)
@@ -25,8 +25,11 @@ extension MetaCommand {
         )
     }
 
-    /// Nodes as a cluster tells them to one that joins: after a version and their number each as in a
-    /// command, then the entry that brought it (64 bits) and flags (8 bits, 1: it leaves).
+    /// Encodes the node list that a cluster sends to a joining node.
+    ///
+    /// The list starts with a version and a 32-bit count. Each node is encoded as in a command,
+    /// followed by ``NodeRecord/since`` (64 bits) and flags (8 bits; 1 means that the node is
+    /// leaving).
     public static func encode(_ nodes: [NodeRecord]) -> [UInt8] {
         var bytes: [UInt8] = [version]
         bytes.appendInteger(UInt32(nodes.count))
@@ -38,7 +41,10 @@ extension MetaCommand {
         return bytes
     }
 
-    /// Reads what the above wrote.
+    /// Decodes a node list.
+    ///
+    /// - Throws: ``CodecError`` for an unknown version, an invalid host, or node numbers that do
+    ///   not ascend.
     public static func decodeNodes(
         _ reader: inout ByteReader
     ) throws(CodecError) -> [NodeRecord] {

@@ -1,9 +1,9 @@
 import WiberBase
 
-/// Where a topic may be and what it may hold, in a command.
+/// The encoding of a topic's placement and quota.
 extension MetaCommand {
-    /// The tags of a placement, its spread (empty for none), then the quota of bytes and of messages
-    /// (64 bits each, all ones for none).
+    /// Appends the tags, the spread key (empty for none), and the byte and message quotas (64 bits
+    /// each, all ones for none).
     static func encode(
         _ placement: TopicConfiguration.Placement,
         _ quota: TopicConfiguration.Quota,

@@ -26,7 +26,7 @@ extension MetaCommand {
     private static let archiveFlag: UInt8 = 64
     private static let replicaGoalFlag: UInt8 = 128
 
-    /// A topic's configuration by itself, as nodes send it to the meta leader.
+    /// Encodes a topic's configuration without a version, as nodes send it to the meta leader.
     public static func encode(_ topic: TopicConfiguration) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.appendString(topic.name)
@@ -65,7 +65,9 @@ extension MetaCommand {
         return bytes
     }
 
-    /// Reads what ``encode(_:)`` wrote.
+    /// Decodes a topic's configuration that has no version.
+    ///
+    /// - Throws: ``CodecError`` if a field is truncated or invalid.
     public static func decodeTopic(_ bytes: [UInt8]) throws(CodecError) -> TopicConfiguration {
         var result: Result<TopicConfiguration, CodecError> = .failure(.truncated(offset: 0))
         bytes.withUnsafeBytes { raw in
@@ -79,12 +81,14 @@ extension MetaCommand {
         return try result.get()
     }
 
-    /// A topic's configuration behind the version of its format, for what outlives this version.
+    /// Encodes a topic's configuration after a version byte, for backups that later releases read.
     public static func encodeVersioned(_ topic: TopicConfiguration) -> [UInt8] {
         [version] + encode(topic)
     }
 
-    /// Reads what ``encodeVersioned(_:)`` wrote.
+    /// Decodes the output of ``encodeVersioned(_:)``.
+    ///
+    /// - Throws: ``CodecError`` for an unknown version or an invalid field.
     public static func decodeVersioned(
         _ reader: inout ByteReader
     ) throws(CodecError) -> TopicConfiguration {

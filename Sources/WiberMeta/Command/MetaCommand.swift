@@ -1,52 +1,54 @@
 public import WiberBase
 
-/// What the meta group's log says: nothing changes otherwise.
+/// An entry of the meta group's log, which is the only way to change ``MetaState``.
 ///
-/// The first byte is the format's version, the second says which command; then its fields in the
-/// order of their declaration, little-endian, strings and lists after their 32-bit length.
+/// The first byte is the format version and the second is the command's tag. The fields follow in
+/// the order of their declaration. Integers are little-endian, and strings and lists start with a
+/// 32-bit length.
 public enum MetaCommand: Equatable, Sendable {
-    /// The cluster begins.
+    /// Forms the cluster with its initial nodes.
     case form(clusterID: UniqueID, nodes: [NodeRecord])
-    /// A node's data directory is known.
+    /// Records the store ID of a node's data directory.
     case bindStore(node: NodeID, storeID: UniqueID)
-    /// A topic begins; its group is the index of this entry.
+    /// Creates a topic, whose group ID is the index of this entry.
     case createTopic(TopicConfiguration, replicas: [NodeID])
-    /// A topic ends: the tombstone without which nothing is deleted.
+    /// Deletes a topic; nodes never delete a topic's data without such a tombstone.
     case deleteTopic(GroupID)
     /// Changes a topic's configuration, if it still equals `from`.
     case updateTopic(GroupID, from: TopicConfiguration, to: TopicConfiguration)
-    /// A topic shall be held by other nodes; the index of this entry names the move.
+    /// Starts moving a topic to these nodes; the index of this entry identifies the move.
     case move(GroupID, to: [NodeID])
     /// A move that also makes the number of these nodes the topic's intended replica count.
     case resize(GroupID, to: [NodeID])
-    /// A topic's own log says who its members are, while it is on a move.
+    /// Records the members that a moving topic's own Raft group has committed.
     case settled(GroupID, move: LogIndex, members: [NodeID])
-    /// A node shall lead nothing and hold nothing, or may again.
+    /// Drains a node of its leaders and replicas, or ends the drain.
     case drain(NodeID, Bool)
-    /// A node joins, under the number that comes next, and perhaps in the place of another one; what
-    /// the record says of number and store does not count.
+    /// Adds a node with the next free number, optionally as the replacement of another node.
+    ///
+    /// The record's number and store ID are ignored.
     case addNode(NodeRecord, replacing: NodeID?)
-    /// A node shall leave: what it holds goes elsewhere first.
+    /// Starts removing a node, whose replicas move to other nodes first.
     case removeNode(NodeID)
-    /// A node that leaves holds nothing any more.
+    /// Completes the removal of a node that has no replicas left.
     case forgetNode(NodeID)
-    /// A node is to be dialled elsewhere; name and store stay.
+    /// Changes a node's address, but not its name or store ID.
     case moveNode(NodeRecord)
-    /// A topic has all of the backup that it was restored from.
+    /// Marks the restore of a topic as complete.
     case restored(GroupID)
-    /// A node has these tags, and no others.
+    /// Replaces a node's tags.
     case tagNode(NodeID, tags: [String])
-    /// The leader of a topic that may end by itself is about to store messages.
+    /// Cancels pending idle deletions of a topic before its leader stores messages (decision 20).
     case claimTopic(GroupID, TopicClaim)
-    /// Nobody uses a topic: it ends, if nobody has claimed it since.
+    /// Deletes an idle topic, unless a newer claim has been applied.
     case expireTopic(GroupID, TopicClaim)
-    /// A node has said at which feature levels it can work, and what it runs.
+    /// Records the feature levels and the release that a node has reported.
     case announce(NodeID, LevelRange, software: String?)
-    /// The cluster is at a higher feature level from now on; every release knows this command.
+    /// Raises the cluster's feature level; every release can decode this command.
     case raise(FeatureLevel)
-    /// This cluster was recovered from a node of another one, whose members it refuses.
+    /// Records the cluster from which this one was recovered, whose nodes are then rejected.
     case recovered(from: UniqueID)
-    /// A topic of the former cluster had no replica on the recovered node; it gets none here.
+    /// Records a topic of the former cluster that had no replica on the recovered node.
     case lostTopic(TopicConfiguration)
     /// The only command of ``FeatureLevel/test``, which the meta leader writes once at that level.
     case markTestLevel
@@ -80,7 +82,7 @@ public enum MetaCommand: Equatable, Sendable {
         case markTestLevel = 255
     }
 
-    /// Appends the command.
+    /// Appends the encoded command.
     public func encode(into bytes: inout [UInt8]) {
         bytes.append(Self.version)
         switch self {
@@ -148,9 +150,9 @@ public enum MetaCommand: Equatable, Sendable {
         }
     }
 
-    /// Reads a command.
+    /// Decodes a command.
     ///
-    /// - Throws: ``CodecError`` for a version, a command or a field that this code does not know.
+    /// - Throws: ``CodecError`` for an unknown version or tag, or an invalid field.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> MetaCommand {
         try checkVersion(&reader)
         let number = try reader.integer(UInt8.self)
@@ -210,7 +212,7 @@ public enum MetaCommand: Equatable, Sendable {
         }
     }
 
-    /// The command by itself, as nodes send it to the meta leader.
+    /// The encoded command, as nodes send it to the meta leader.
     public var encoded: [UInt8] {
         var bytes: [UInt8] = []
         encode(into: &bytes)

@@ -1,22 +1,21 @@
 public import WiberBase
 
-/// The cluster's feature level: it rises when all nodes know the next one, and never falls.
+/// The cluster's feature level, which rises once all nodes support the next one and never falls.
 ///
-/// 1. A node counts once its store is known, and until it leaves. One that was added and never came
-///    is told when it comes that it needs another release.
-/// 2. What a node has said last counts. One that says less than the cluster's level is not heard.
-/// 3. A command that would break this changes nothing, on every node alike.
+/// - A node counts from when its store ID is recorded until it starts to leave. A node that was
+///   added but has not joined yet does not count, and is rejected at its handshake if it is too
+///   old.
+/// - A node's latest announcement counts. An announcement below the cluster's level is ignored.
+/// - A command that would break these rules has no effect on any node.
 extension MetaState {
-    /// The nodes without which the level does not rise, because they do not know it, or have not said
-    /// so.
+    /// Returns the nodes that block a raise to `level`, because they have not announced support for
+    /// it.
     public func nodes(without level: FeatureLevel) -> [NodeRecord] {
-        stayingNodes.filter { node in
-            node.storeID != .zero && (node.levels?.max ?? .base) < level
-                && !Mutant.levelRaisedEarly.isOn
-        }
+        if Mutant.levelRaisedEarly.isOn { return [] }
+        return stayingNodes.filter { $0.storeID != .zero && ($0.levels?.max ?? .base) < level }
     }
 
-    /// The highest level that all nodes know; the present one if some have not said what they know.
+    /// The highest level that all nodes support, or the current level if a node has not announced.
     public var levelOfAll: FeatureLevel {
         let known = stayingNodes.filter { $0.storeID != .zero }.map { $0.levels?.max ?? level }
         return max(level, known.min() ?? level)
@@ -27,11 +26,11 @@ extension MetaState {
         _ levels: LevelRange,
         _ software: String?
     ) -> [MetaChange] {
-        guard let place = nodes.firstIndex(where: { $0.id == id }), levels.max >= level,
-            nodes[place].levels != levels || nodes[place].software != software
+        guard let nodeIndex = nodes.firstIndex(where: { $0.id == id }), levels.max >= level,
+            nodes[nodeIndex].levels != levels || nodes[nodeIndex].software != software
         else { return [] }
-        nodes[place].levels = levels
-        nodes[place].software = software
+        nodes[nodeIndex].levels = levels
+        nodes[nodeIndex].software = software
         return [.nodeAnnounced(id)]
     }
 

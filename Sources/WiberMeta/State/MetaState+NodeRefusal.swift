@@ -1,6 +1,6 @@
 import WiberBase
 
-/// Why a node does not join, or does not leave, for the person who asked for it.
+/// The error messages for an operator whose command to add or remove a node is refused.
 extension MetaState {
     func refusal(ofAdd record: NodeRecord, replacing replaced: NodeID?) -> String? {
         let name = record.name
@@ -71,7 +71,7 @@ extension MetaState {
             + " replicas \(first.name) \(left.count)`."
     }
 
-    /// Topics that a node holds, and that would have no other place.
+    /// Refuses the removal if a topic on the node could not be placed without that node.
     private func refusal(ofPlacingWithout record: NodeRecord) -> String? {
         var rest = self
         rest.nodes.removeAll { $0.id == record.id }

@@ -1,22 +1,23 @@
 public import WiberBase
 
-/// Nodes that come and go: a node that is replaced leaves, and another one, with another number,
-/// comes for it.
+/// Adding and removing nodes.
+///
+/// Replacing a node removes it and adds a node with a new number.
 extension MetaState {
-    /// The most nodes of a cluster: as many as can follow the meta group.
+    /// The maximum number of nodes in a cluster, which is the size limit of the meta group.
     public static let nodesMax = 15
-    /// How many stores of nodes that left are remembered.
+    /// The number of store IDs of removed nodes that are remembered.
     static let storesMax = 1_024
 
-    /// The nodes that stay.
+    /// The nodes that are not leaving.
     public var stayingNodes: [NodeRecord] { nodes.filter { !$0.isLeaving } }
 
-    /// A node by its name: the one that stays, if another one of the name leaves.
+    /// Returns the node with this name, preferring a replacement to the leaving node it replaces.
     public func node(named name: String) -> NodeRecord? {
         nodes.last { $0.name == name && !$0.isLeaving } ?? nodes.last { $0.name == name }
     }
 
-    /// Whether a node holds topics, or is to.
+    /// Whether the node has a replica of any topic, including replicas that are moving to it.
     public func isInUse(_ node: NodeID) -> Bool { load[node] ?? 0 > 0 }
 
     mutating func add(
@@ -44,17 +45,19 @@ extension MetaState {
     }
 
     private mutating func leave(_ node: NodeID) -> [MetaChange] {
-        guard let place = nodes.firstIndex(where: { $0.id == node }) else { return [] }
-        nodes[place].isLeaving = true
-        nodes[place].isDrained = true
+        guard let nodeIndex = nodes.firstIndex(where: { $0.id == node }) else { return [] }
+        nodes[nodeIndex].isLeaving = true
+        nodes[nodeIndex].isDrained = true
         return [.nodeLeaving(node)]
     }
 
     mutating func forget(_ node: NodeID) -> [MetaChange] {
-        guard let place = nodes.firstIndex(where: { $0.id == node }), nodes[place].isLeaving,
-            !isInUse(node) || Mutant.nodeForgottenEarly.isOn
+        guard let nodeIndex = nodes.firstIndex(where: { $0.id == node }), nodes[nodeIndex].isLeaving
         else { return [] }
-        let record = nodes.remove(at: place)
+        var hasReplicas = isInUse(node)
+        if Mutant.nodeForgottenEarly.isOn { hasReplicas = false }
+        guard !hasReplicas else { return [] }
+        let record = nodes.remove(at: nodeIndex)
         if record.storeID != .zero {
             formerStores.append(record.storeID)
             if formerStores.count > Self.storesMax { formerStores.removeFirst() }
@@ -63,25 +66,25 @@ extension MetaState {
     }
 
     mutating func move(_ record: NodeRecord) -> [MetaChange] {
-        guard let place = nodes.firstIndex(where: { $0.id == record.id }),
-            !nodes[place].hasAddress(of: record), record.hasAddress
+        guard let nodeIndex = nodes.firstIndex(where: { $0.id == record.id }),
+            !nodes[nodeIndex].hasAddress(of: record), record.hasAddress
         else { return [] }
-        nodes[place].host = record.host
-        nodes[place].port = record.port
-        nodes[place].rpcPort = record.rpcPort
-        nodes[place].httpPort = record.httpPort
+        nodes[nodeIndex].host = record.host
+        nodes[nodeIndex].port = record.port
+        nodes[nodeIndex].rpcPort = record.rpcPort
+        nodes[nodeIndex].httpPort = record.httpPort
         return [.nodeMoved(record.id)]
     }
 }
 
 extension NodeRecord {
-    /// Whether it may be given topics to hold.
+    /// Whether the node may receive replicas: it is not drained, and it has joined.
     public var canHold: Bool { !isDrained && (since == .zero || storeID != .zero) }
 
-    /// Whether others can dial it.
+    /// Whether the node has a valid host and RPC port.
     public var hasAddress: Bool { HostName.isValid(host) && rpcPort > 0 }
 
-    /// Whether another record says the same of where it is.
+    /// Whether both records have the same host and ports.
     public func hasAddress(of other: NodeRecord) -> Bool {
         host == other.host && port == other.port && rpcPort == other.rpcPort
             && httpPort == other.httpPort

@@ -1,25 +1,27 @@
 public import WiberBase
 
-/// Which nodes may hold a topic, and which of them do it best.
+/// The choice of nodes for a topic's replicas.
 extension MetaState {
-    /// Nodes for a topic's replicas: some that are given first, then others, and of each those to avoid
-    /// last; of equals those that hold the fewest, then the lowest numbers; none that are drained, or
-    /// were added and never came, or that the topic may not be on.
+    /// Chooses the nodes for a topic's replicas.
     ///
-    /// - Returns: as many as asked for, or as there are; sorted.
+    /// A node is eligible if it can hold replicas and matches `placement`. Nodes in `kept` come
+    /// first, and within both groups the nodes in `avoided` come last. Ties go to the node with the
+    /// fewest replicas, then to the lowest number.
+    ///
+    /// - Returns: `replicas` nodes in ascending order, or fewer if too few are eligible.
     public func place(
         replicas: Int,
         on placement: TopicConfiguration.Placement = TopicConfiguration.Placement(),
         keeping kept: [NodeID] = [],
         avoiding avoided: [NodeID] = []
     ) -> [NodeID] {
-        let isIgnored = Mutant.placementIgnored.isOn
-        let able = nodes.filter { $0.canHold && (isIgnored || placement.allows($0.tags)) }
+        var able = nodes.filter { $0.canHold && placement.allows($0.tags) }
+        if Mutant.placementIgnored.isOn { able = nodes.filter(\.canHold) }
         let order = able.sorted {
             rank($0.id, kept, avoided) < rank($1.id, kept, avoided)
         }
         let most = min(max(1, replicas), TopicRecord.replicasMax)
-        // The best of each value: whoever comes first rules out nobody that could add to the number.
+        // Taking the best node for each spread value never reduces the number of nodes found.
         return Self.spread(order, placement).prefix(most).map(\.id).sorted()
     }
 
@@ -28,7 +30,7 @@ extension MetaState {
         return ((isKept ? 0 : 2) + (avoided.contains(node) ? 1 : 0), load[node] ?? 0, node)
     }
 
-    /// The first node of each value of the tag over which a topic is spread.
+    /// Keeps the first node for each value of the placement's spread key.
     private static func spread(
         _ nodes: [NodeRecord],
         _ placement: TopicConfiguration.Placement
@@ -40,7 +42,7 @@ extension MetaState {
         }
     }
 
-    /// Whether these nodes may hold a topic together.
+    /// Whether these nodes together satisfy the placement.
     public func fits(_ nodes: [NodeID], _ placement: TopicConfiguration.Placement) -> Bool {
         guard !placement.isAnywhere else { return true }
         let records = nodes.compactMap { node($0) }
@@ -49,11 +51,12 @@ extension MetaState {
     }
 
     mutating func tag(_ id: NodeID, _ tags: [String]) -> [MetaChange] {
-        guard let place = nodes.firstIndex(where: { $0.id == id }), nodes[place].tags != tags,
+        guard let nodeIndex = nodes.firstIndex(where: { $0.id == id }),
+            nodes[nodeIndex].tags != tags,
             NodeTag.refusal(of: tags) == nil
         else { return [] }
-        nodes[place].tags = tags
-        for topic in placedTopics { note(topic.group) }
+        nodes[nodeIndex].tags = tags
+        for topic in placedTopics { reindex(topic.group) }
         return [.nodeTagged(id)]
     }
 
@@ -65,7 +68,7 @@ extension MetaState {
             ? "Node \(record.name) already has these tags." : NodeTag.refusal(of: tags)
     }
 
-    /// Why so many replicas have no place, which nodes there are, and what to do.
+    /// Explains why this many replicas cannot be placed, or returns `nil` if they can.
     func refusal(
         ofPlacing replicas: Int,
         _ placement: TopicConfiguration.Placement
@@ -90,7 +93,7 @@ extension MetaState {
             + " or another placement."
     }
 
-    /// Why these nodes cannot hold a topic together.
+    /// Explains why these nodes do not satisfy the placement, or returns `nil` if they do.
     func refusal(
         ofTarget target: [NodeID],
         _ placement: TopicConfiguration.Placement
@@ -111,7 +114,7 @@ extension MetaState {
         return reasons.isEmpty ? "" : " (\(reasons.joined(separator: ", ")))"
     }
 
-    /// Which nodes have which tags, for people.
+    /// The tags of each node, for error messages.
     private var tagText: String {
         nodes.map { node in
             let tags = node.tags.isEmpty ? "no tags" : node.tags.joined(separator: " ")
@@ -121,7 +124,7 @@ extension MetaState {
 }
 
 extension TopicConfiguration.Placement {
-    /// On which nodes it is, in words.
+    /// A description of the placement, for error messages.
     var text: String {
         let tagged = tags.isEmpty ? "on nodes" : "on nodes tagged \(tags.joined(separator: " "))"
         return tagged + (spread.map { " with distinct \($0) tags" } ?? "")

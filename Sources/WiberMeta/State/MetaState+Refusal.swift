@@ -1,8 +1,8 @@
 import WiberBase
 
-/// Why a command would change nothing, for the person who gave it.
+/// The error messages for an operator whose command would have no effect.
 extension MetaState {
-    /// Why a command is refused, and what to do; `nil` if it is not.
+    /// Explains why a command is refused and what to do, or returns `nil` if it is accepted.
     public func refusal(of command: MetaCommand) -> String? {
         switch command {
         case .form, .bindStore, .settled, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
@@ -45,7 +45,7 @@ extension MetaState {
             + " Restore it with `wiber restore`, or delete it with `wiber topic rm`."
     }
 
-    /// Going on with a restore is no new topic.
+    /// Refuses a topic whose name is taken, unless the command resumes the same restore.
     private func refusal(
         of topic: TopicConfiguration,
         besides other: TopicConfiguration
@@ -107,7 +107,7 @@ extension MetaState {
         {
             return refusal
         }
-        // One that was made by its first use may overlap: what it has already is no reason.
+        // Check only new subjects, because an auto-created topic may already overlap another.
         return refusal(ofSubjects: topic.subjects.filter { !before.subjects.contains($0) }, group)
     }
 

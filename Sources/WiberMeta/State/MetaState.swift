@@ -1,55 +1,54 @@
 public import WiberBase
 
-/// What a command changed.
+/// A change that a meta command made, to which the node must react.
 public enum MetaChange: Equatable, Sendable {
-    /// The cluster exists from now on.
+    /// The cluster was formed.
     case formed(UniqueID)
-    /// A node's data directory is known.
+    /// A node's store ID was recorded.
     case storeBound(NodeID, UniqueID)
-    /// A topic exists.
+    /// A topic was created.
     case topicCreated(GroupID)
-    /// A topic is gone; this is what it was.
+    /// A topic was deleted; the value is its last record.
     case topicDeleted(TopicRecord)
-    /// A topic's configuration is another one; this is what it was.
+    /// A topic's configuration changed.
     case topicUpdated(GroupID, before: TopicConfiguration)
-    /// A topic is to be held by other nodes, or is held by them now.
+    /// A topic's move started, made progress or ended.
     case topicMoved(GroupID)
-    /// A topic's leader may store messages.
+    /// A topic's leader claimed the topic, and may now store messages.
     case topicClaimed(GroupID)
-    /// A node is drained, or is not any more.
+    /// A node's drain started or ended.
     case drained(NodeID)
-    /// A node belongs to the cluster.
+    /// A node was added.
     case nodeAdded(NodeID)
-    /// A node is on its way out.
+    /// A node started to leave.
     case nodeLeaving(NodeID)
-    /// A node belongs to the cluster no more; this is what it was.
+    /// A node was removed; the value is its last record.
     case nodeForgotten(NodeRecord)
-    /// A node is to be dialled elsewhere.
+    /// A node's address changed.
     case nodeMoved(NodeID)
-    /// A node has other tags.
+    /// A node's tags changed.
     case nodeTagged(NodeID)
-    /// A node can work at other feature levels than before, or runs another release.
+    /// A node's feature levels or release changed.
     case nodeAnnounced(NodeID)
-    /// The cluster is at a higher feature level.
+    /// The cluster's feature level rose.
     case levelRaised(FeatureLevel)
 }
 
-/// Nodes and topics, as the meta group's log makes them: the same on every node.
+/// The cluster's nodes and topics, which every node derives from the meta group's log.
 ///
-/// 1. A cluster forms once; a second `form` changes nothing.
-/// 2. A node is bound to one store, and a store to one node; another one is refused until the node
-///    is replaced.
-/// 3. The first topic of a name has it until it is deleted; making it again changes nothing.
-/// 4. A command that makes no sense is as if it had not been. One of a kind that this release does not
-///    know is not for this state to judge: who reads it must stop, or it would differ from the others.
+/// - A cluster forms once. A second `form` has no effect.
+/// - Nodes and stores are bound one to one. Another store is refused until the node is replaced.
+/// - A topic keeps its name until it is deleted. Creating it again has no effect.
+/// - An invalid command has no effect. A node that cannot decode a command must stop instead,
+///   because its state would diverge from that of the other nodes.
 public struct MetaState: Sendable {
-    /// What names the cluster; `nil` until it is formed.
+    /// The cluster's ID, or `nil` until the cluster is formed.
     public private(set) var clusterID: UniqueID?
-    /// The nodes, by number.
+    /// The nodes, in ascending order of number.
     public internal(set) var nodes: [NodeRecord] = []
-    /// The highest number that a node has had: none is ever given twice.
+    /// The highest node number assigned so far; numbers are never reused.
     public internal(set) var lastNode = NodeID.zero
-    /// The stores of nodes that left, the latest ``storesMax`` of them.
+    /// The store IDs of the last `storesMax` removed nodes.
     public internal(set) var formerStores: [UniqueID] = []
     /// The clusters from which this one was recovered, oldest first.
     public private(set) var formerClusters: [UniqueID] = []
@@ -60,30 +59,29 @@ public struct MetaState: Sendable {
     private var topics: [GroupID: TopicRecord] = [:]
     private var groupOfName: [String: GroupID] = [:]
     private var subjects = SubjectIndex()
-    /// How many topics each node holds.
+    /// The number of replicas on each node.
     private(set) var load: [NodeID: Int] = [:]
-    /// The topics that move, those that may not be everywhere, and those that are where they may not be.
+    /// Indexes of the topics that are moving, have a placement constraint, or violate theirs.
     private var moving: Set<GroupID> = []
     private var placed: Set<GroupID> = []
     private var misplaced: Set<GroupID> = []
 
-    /// Before the first command.
+    /// Creates the state before the first command.
     public init() {}
 
-    /// Whether the cluster exists.
+    /// Whether the cluster has been formed.
     public var isFormed: Bool { clusterID != nil }
     /// The number of topics.
     public var topicCount: Int { topics.count }
-    /// The number of topics that move.
+    /// The number of topics that are moving.
     public var movingCount: Int { moving.count }
-    /// Those topics, oldest first.
+    /// The topics that are moving, oldest first.
     public var movingTopics: [TopicRecord] { moving.sorted().compactMap { topics[$0] } }
-    /// The number of topics that are, or are on their way, where their placement does not have them.
+    /// The number of topics whose replicas, or move target, violate their placement.
     public var misplacedCount: Int { misplaced.count }
-    /// Those topics, oldest first.
+    /// The topics whose replicas, or move target, violate their placement, oldest first.
     public var misplacedTopics: [TopicRecord] { misplaced.sorted().compactMap { topics[$0] } }
-    /// The topics that are on nodes which are drained, or where their placement does not have them, oldest
-    /// first.
+    /// The topics that are misplaced or have a replica on a drained node, oldest first.
     public var topicsToMove: [TopicRecord] {
         guard nodes.contains(where: \.isDrained) else { return misplacedTopics }
         let kept = Set(nodes.filter { !$0.isDrained }.map(\.id))
@@ -92,17 +90,17 @@ public struct MetaState: Sendable {
         }
         .sorted { $0.group < $1.group }
     }
-    /// Whether a topic is one of those that are misplaced.
+    /// Whether the topic's replicas, or its move target, violate its placement.
     public func isMisplaced(_ group: GroupID) -> Bool { misplaced.contains(group) }
-    /// The topics that may not be everywhere, oldest first.
+    /// The topics that have a placement constraint, oldest first.
     var placedTopics: [TopicRecord] { placed.sorted().compactMap { topics[$0] } }
     /// All topics, oldest first.
     public var allTopics: [TopicRecord] { topics.values.sorted { $0.group < $1.group } }
-    /// A node by its number, or as a member of a topic's group.
+    /// Returns the node with this node number or member ID.
     public func node(_ id: NodeID) -> NodeRecord? { nodes.first { $0.id == id.node } }
-    /// A topic by its group.
+    /// Returns the topic with this group ID.
     public func topic(_ group: GroupID) -> TopicRecord? { topics[group] }
-    /// A topic's group by its name.
+    /// Returns the group ID of the topic with this name.
     public func group(named name: String) -> GroupID? { groupOfName[name] }
     /// The oldest topic that captures a subject.
     public func group(capturing subject: String) -> GroupID? {
@@ -115,9 +113,9 @@ public struct MetaState: Sendable {
 
     // MARK: Commands
 
-    /// Applies a committed command.
+    /// Applies the committed command at `index` of the meta log.
     ///
-    /// - Returns: what changed; nothing if the command came too late or twice, or makes no sense.
+    /// - Returns: the changes, which are empty if the command is stale, repeated or invalid.
     public mutating func apply(_ command: MetaCommand, at index: LogIndex) -> [MetaChange] {
         switch command {
         case .form(let cluster, let nodes): form(cluster, nodes)
@@ -163,19 +161,20 @@ public struct MetaState: Sendable {
 
     private mutating func bind(_ id: NodeID, _ store: UniqueID) -> [MetaChange] {
         guard store != .zero, !nodes.contains(where: { $0.storeID == store }),
-            let place = nodes.firstIndex(where: { $0.id == id }), nodes[place].storeID == .zero
+            let nodeIndex = nodes.firstIndex(where: { $0.id == id }),
+            nodes[nodeIndex].storeID == .zero
         else { return [] }
-        nodes[place].storeID = store
+        nodes[nodeIndex].storeID = store
         return [.storeBound(id, store)]
     }
 
-    /// A restore takes the place of a lost topic with the same name.
+    /// Creates a topic; a restore replaces a lost topic with the same name.
     private mutating func create(
         _ configuration: TopicConfiguration,
         _ replicas: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
-        guard isPlace(replicas) else { return [] }
+        guard isValidReplicaSet(replicas) else { return [] }
         var changes: [MetaChange] = []
         if configuration.isRestoring, let other = groupOfName[configuration.name],
             topics[other]?.isLost == true
@@ -202,14 +201,14 @@ public struct MetaState: Sendable {
         groupOfName[configuration.name] = group
         for subject in configuration.subjects { subjects.insert(subject, group) }
         for node in replicas { load[node, default: 0] += 1 }
-        note(group)
+        reindex(group)
         return [.topicCreated(group)]
     }
 
     private mutating func delete(_ group: GroupID) -> [MetaChange] {
         guard let topic = topics.removeValue(forKey: group) else { return [] }
         groupOfName[topic.configuration.name] = nil
-        note(group)
+        reindex(group)
         for subject in topic.configuration.subjects { subjects.remove(subject, group) }
         for node in topic.replicas { load[node.node, default: 0] -= 1 }
         return [.topicDeleted(topic)]
@@ -230,7 +229,7 @@ public struct MetaState: Sendable {
         for subject in before.subjects { subjects.remove(subject, group) }
         for subject in configuration.subjects { subjects.insert(subject, group) }
         topics[group]?.configuration = configuration
-        note(group)
+        reindex(group)
         return [.topicUpdated(group, before: before)]
     }
 
@@ -255,17 +254,20 @@ public struct MetaState: Sendable {
         _ nodes: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
-        guard let record = topics[group], !record.isLost, isPlace(nodes) else { return [] }
-        // Who holds it stays the member that it is; others are new ones.
+        guard let record = topics[group], !record.isLost, isValidReplicaSet(nodes) else {
+            return []
+        }
+        var since = index
+        if Mutant.memberReused.isOn { since = .zero }
+        // An existing replica keeps its member ID. Every other node becomes a new member.
         let target = nodes.map { node in
-            record.replicas.first { $0.node == node }
-                ?? NodeID(node, since: Mutant.memberReused.isOn ? .zero : index)
+            record.replicas.first { $0.node == node } ?? NodeID(node, since: since)
         }.sorted()
         guard record.move?.target ?? record.replicas != target else { return [] }
         topics[group]?.move = TopicRecord.Move(id: index, target: target)
         topics[group]?.configuration.replicas = target.count
-        hold(group, record.replicas + target)
-        note(group)
+        setReplicas(group, record.replicas + target)
+        reindex(group)
         return [.topicMoved(group)]
     }
 
@@ -274,14 +276,14 @@ public struct MetaState: Sendable {
         _ nodes: [NodeID],
         at index: LogIndex
     ) -> [MetaChange] {
-        guard let before = topics[group]?.configuration, isPlace(nodes) else { return [] }
+        guard let before = topics[group]?.configuration, isValidReplicaSet(nodes) else { return [] }
         topics[group]?.configuration.replicaGoal = .current
         let updated =
             before.replicaGoal == .current ? [] : [MetaChange.topicUpdated(group, before: before)]
         return move(group, nodes, at: index) + updated
     }
 
-    /// Who is no member any more, and shall not be one, holds the topic no more.
+    /// Drops the replicas that are neither members nor in the target, and ends a completed move.
     private mutating func settled(
         _ group: GroupID,
         _ id: LogIndex,
@@ -291,21 +293,21 @@ public struct MetaState: Sendable {
             members.allSatisfy({ record.replicas.contains($0) })
         else { return [] }
         if members.sorted() == move.target { topics[group]?.move = nil }
-        hold(group, members + move.target)
-        note(group)
+        setReplicas(group, members + move.target)
+        reindex(group)
         return [.topicMoved(group)]
     }
 
-    /// Says which nodes hold a topic.
-    private mutating func hold(_ group: GroupID, _ nodes: [NodeID]) {
+    /// Sets a topic's replicas, and updates the nodes' load.
+    private mutating func setReplicas(_ group: GroupID, _ nodes: [NodeID]) {
         for node in topics[group]?.replicas ?? [] { load[node.node, default: 0] -= 1 }
         let holders = Set(nodes).sorted()
         topics[group]?.replicas = holders
         for node in holders { load[node.node, default: 0] += 1 }
     }
 
-    /// Notes whether a topic moves, and whether it is where it may be.
-    mutating func note(_ group: GroupID) {
+    /// Updates the `moving`, `placed` and `misplaced` indexes for a topic.
+    mutating func reindex(_ group: GroupID) {
         moving.remove(group)
         placed.remove(group)
         misplaced.remove(group)
@@ -318,15 +320,15 @@ public struct MetaState: Sendable {
     }
 
     private mutating func drain(_ id: NodeID, _ isDrained: Bool) -> [MetaChange] {
-        guard let place = nodes.firstIndex(where: { $0.id == id }),
-            nodes[place].isDrained != isDrained, !nodes[place].isLeaving
+        guard let nodeIndex = nodes.firstIndex(where: { $0.id == id }),
+            nodes[nodeIndex].isDrained != isDrained, !nodes[nodeIndex].isLeaving
         else { return [] }
-        nodes[place].isDrained = isDrained
+        nodes[nodeIndex].isDrained = isDrained
         return [.drained(id)]
     }
 
-    /// Whether a topic can be held by these nodes, named without what members they are.
-    private func isPlace(_ replicas: [NodeID]) -> Bool {
+    /// Whether `replicas` is a valid list of distinct node numbers, as opposed to member IDs.
+    private func isValidReplicaSet(_ replicas: [NodeID]) -> Bool {
         !replicas.isEmpty && replicas.count <= TopicRecord.replicasMax
             && Set(replicas).count == replicas.count
             && replicas.allSatisfy { $0.node == $0 && node($0) != nil }

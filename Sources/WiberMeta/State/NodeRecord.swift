@@ -1,35 +1,35 @@
 public import WiberBase
 
-/// A node as the cluster knows it.
+/// A node's entry in the cluster's metadata.
 public struct NodeRecord: Equatable, Sendable {
-    /// Its number.
+    /// The node's number.
     public var id: NodeID
-    /// Its id in the configuration.
+    /// The node's ID in the configuration file.
     public var name: String
-    /// What others dial.
+    /// The host at which other nodes connect to this node.
     public var host: String
     /// The client port.
     public var port: UInt16
-    /// The port for nodes.
+    /// The port for peer links.
     public var rpcPort: UInt16
     /// The HTTP port.
     public var httpPort: UInt16
-    /// What names its data directory; zero until it is bound.
+    /// The ID of the node's data directory, or zero until it is bound.
     public var storeID: UniqueID
-    /// Whether it shall lead nothing and hold nothing.
+    /// Whether the node must give up its leaders and replicas.
     public var isDrained = false
-    /// Whether it is on its way out of the cluster: then it is drained, and stays so.
+    /// Whether the node is being removed; a leaving node stays drained.
     public var isLeaving = false
-    /// The feature levels that it has said it can work at; `nil` until it has.
+    /// The feature levels that the node supports, or `nil` until it has announced them.
     public var levels: LevelRange?
-    /// The release that it has said it runs; `nil` below level 2.
+    /// The node's release, or `nil` until it has announced a valid name.
     public var software: String?
-    /// The entry that brought it; zero for the nodes with which the cluster began.
+    /// The index of the meta entry that added the node; zero for the cluster's initial nodes.
     public var since = LogIndex.zero
-    /// What it says that it has, and where it is.
+    /// The node's tags, for placement.
     public var tags: [String] = []
 
-    /// A node.
+    /// Creates the record of an initial node that is not drained and has no tags.
     public init(
         id: NodeID,
         name: String,

@@ -1,13 +1,13 @@
 public import WiberBase
 
-/// A leader's word that it may store messages in a topic, and that no deletion from before is to take it.
+/// A fencing token that protects a topic from idle deletions requested earlier (decision 20).
 public struct TopicClaim: Hashable, Comparable, Sendable {
-    /// The term in which it leads the topic.
+    /// The term of the topic's leader that made the claim.
     public var term: Term
-    /// How often it has asked for the topic's end in that term.
+    /// The number of times that this leader has requested the topic's deletion in the term.
     public var round: UInt32
 
-    /// A claim; the default one is nobody's.
+    /// Creates a claim; the default value means that no leader has claimed the topic.
     public init(term: Term = .zero, round: UInt32 = 0) {
         self.term = term
         self.round = round
@@ -19,33 +19,32 @@ public struct TopicClaim: Hashable, Comparable, Sendable {
     }
 }
 
-/// A topic as the cluster knows it.
+/// A topic's entry in the cluster's metadata.
 public struct TopicRecord: Equatable, Sendable {
-    /// The most nodes that may hold a topic.
+    /// The maximum number of replicas of a topic.
     public static let replicasMax = 15
 
-    /// Its group: the meta index of the entry that made it.
+    /// The topic's Raft group, which is the index of the meta entry that created it.
     public var group: GroupID
-    /// What somebody asked it to be.
+    /// The topic's settings.
     public var configuration: TopicConfiguration
-    /// The nodes that held it first: they begin with this as the group's configuration.
+    /// The initial replicas, which form the first configuration of the Raft group.
     public let firstReplicas: [NodeID]
-    /// The nodes that hold it, as members of its group; while it moves, also those that are to.
+    /// The member IDs of the replicas; during a move, both the old and the new ones.
     public var replicas: [NodeID]
-    /// Where it is on its way to.
+    /// The move in progress, if any.
     public var move: Move?
-    /// What a leader needs before it stores anything, if the topic may end by itself; zero at first.
+    /// The latest claim, which a leader must hold to store messages if idle deletion is enabled.
     public var claim = TopicClaim()
 
-    /// A change of who holds a topic.
+    /// A change of a topic's replica set.
     public struct Move: Equatable, Sendable {
-        /// The meta entry that asked for it.
+        /// The index of the meta entry that started the move.
         public var id: LogIndex
-        /// Who shall hold it.
+        /// The member IDs of the replicas after the move.
         public var target: [NodeID]
     }
 
-    /// A topic that begins.
     init(group: GroupID, configuration: TopicConfiguration, replicas: [NodeID]) {
         self.group = group
         self.configuration = configuration
@@ -58,7 +57,7 @@ public struct TopicRecord: Equatable, Sendable {
     /// A lost topic keeps its name and subjects until it is deleted or restored.
     public var isLost: Bool { replicas.isEmpty }
 
-    /// The replica that campaigns when the topic begins: another one for the next topic.
+    /// The replica that campaigns first in a new topic, which rotates from one topic to the next.
     public var firstLeader: NodeID {
         replicas.isEmpty ? .zero : replicas[Int(group.rawValue % UInt64(replicas.count))]
     }

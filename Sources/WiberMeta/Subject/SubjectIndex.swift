@@ -1,17 +1,17 @@
 import WiberBase
 
-/// Which topic captures a subject.
+/// Finds the topic that captures a subject.
 ///
-/// A subject is tokens between dots. In a pattern `*` stands for one token, and `>` at the end for
-/// one or more. Where patterns of several topics match, the oldest topic has the subject. Patterns
-/// are kept by their first token, so that a look-up meets only a few of them.
+/// A subject consists of tokens separated by dots. In a pattern, `*` matches one token, and a final
+/// `>` matches one or more. If the patterns of several topics match, the oldest topic captures the
+/// subject. Patterns are indexed by their first token, so that a lookup checks only a few of them.
 struct SubjectIndex: Sendable {
     private struct Pattern: Equatable, Sendable {
         var group: GroupID
         var tokens: [Substring]
     }
 
-    /// Under the first token, or under the wildcard that is the first token.
+    /// The patterns by their first token, which may be a wildcard.
     private var patterns: [Substring: [Pattern]] = [:]
 
     mutating func insert(_ pattern: String, _ group: GroupID) {
@@ -25,7 +25,8 @@ struct SubjectIndex: Sendable {
         if patterns[tokens[0]]?.isEmpty ?? false { patterns[tokens[0]] = nil }
     }
 
-    /// The oldest topic with a pattern that matches; `nil` also if `subject` is none.
+    /// Returns the oldest topic with a matching pattern, or `nil` if `subject` is not a literal
+    /// subject.
     func group(capturing subject: String) -> GroupID? {
         let tokens = Self.tokens(subject)
         guard tokens.allSatisfy({ !$0.isEmpty && $0 != "*" && $0 != ">" }) else { return nil }
@@ -38,7 +39,7 @@ struct SubjectIndex: Sendable {
         return oldest
     }
 
-    /// The oldest other topic that may capture a subject that `pattern` captures, too.
+    /// Returns the oldest other topic with a pattern that overlaps `pattern`.
     func group(overlapping pattern: String, except group: GroupID?) -> GroupID? {
         let tokens = Self.tokens(pattern)
         let isOpen = tokens[0] == "*" || tokens[0] == ">"
@@ -58,15 +59,15 @@ struct SubjectIndex: Sendable {
         return one.count == other.count
     }
 
-    /// At least one token, if only an empty one.
+    /// Splits a subject; the result always has at least one token, which may be empty.
     private static func tokens(_ text: String) -> [Substring] {
         text.split(separator: ".", omittingEmptySubsequences: false)
     }
 
     private static func matches(_ pattern: [Substring], _ tokens: [Substring]) -> Bool {
-        for (place, part) in pattern.enumerated() {
-            if part == ">" { return place == pattern.count - 1 && tokens.count > place }
-            guard place < tokens.count, part == "*" || part == tokens[place] else { return false }
+        for (index, part) in pattern.enumerated() {
+            if part == ">" { return index == pattern.count - 1 && tokens.count > index }
+            guard index < tokens.count, part == "*" || part == tokens[index] else { return false }
         }
         return pattern.count == tokens.count
     }

@@ -27,7 +27,7 @@ struct MetaCommandTests {
         .expireTopic(GroupID(9), TopicClaim(term: Term(.max), round: .max)),
     ]
 
-    /// A topic that may not be everywhere, and not hold everything.
+    /// A topic with a placement and a quota.
     static var limited: TopicConfiguration {
         var topic = full
         topic.placement = .init(tags: ["ssd", "rack:7"], spread: "zone")
@@ -62,7 +62,7 @@ struct MetaCommandTests {
     }
 
     @Test(arguments: commands)
-    func `what was written is read`(command: MetaCommand) throws {
+    func `every command round-trips`(command: MetaCommand) throws {
         let bytes = encoded(command)
         #expect(try decoded(bytes) == command)
     }
@@ -90,25 +90,25 @@ struct MetaCommandTests {
     }
 
     @Test(arguments: commands)
-    func `noise after the first bytes never traps`(command: MetaCommand) {
+    func `random bytes after the tag never trap`(command: MetaCommand) {
         var random = RandomSource(seed: 3)
         let bytes = encoded(command)
         for _ in 0..<500 {
             var noise = bytes
-            for place in 2..<noise.count where random.next() % 4 == 0 {
-                noise[place] = UInt8(truncatingIfNeeded: random.next())
+            for index in 2..<noise.count where random.next() % 4 == 0 {
+                noise[index] = UInt8(truncatingIfNeeded: random.next())
             }
             _ = try? decoded(noise)
         }
     }
 
-    @Test func `another version is refused, and so is a command from the future`() {
+    @Test func `an unknown version or tag is refused`() {
         #expect(throws: CodecError.invalid(field: "version", value: 6)) { try decoded([6, 1]) }
         #expect(throws: CodecError.invalid(field: "version", value: 4)) { try decoded([4, 1]) }
         #expect(throws: CodecError.invalid(field: "command", value: 19)) { try decoded([5, 19]) }
     }
 
-    @Test func `a topic behind its version is read, and another version is refused`() throws {
+    @Test func `a versioned topic round-trips, and another version is refused`() throws {
         func read(_ bytes: [UInt8]) throws -> TopicConfiguration {
             try bytes.withUnsafeBytes { raw in
                 var reader = ByteReader(raw)
@@ -120,7 +120,7 @@ struct MetaCommandTests {
         #expect(throws: CodecError.invalid(field: "version", value: 9)) { try read([9] + bytes) }
     }
 
-    @Test func `a count is checked before it is believed`() {
+    @Test func `an excessive count is refused`() {
         var bytes: [UInt8] = [5, 1]
         sampleCluster.encode(into: &bytes)
         bytes.appendInteger(UInt32.max)
@@ -129,7 +129,7 @@ struct MetaCommandTests {
         }
     }
 
-    @Test func `a topic travels by itself, and its name is checked`() throws {
+    @Test func `a standalone topic round-trips, and its name is validated`() throws {
         #expect(try MetaCommand.decodeTopic(MetaCommand.encode(Self.full)) == Self.full)
         #expect(throws: CodecError.self) {
             try MetaCommand.decodeTopic(MetaCommand.encode(topic("no/slash")))

@@ -33,10 +33,10 @@ struct LevelStateTests {
         state.apply(.raise(level), at: LogIndex(30))
     }
 
-    @Test func `it rises only when every node has said that it knows the next one`() {
+    @Test func `the level rises only when every node has announced support for it`() {
         var state = bound
         #expect(state.level == .base)
-        #expect(raise(&state) == [], "nobody has said anything")
+        #expect(raise(&state) == [], "no node has announced its levels")
         #expect(announce(&state, 1, new) == [.nodeAnnounced(NodeID(1))])
         #expect(announce(&state, 1, new) == [], "the same again")
         #expect(announce(&state, 2, new).count == 1)
@@ -46,14 +46,15 @@ struct LevelStateTests {
         #expect(raise(&state) == [])
         #expect(announce(&state, 3, new).count == 1)
         #expect(state.levelOfAll == .test)
-        #expect(raise(&state, FeatureLevel(rawValue: 3)) == [], "nobody knows that one")
+        #expect(raise(&state, FeatureLevel(rawValue: 3)) == [], "no node supports that level")
         #expect(raise(&state) == [.levelRaised(.test)])
         #expect(raise(&state) == [], "it was raised")
         #expect(raise(&state, .base) == [], "it never falls")
         #expect(state.level == .test)
     }
 
-    @Test func `who says less than the level is not heard, and who leaves is not waited for`() {
+    @Test
+    func `an announcement below the level is ignored, and a leaving node does not block a raise`() {
         var state = bound
         for node: UInt64 in 1...3 { _ = announce(&state, node, new) }
         #expect(raise(&state).count == 1)
@@ -69,7 +70,7 @@ struct LevelStateTests {
             state.apply(.addNode(other, replacing: NodeID(3)), at: LogIndex(25)).count == 2,
             "another one comes for n3"
         )
-        #expect(raise(&state) == [.levelRaised(.test)], "who never came does not count")
+        #expect(raise(&state) == [.levelRaised(.test)], "a node that never joined does not count")
         #expect(state.node(NodeID(4))?.levels == nil)
     }
 
@@ -84,7 +85,7 @@ struct LevelStateTests {
         #expect(state.node(NodeID(1))?.software == "0.2")
     }
 
-    @Test func `a name that is none, and flags of a later version, are refused`() {
+    @Test func `an invalid release name and unknown flags are refused`() {
         var bytes = MetaCommand.announce(NodeID(1), new, software: "0.2").encoded
         func decode() throws -> MetaCommand {
             try bytes.withUnsafeBytes { raw in

@@ -18,7 +18,7 @@ struct MetaStateTests {
         #expect(state.clusterID == sampleCluster)
     }
 
-    @Test func `a cluster without nodes, or with one twice, does not form`() {
+    @Test func `a cluster with no nodes or a duplicate node does not form`() {
         var state = MetaState()
         for nodes in [[], [sampleNode(1), sampleNode(1)], [sampleNode(0)]] {
             #expect(
@@ -44,7 +44,7 @@ struct MetaStateTests {
         #expect(state.node(NodeID(2))?.storeID == .zero)
     }
 
-    @Test func `a topic's group is the index of the entry that made it`() {
+    @Test func `a topic's group is the index of the entry that created it`() {
         var state = MetaState.formed()
         let command = MetaCommand.createTopic(topic("a"), replicas: [NodeID(2), NodeID(1)])
         #expect(state.apply(command, at: LogIndex(5)) == [.topicCreated(GroupID(5))])
@@ -52,7 +52,7 @@ struct MetaStateTests {
         #expect(state.topic(GroupID(5))?.replicas == [NodeID(1), NodeID(2)])
     }
 
-    @Test func `making a topic again changes nothing`() {
+    @Test func `creating a topic again changes nothing`() {
         var state = MetaState.formed()
         state.create(topic("a"), replicas: 1, at: 5)
         state.create(topic("a", ["other"]), replicas: 3, at: 6)
@@ -61,7 +61,7 @@ struct MetaStateTests {
         #expect(state.group(capturing: "other") == nil)
     }
 
-    @Test func `a topic on unknown, repeated, no or too many nodes is not made`() {
+    @Test func `a topic with an invalid replica set is not created`() {
         var state = MetaState.formed(nodes: 20)
         for replicas in [
             [], [NodeID(99)], [NodeID(1), NodeID(1)], (1...16).map { NodeID($0) },
@@ -74,7 +74,7 @@ struct MetaStateTests {
         #expect(state.topicCount == 0)
     }
 
-    @Test func `a deleted topic leaves its name, its subjects and its place`() {
+    @Test func `deleting a topic frees its name, subjects and replicas`() {
         var state = MetaState.formed()
         state.create(topic("a"), replicas: 1, at: 5)
         let changes = state.apply(.deleteTopic(GroupID(5)), at: LogIndex(6))
@@ -91,7 +91,7 @@ struct MetaStateTests {
         #expect(state.group(named: "a") == GroupID(8))
     }
 
-    @Test func `a topic ends by itself unless somebody has claimed it since`() {
+    @Test func `an idle topic is deleted unless it has a newer claim`() {
         var state = MetaState.formed()
         state.create(topic("a"), replicas: 1, at: 5)
         let group = GroupID(5)
@@ -112,7 +112,7 @@ struct MetaStateTests {
         #expect(state.apply(.claimTopic(group, claim(3, 0)), at: LogIndex(12)) == [])
     }
 
-    @Test func `topics come oldest first`() {
+    @Test func `topics are listed oldest first`() {
         var state = MetaState.formed()
         for index in [UInt64(9), 12, 30] {
             state.create(topic("t\(index)"), replicas: 1, at: index)
@@ -125,10 +125,10 @@ struct MetaStateTests {
         var state = MetaState.formed(nodes: nodes)
         var load: [NodeID: Int] = [:]
         for index in UInt64(2)..<40 {
-            let place = state.place(replicas: replicas)
-            #expect(place.count == min(replicas, Int(nodes)))
-            #expect(place == Set(place).sorted())
-            for node in place { load[node, default: 0] += 1 }
+            let chosen = state.place(replicas: replicas)
+            #expect(chosen.count == min(replicas, Int(nodes)))
+            #expect(chosen == Set(chosen).sorted())
+            for node in chosen { load[node, default: 0] += 1 }
             state.create(topic("t\(index)"), replicas: replicas, at: index)
             let most = load.values.max() ?? 0
             let least = load.count < Int(nodes) ? 0 : load.values.min() ?? 0
@@ -136,11 +136,11 @@ struct MetaStateTests {
         }
     }
 
-    @Test func `without nodes there is no place`() {
+    @Test func `placement finds nothing in an empty cluster`() {
         #expect(MetaState().place(replicas: 3) == [])
     }
 
-    @Test func `the first leader is another one for the next topic`() {
+    @Test func `the first leader rotates between topics`() {
         var state = MetaState.formed()
         for index in UInt64(3)...5 { state.create(topic("t\(index)"), replicas: 3, at: index) }
         #expect(Set(state.allTopics.map(\.firstLeader)).count == 3)

@@ -19,7 +19,7 @@ struct MoveTests {
         return state
     }
 
-    @Test func `old and new nodes hold a topic until its own log has settled`() {
+    @Test func `a moving topic keeps its old and new replicas until the move settles`() {
         var state = state
         let begun = state.apply(.move(group, to: nodes(2, 3, 4)), at: LogIndex(9))
         #expect(begun == [.topicMoved(group)])
@@ -33,7 +33,7 @@ struct MoveTests {
         #expect(state.apply(settled, at: LogIndex(13)) == [])
     }
 
-    @Test func `who comes back is another member`() {
+    @Test func `a node that returns to a topic is a new member`() {
         var state = state
         _ = state.apply(.move(group, to: nodes(2, 3)), at: LogIndex(9))
         _ = state.apply(
@@ -45,18 +45,18 @@ struct MoveTests {
         #expect(state.topic(group)?.firstReplicas == nodes(1, 2, 3))
     }
 
-    @Test func `another move takes the place of one that is not over`() {
+    @Test func `a new move replaces an unfinished one`() {
         var state = state
         _ = state.apply(.move(group, to: nodes(2, 3, 4)), at: LogIndex(9))
         _ = state.apply(.move(group, to: nodes(1, 2, 5)), at: LogIndex(11))
         let all = nodes(1, 2, 3) + [member(4, since: 9), member(5, since: 11)]
         #expect(state.topic(group)?.replicas == all)
-        // Word of the old move is void.
+        // A report about the replaced move is ignored.
         let old = nodes(2, 3) + [member(4, since: 9)]
         #expect(
             state.apply(.settled(group, move: LogIndex(9), members: old), at: LogIndex(12)) == []
         )
-        // Who is in the log is known; who was never asked for cannot be.
+        // A report may name only nodes that are replicas of the topic.
         let foreign = [member(3, since: 2)]
         let lie = MetaCommand.settled(group, move: LogIndex(11), members: foreign)
         #expect(state.apply(lie, at: LogIndex(13)) == [])
@@ -69,7 +69,7 @@ struct MoveTests {
         #expect(state.topic(group)?.replicas == nodes(1, 2) + [member(5, since: 11)])
     }
 
-    @Test func `what cannot be is refused in words, and changes nothing if it comes`() {
+    @Test func `an invalid command is refused with a reason, and has no effect if applied`() {
         var state = state
         _ = state.apply(.drain(NodeID(4), true), at: LogIndex(6))
         var other = topic("b", ["x.*", "a.eu"])
@@ -92,16 +92,16 @@ struct MoveTests {
             (.updateTopic(group, from: stale, to: now), "changed by another request"),
             (.drain(NodeID(9), true), "node does not exist"),
         ]
-        for (place, (command, words)) in commands.enumerated() {
+        for (index, (command, words)) in commands.enumerated() {
             let text = state.refusal(of: command)
             #expect(text?.contains(words) == true, "\(command): \(text ?? "taken")")
             if case .createTopic = command { continue }
             if case .move(group, let nodes) = command, nodes.contains(NodeID(4)) { continue }
-            #expect(state.apply(command, at: LogIndex(UInt64(20 + place))) == [], "\(command)")
+            #expect(state.apply(command, at: LogIndex(UInt64(20 + index))) == [], "\(command)")
         }
     }
 
-    @Test func `limits and subjects change, the key of duplicates does not`() throws {
+    @Test func `limits and subjects can change, but the deduplication key cannot`() throws {
         var state = state
         let before = try #require(state.topic(group)?.configuration)
         var after = before
@@ -111,7 +111,7 @@ struct MoveTests {
         let changes = state.apply(.updateTopic(group, from: before, to: after), at: LogIndex(7))
         #expect(changes == [.topicUpdated(group, before: before)])
         #expect(state.group(capturing: "a.b") == nil && state.group(capturing: "c.b") == group)
-        // Who looked at the topic before this change must look again.
+        // An update based on the earlier configuration is rejected.
         #expect(state.apply(.updateTopic(group, from: before, to: after), at: LogIndex(8)) == [])
         let now = after
         after.dedupKey = .content

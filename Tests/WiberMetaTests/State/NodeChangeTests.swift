@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberMeta
 
-@Suite("Nodes of a cluster come and go")
+@Suite("Adding and removing nodes")
 struct NodeChangeTests {
     private func node(_ name: String, port: UInt16 = 9_000) -> NodeRecord {
         NodeRecord(
@@ -16,7 +16,7 @@ struct NodeChangeTests {
         )
     }
 
-    @Test func `a number is given once, also when its node is gone`() {
+    @Test func `a node number is never reused`() {
         var state = MetaState.formed()
         let first = state.nodes.count
         var index: UInt64 = 10
@@ -43,7 +43,7 @@ struct NodeChangeTests {
         }
     }
 
-    @Test func `who has not come holds nothing, and who leaves gets nothing more`() {
+    @Test func `a node gets no replicas before it joins or after it starts to leave`() {
         var state = MetaState.formed()
         let count = state.nodes.count
         _ = state.apply(.addNode(node("x"), replacing: nil), at: LogIndex(5))
@@ -56,7 +56,7 @@ struct NodeChangeTests {
         #expect(state.place(replicas: 15).count == count)
     }
 
-    @Test func `one command lets a node leave and another of its name come`() {
+    @Test func `one command replaces a node with another of the same name`() {
         var state = MetaState.formed()
         let old = state.nodes[0]
         let changes = state.apply(
@@ -72,7 +72,7 @@ struct NodeChangeTests {
         )
     }
 
-    @Test func `a cluster has a limit, and no command before it is formed counts`() {
+    @Test func `the node count is limited, and commands before formation have no effect`() {
         var none = MetaState()
         #expect(none.apply(.addNode(node("x"), replacing: nil), at: LogIndex(1)) == [])
         var state = MetaState.formed()

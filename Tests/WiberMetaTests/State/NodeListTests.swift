@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberMeta
 
-@Suite("The list of nodes for one that joins")
+@Suite("The node list for a joining node")
 struct NodeListTests {
     private var nodes: [NodeRecord] {
         var second = sampleNode(4)
@@ -18,7 +18,7 @@ struct NodeListTests {
         }
     }
 
-    @Test func `what was written is read`() throws {
+    @Test func `the list round-trips`() throws {
         #expect(try decoded(MetaCommand.encode(nodes)) == nodes)
         #expect(try decoded(MetaCommand.encode([])) == [])
     }
@@ -36,7 +36,7 @@ struct NodeListTests {
         }
     }
 
-    @Test func `numbers must rise`() {
+    @Test func `node numbers must ascend`() {
         let list = [sampleNode(2), sampleNode(1)]
         #expect(throws: CodecError.self) { try decoded(MetaCommand.encode(list)) }
     }

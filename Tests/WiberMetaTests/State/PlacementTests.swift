@@ -2,16 +2,16 @@ import Testing
 import WiberBase
 import WiberMeta
 
-@Suite("Topics that may not be everywhere")
+@Suite("Placement constraints")
 struct PlacementTests {
     private func nodes(_ ids: UInt64...) -> [NodeID] { ids.map { NodeID($0) } }
 
     /// Six nodes: zones a, a, b, b, c, c, and the odd ones with a fast disk.
     private var state: MetaState {
         var state = MetaState.formed(nodes: 6)
-        for (place, zone) in ["a", "a", "b", "b", "c", "c"].enumerated() {
-            let disk = place.isMultiple(of: 2) ? ["ssd"] : []
-            tag(&state, UInt64(place + 1), disk + ["zone:\(zone)"])
+        for (index, zone) in ["a", "a", "b", "b", "c", "c"].enumerated() {
+            let disk = index.isMultiple(of: 2) ? ["ssd"] : []
+            tag(&state, UInt64(index + 1), disk + ["zone:\(zone)"])
         }
         return state
     }
@@ -38,7 +38,7 @@ struct PlacementTests {
         _ = state.apply(.createTopic(topic, replicas: target), at: LogIndex(5))
     }
 
-    @Test func `only nodes with all its tags are a topic's place`() {
+    @Test func `only nodes with all of a topic's tags are chosen`() {
         let state = state
         #expect(state.place(replicas: 3, on: .init(tags: ["ssd"])) == nodes(1, 3, 5))
         #expect(state.place(replicas: 5, on: .init(tags: ["ssd"])) == nodes(1, 3, 5))
@@ -47,14 +47,14 @@ struct PlacementTests {
         #expect(state.place(replicas: 5) == nodes(1, 2, 3, 4, 5))
     }
 
-    @Test func `no two of its nodes are in the same zone`() {
+    @Test func `no two replicas are in the same zone`() {
         var state = state
         let spread = TopicConfiguration.Placement(spread: "zone")
         #expect(state.place(replicas: 5, on: spread) == nodes(1, 3, 5))
         #expect(state.place(replicas: 3, on: spread, keeping: nodes(2, 4)) == nodes(2, 4, 5))
         #expect(state.place(replicas: 3, on: spread, avoiding: nodes(1, 5)) == nodes(2, 3, 6))
         #expect(state.place(replicas: 1, on: spread, avoiding: nodes(1, 2)) == nodes(3))
-        // Of those that have the topic the ones that are up stay, and before others come.
+        // Existing replicas are preferred to new nodes, and live ones to avoided ones.
         #expect(state.place(replicas: 1, keeping: nodes(1, 2, 3), avoiding: nodes(1)) == nodes(2))
         let all = nodes(4, 5, 6)
         #expect(state.place(replicas: 3, keeping: all, avoiding: nodes(5)) == all)
@@ -65,7 +65,7 @@ struct PlacementTests {
         for bad in [nodes(1, 2), nodes(1, 3), nodes(1, 9)] { #expect(!state.fits(bad, spread)) }
     }
 
-    @Test func `each best place of a random cluster fits, and none is larger`() {
+    @Test func `placement in a random cluster is valid and maximal`() {
         var random = RandomSource(seed: 7)
         for _ in 0..<200 {
             var state = MetaState.formed(nodes: 6)
@@ -90,7 +90,7 @@ struct PlacementTests {
         }
     }
 
-    @Test func `without enough such nodes nothing is created, and the reason names all tags`() {
+    @Test func `with too few eligible nodes nothing is created, and the reason lists all tags`() {
         var state = state
         tag(&state, 6, [])
         for (topic, words) in [
@@ -115,7 +115,7 @@ struct PlacementTests {
         #expect(state.refusal(of: .createTopic(placed(tags: ["ssd"]), replicas: [])) == nil)
     }
 
-    @Test func `a topic does not move where it may not be`() {
+    @Test func `a move that violates the placement is refused`() {
         var state = state
         create(&state, placed(tags: ["ssd"], replicas: 2))
         #expect(state.topic(group)?.replicas == nodes(1, 3))
@@ -130,7 +130,9 @@ struct PlacementTests {
         #expect(tooMany?.contains("4 replicas on nodes tagged ssd") == true)
     }
 
-    @Test func `a topic is misplaced once its placement or the tags are others, until it moves`() {
+    @Test func `a change of placement or tags marks a topic as misplaced until it moves`()
+        throws
+    {
         var state = state
         create(&state, placed(tags: ["ssd"], replicas: 2))
         #expect(state.misplacedCount == 0)
@@ -141,12 +143,12 @@ struct PlacementTests {
         let members = state.topic(group)?.move?.target ?? []
         _ = state.apply(.settled(group, move: LogIndex(9), members: members), at: LogIndex(10))
         #expect(state.misplacedCount == 0 && state.movingCount == 0)
-        let before = state.topic(group)?.configuration
+        let before = try #require(state.topic(group)?.configuration)
         var after = placed(tags: ["zone:b"], replicas: 2)
         #expect(state.refusal(of: .updateTopic(group, from: before, to: after)) == nil)
         _ = state.apply(.updateTopic(group, from: before, to: after), at: LogIndex(11))
         #expect(state.isMisplaced(group))
-        let changed = state.topic(group)?.configuration
+        let changed = try #require(state.topic(group)?.configuration)
         after.placement.tags = ["tape"]
         let refusal = state.refusal(of: .updateTopic(group, from: changed, to: after))
         #expect(refusal?.contains("on nodes tagged tape: no node is available") == true)
@@ -154,7 +156,7 @@ struct PlacementTests {
         #expect(state.misplacedCount == 0)
     }
 
-    @Test func `a node without which a topic has no place does not leave`() {
+    @Test func `a node that a topic's placement needs cannot be removed`() {
         var state = state
         create(&state, placed(spread: "zone"))
         #expect(state.refusal(of: .removeNode(NodeID(1))) == nil, "n2 is in its zone, too")
@@ -165,7 +167,7 @@ struct PlacementTests {
         #expect(state.apply(.removeNode(NodeID(1)), at: LogIndex(9)) == [])
     }
 
-    @Test func `a node's tags are what it said last, and nonsense changes nothing`() {
+    @Test func `a node has its latest tags, and invalid tags are ignored`() {
         var state = MetaState.formed()
         let command = MetaCommand.tagNode(NodeID(2), tags: ["ssd"])
         #expect(state.refusal(of: command) == nil)

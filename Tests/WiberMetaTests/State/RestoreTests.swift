@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 import WiberMeta
 
-@Suite("Topics that are being restored, as meta knows them")
+@Suite("Restores in the meta state")
 struct RestoreTests {
     private func restored(_ name: String, backup: UInt64 = 1) -> TopicConfiguration {
         var topic = topic(name)
@@ -15,7 +15,7 @@ struct RestoreTests {
         .createTopic(topic, replicas: [NodeID(1)])
     }
 
-    @Test func `a topic is restored once, and then as any other`() {
+    @Test func `a restore completes once, and leaves an ordinary topic`() {
         var state = MetaState.formed()
         state.create(restored("orders"), replicas: 3, at: 5)
         #expect(state.topic(GroupID(5))?.configuration.isRestoring == true)
@@ -30,7 +30,7 @@ struct RestoreTests {
         #expect(state.refusal(of: .restored(GroupID(9)))?.contains("no longer exists") == true)
     }
 
-    @Test func `to go on with a restore is no new topic, and nothing else passes for it`() {
+    @Test func `only the same restore may reuse the name of a restoring topic`() {
         var state = MetaState.formed()
         state.create(restored("orders"), replicas: 3, at: 5)
         #expect(state.refusal(of: create(restored("orders"))) == nil)

@@ -20,13 +20,13 @@ struct SubjectTests {
     }
 
     @Test(arguments: ["", ".", "a.", ".a", "a..b", "a.*", "a.>", ">"])
-    func `what is no subject is captured by nothing`(subject: String) {
+    func `no topic captures an invalid subject`(subject: String) {
         var state = MetaState.formed()
         state.create(topic("t", [">", "*", "*.*", "a.>", ""]), replicas: 1, at: 5)
         #expect(state.group(capturing: subject) == nil)
     }
 
-    @Test func `the oldest topic has it`() {
+    @Test func `the oldest matching topic captures the subject`() {
         var state = MetaState.formed()
         state.create(topic("late", ["a.b"]), replicas: 1, at: 9)
         state.create(topic("later", [">"]), replicas: 1, at: 10)
@@ -41,7 +41,7 @@ struct SubjectTests {
     }
 
     @Test(arguments: UInt64(1)...20)
-    func `the index answers as trying every pattern does`(seed: UInt64) {
+    func `the index agrees with a linear search`(seed: UInt64) {
         var random = RandomSource(seed: seed)
         var state = MetaState.formed()
         var patterns: [(GroupID, [String])] = []
@@ -66,7 +66,7 @@ struct SubjectTests {
         return tokens.joined(separator: ".")
     }
 
-    /// The dumb version, by recursion.
+    /// A simple recursive matcher, for comparison.
     private func matches(_ pattern: ArraySlice<String>, _ tokens: ArraySlice<String>) -> Bool {
         guard let part = pattern.first else { return tokens.isEmpty }
         guard let token = tokens.first else { return false }

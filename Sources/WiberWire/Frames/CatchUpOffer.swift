@@ -1,20 +1,21 @@
 public import WiberBase
 
-/// A leader's word to a follower that lacks whole segments: which entries it may fetch from any
-/// replica, instead of being sent them.
+/// Tells a follower that lacks entire segments which entries it may fetch from any replica.
+///
+/// The leader then does not have to send those entries itself.
 public struct CatchUpOffer: Sendable, Equatable {
-    /// Whose log.
+    /// The Raft group.
     public var group: GroupID
     /// The leader's term.
     public var term: Term
-    /// The last entry that the follower has of the leader's log, as the leader believes.
+    /// The last entry that the leader believes the follower has.
     public var previous: EntryID
-    /// The last entry of the leader's last closed segment; it is committed.
+    /// The last entry of the leader's last closed segment, which is committed.
     public var through: LogIndex
-    /// About how many bytes are between them.
+    /// The approximate size of the entries after `previous` up to `through`, in bytes.
     public var bytes: UInt64
 
-    /// An offer.
+    /// Creates an offer.
     public init(
         group: GroupID,
         term: Term,

@@ -1,17 +1,17 @@
 public import WiberBase
 
-/// Asks the leader of a group to put a command into its log; asking again changes nothing more.
+/// Asks a group's leader to append a command to its log; repeating the request is harmless.
 public struct CommandRequest: Sendable, Equatable {
-    /// The most bytes of a command.
+    /// The maximum size of a command, in bytes.
     public static let lengthMax = (2 << 20) + 4_096
 
-    /// Names the request, among those of the sender.
+    /// The request's ID, which is unique among the sender's requests.
     public var request: UInt64
-    /// The group: meta, or a topic.
+    /// The meta group or a topic's group.
     public var group: GroupID
-    /// The command, opaque here.
+    /// The encoded command.
     public var command: [UInt8]
-    /// A request.
+    /// Creates a request.
     public init(request: UInt64, group: GroupID, command: [UInt8]) {
         self.request = request
         self.group = group
@@ -33,29 +33,29 @@ public struct CommandRequest: Sendable, Equatable {
     }
 }
 
-/// What became of a ``CommandRequest``.
+/// The outcome of a ``CommandRequest``.
 public struct CommandReply: Sendable, Equatable {
-    /// What is known of it.
+    /// The state of the command.
     public enum Status: UInt8, Sendable {
-        /// It is committed, and applied by the leader.
+        /// The command is committed, and the leader has applied it.
         case done = 1
-        /// It would change nothing; the text says why.
+        /// The command would have no effect; the text says why.
         case refused = 2
-        /// It was not begun: the receiver does not lead, or is busy.
+        /// The command was not started, because the receiver is not the leader or is busy.
         case notNow = 3
-        /// The leader changed: nobody knows.
+        /// The leader changed, so the command may or may not be committed.
         case unknown = 4
     }
 
-    /// Which request.
+    /// The ID of the request.
     public var request: UInt64
-    /// What is known.
+    /// The state of the command.
     public var status: Status
-    /// The entry that has the command; zero unless it is done.
+    /// The command's log index; zero unless the status is `done`.
     public var index: LogIndex
-    /// The same for people.
+    /// An explanation for the operator.
     public var text: String
-    /// An answer.
+    /// Creates a reply.
     public init(request: UInt64, status: Status, index: LogIndex = .zero, text: String = "") {
         self.request = request
         self.status = status
@@ -67,7 +67,7 @@ public struct CommandReply: Sendable, Equatable {
         bytes.appendInteger(request)
         bytes.append(status.rawValue)
         bytes.appendInteger(index.rawValue)
-        // No more than is read.
+        // Stay below the decoder's limit.
         bytes.appendString(String(decoding: text.utf8.prefix(4_000), as: UTF8.self))
     }
 

@@ -1,63 +1,64 @@
 public import WiberBase
 
-/// What nodes send each other; encoded as in ``FrameWriter``.
+/// A message of the peer protocol, which ``FrameWriter`` encodes.
 public enum Frame: Sendable, Equatable {
-    /// The first frame on a lane.
+    /// The handshake, which is the first frame on a peer link.
     case hello(Hello)
-    /// The answer to it.
+    /// The reply to the handshake.
     case helloReply(HelloReply)
-    /// The sender stops in an orderly way.
+    /// The sender is shutting down cleanly.
     case goodbye
-    /// The sender lives.
+    /// A heartbeat.
     case beat(Beat)
-    /// A group's message, opaque here.
+    /// An encoded Raft message for a group.
     case raft(GroupID, [UInt8])
-    /// Publishes for the leader.
+    /// Publishes that a node forwards to the topic's leader.
     case forwardPublish(ForwardPublish)
-    /// What became of them.
+    /// The outcome of forwarded publishes.
     case forwardReply(ForwardReply)
-    /// Asks the leader how far a read must have been applied.
+    /// Asks the leader for a read index (Raft §8).
     case readIndexRequest(ReadIndexRequest)
-    /// Its answer.
+    /// The leader's read index.
     case readIndexReply(ReadIndexReply)
     /// Asks the meta leader to create the topic with this encoded configuration; idempotent.
     case createTopic([UInt8])
-    /// What the leader of a topic knows about it.
+    /// A topic's statistics, from its leader.
     case topicReport(TopicReport)
-    /// Asks a replica for entries that rotted here.
+    /// Asks a replica for entries that are corrupt or missing on the sender.
     case repairRequest(RepairRequest)
-    /// Its answer.
+    /// The entries that a replica was asked for.
     case repairReply(RepairReply)
-    /// Asks a replica for entries that it may have, committed or not; answered by ``repairReply(_:)``.
+    /// Asks a replica for lost entries, committed or not; answered by ``repairReply(_:)``.
     case lostEntriesRequest(LostEntriesRequest)
-    /// Where the leader's log begins, for a replica whose log ends before.
+    /// The start of the leader's log, for a follower whose log ends before it.
     case installSnapshot(InstallSnapshot)
-    /// Asks a topic's leader to let another replica lead.
+    /// Asks a leader to transfer leadership to another replica.
     case transferLeadership(TransferLeadership)
-    /// Asks a group's leader for a change.
+    /// Asks a group's leader to append a command.
     case commandRequest(CommandRequest)
-    /// Its answer.
+    /// The outcome of a command.
     case commandReply(CommandReply)
-    /// Clients of the sender follow a topic that is deleted once nobody uses it.
+    /// The sender has subscribers on this topic, so the topic must not be deleted as idle.
     case topicUse(GroupID)
-    /// What a follower lacks is in closed segments: it fetches that from whoever has it.
+    /// Tells a follower to fetch missing closed segments from any replica.
     case catchUpOffer(CatchUpOffer)
-    /// What the sender's clients want from now on, or no more.
+    /// Changes to the subscriptions of the sender's NATS clients.
     case interest([InterestChange])
-    /// Messages for the receiver's clients, each a ``RoutedMessage``.
+    /// NATS messages for the receiver's clients, each encoded as a ``RoutedMessage``.
     case routed([UInt8])
 }
 
-/// A sign of life, every 50 ms (docs/invariants.md, "Heartbeats"), which also measures the way
-/// there and back.
+/// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").
+///
+/// It also measures the round-trip time and the clock offset.
 public struct Beat: Sendable, Equatable {
-    /// What a node knows of the cluster's formation.
+    /// How far the cluster's formation has progressed on a node.
     public enum Formation: UInt8, Sendable, CaseIterable {
-        /// Nothing.
+        /// The node has no formation entry.
         case none
-        /// It is in the meta log, and may not be committed.
+        /// The formation entry is in the node's meta log, but may not be committed.
         case inLog
-        /// It is committed, and this node belongs to the cluster.
+        /// The formation entry is committed, and the node belongs to the cluster.
         case committed
     }
 
@@ -67,22 +68,23 @@ public struct Beat: Sendable, Equatable {
     public var sentAt: UInt64
     /// The sender's wall clock.
     public var wall: Timestamp
-    /// Whether the sender's disk does not answer, or is full.
+    /// Whether the sender's disk is unresponsive or full.
     public var isDiskStalled: Bool
-    /// What the sender knows of the cluster's formation.
+    /// How far the cluster's formation has progressed on the sender.
     public var formation: Formation
-    /// The feature level that the sender knows the cluster to be at: ahead of all that it sends of
-    /// that level on the same lane.
+    /// The cluster's feature level, as the sender knows it.
+    ///
+    /// On each peer link, the sender announces a level before any frame that needs it.
     public var level: FeatureLevel
-    /// `sentAt` of the last beat that the sender heard from the receiver; 0 for none.
+    /// `sentAt` of the last heartbeat that the sender got from the receiver; 0 for none.
     public var echo: UInt64
-    /// How long ago that was, in nanoseconds.
+    /// The time since the sender got that heartbeat, in nanoseconds.
     public var echoAge: UInt64
     /// The maximum error of the sender's wall clock, in nanoseconds.
     public var clockError: UInt64 = 0
     /// The sender's cluster time; zero if no majority has confirmed it.
     public var clusterTime = Timestamp.zero
-    /// A beat.
+    /// Creates a heartbeat.
     public init(
         incarnation: UInt64,
         sentAt: UInt64,
@@ -104,19 +106,20 @@ public struct Beat: Sendable, Equatable {
     }
 }
 
-/// Publishes on their way to the leader.
+/// A batch of publishes that a node forwards to the topic's leader
+/// (docs/invariants.md, "Forwarding").
 public struct ForwardPublish: Sendable, Equatable {
-    /// Names the batch, among those of the sender.
+    /// The batch's ID, which is unique among the sender's requests.
     public var request: UInt64
-    /// The topic.
+    /// The topic's group.
     public var group: GroupID
-    /// The term of the leader that the sender believes in; zero: any.
+    /// The term in which the receiver must be the leader; zero accepts any term.
     public var term: Term
-    /// How many.
+    /// The number of publishes.
     public var count: UInt32
-    /// Each a 32-bit length, then a `MessageBody`.
+    /// The messages, each as a 32-bit length and a `MessageBody`.
     public var bodies: [UInt8]
-    /// A batch.
+    /// Creates a batch.
     public init(request: UInt64, group: GroupID, term: Term, count: UInt32, bodies: [UInt8]) {
         self.request = request
         self.group = group
@@ -126,57 +129,57 @@ public struct ForwardPublish: Sendable, Equatable {
     }
 }
 
-/// What became of a forwarded batch.
+/// The outcome of a forwarded batch.
 public enum ForwardStatus: UInt8, Sendable {
-    /// All of it is committed.
+    /// The leader has processed the batch, and the messages that it accepted are committed.
     case stored = 1
-    /// None of it was stored, now or ever: the receiver does not lead.
+    /// The receiver is not the leader; no message was or will be stored.
     case notLeader = 2
-    /// Nobody knows.
+    /// The messages may or may not have been stored.
     case unknown = 3
-    /// None of it was stored, now or ever: the leader's disk is full.
+    /// The leader's disk is full; no message was or will be stored.
     case diskFull = 4
 }
 
-/// What became of a publish of a batch.
+/// The outcome of one publish in a batch.
 public enum PublishOutcome: UInt8, Sendable, CaseIterable {
-    /// It is stored.
+    /// The message was stored.
     case stored = 0
-    /// It was stored before.
+    /// The message is a duplicate of a stored message.
     case duplicate = 1
-    /// Not stored: the memory for ids is full.
+    /// Not stored: the deduplication table is full.
     case dedupFull = 2
-    /// Not stored: it cannot be in a chunk.
+    /// Not stored: the message does not fit into a chunk.
     case tooLarge = 3
-    /// Not stored: another message than the publisher expects is the last one.
+    /// Not stored: the last sequence is not the one that the publisher expects.
     case conflict = 4
-    /// Not stored: the memory for subjects is full.
+    /// Not stored: the subject index is full.
     case subjectsFull = 5
-    /// Not stored: which messages have its subject is not known yet.
+    /// Not stored: the subject index is still being loaded.
     case subjectsUnknown = 6
-    /// Not stored: the topic does not let publishes take messages along.
+    /// Not stored: the topic does not allow rollups.
     case rollupRefused = 7
     /// Not stored: the publisher expects another topic.
     case wrongTopic = 8
-    /// Not stored: the last message has another id than the publisher expects.
+    /// Not stored: the last message's ID is not the one that the publisher expects.
     case idConflict = 20
-    /// Not stored: the id of the last message is not known yet.
+    /// Not stored: the last message's ID is still being loaded.
     case lastIDUnknown = 21
-    /// Not stored: whose last sequence the publisher expects is no single subject.
+    /// Not stored: the subject of the expected last sequence is not a literal subject.
     case subjectInvalid = 22
-    /// Not stored: the topic takes no times to live.
+    /// Not stored: the topic does not allow TTLs.
     case timeToLiveRefused = 23
-    /// Not stored: its time to live is none.
+    /// Not stored: the TTL is invalid.
     case timeToLiveInvalid = 24
-    /// Not stored: the memory for times to live is full.
+    /// Not stored: the table of TTL deadlines is full.
     case timesToLiveFull = 25
-    /// Not stored: messages would go along that the topic keeps.
+    /// Not stored: the rollup would delete messages under a retention hold.
     case kept = 26
-    /// Not stored: the topic waits for the rest of a backup.
+    /// Not stored: the topic is being restored.
     case restoring = 40
-    /// Not stored: the topic would have more messages than its quota.
+    /// Not stored: the topic would exceed its message quota.
     case quotaOfMessages = 50
-    /// Not stored: the topic would have more bytes than its quota.
+    /// Not stored: the topic would exceed its byte quota.
     case quotaOfBytes = 51
     /// Not stored: `Wiber-Event-Time` is not a time.
     case eventTimeInvalid = 60
@@ -188,17 +191,17 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case clockUntrusted = 63
 }
 
-/// Consecutive publishes of a batch that got consecutive sequences.
+/// Consecutive publishes of a batch with the same outcome and consecutive sequences.
 public struct ForwardRun: Sendable, Equatable {
-    /// The first one's sequence; for a conflict, that of the last message.
+    /// The sequence of the first publish; for a conflict, the last stored sequence.
     public var first: Sequence
-    /// How many.
+    /// The number of publishes.
     public var count: UInt32
-    /// What became of them.
+    /// The outcome of each publish.
     public var outcome: PublishOutcome
     /// The clocks of a single message whose publisher asked for them.
     public var stamp: LogicalTime?
-    /// A run.
+    /// Creates a run.
     public init(first: Sequence, count: UInt32, outcome: PublishOutcome, stamp: LogicalTime? = nil)
     {
         self.first = first
@@ -208,17 +211,17 @@ public struct ForwardRun: Sendable, Equatable {
     }
 }
 
-/// The leader's answer to a ``ForwardPublish``.
+/// The leader's reply to a ``ForwardPublish``.
 public struct ForwardReply: Sendable, Equatable {
-    /// Which batch.
+    /// The ID of the batch.
     public var request: UInt64
-    /// What became of it.
+    /// The outcome of the batch as a whole.
     public var status: ForwardStatus
-    /// The same for people.
+    /// An explanation for the client.
     public var text: String
-    /// The sequences, in the order of the batch.
+    /// The outcomes of the publishes, in the order of the batch.
     public var runs: [ForwardRun]
-    /// An answer.
+    /// Creates a reply.
     public init(request: UInt64, status: ForwardStatus, text: String, runs: [ForwardRun]) {
         self.request = request
         self.status = status
@@ -227,28 +230,28 @@ public struct ForwardReply: Sendable, Equatable {
     }
 }
 
-/// Asks the leader how far a read must have been applied.
+/// Asks the leader for the index that a node must apply before it serves a read (Raft §8).
 public struct ReadIndexRequest: Sendable, Equatable {
-    /// Names the read, among those of the sender.
+    /// The request's ID, which is unique among the sender's requests.
     public var request: UInt64
-    /// The topic.
+    /// The Raft group.
     public var group: GroupID
-    /// A request.
+    /// Creates a request.
     public init(request: UInt64, group: GroupID) {
         self.request = request
         self.group = group
     }
 }
 
-/// The leader's answer to a ``ReadIndexRequest``.
+/// The leader's reply to a ``ReadIndexRequest``.
 public struct ReadIndexReply: Sendable, Equatable {
-    /// Which read.
+    /// The ID of the request.
     public var request: UInt64
-    /// The topic.
+    /// The Raft group.
     public var group: GroupID
-    /// `nil`: the receiver does not lead.
+    /// The read index, or `nil` if the node that was asked is not the leader.
     public var index: LogIndex?
-    /// An answer.
+    /// Creates a reply.
     public init(request: UInt64, group: GroupID, index: LogIndex?) {
         self.request = request
         self.group = group

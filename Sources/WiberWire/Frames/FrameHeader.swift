@@ -1,25 +1,24 @@
 import WiberBase
 
-/// What stands before every frame between nodes.
+/// The header of every frame of the peer protocol.
 ///
 ///     byte  size  field
 ///     0     4     length    of the body, in bytes: 0 ... lengthMax
 ///     4     1     kind      see ``FrameKind``
-///     5     1     version   as both sides have agreed on; 5 for greetings, for ever
-///     6     2     lane      the sender's shard
-///     8     4     sequence  counts the frames of a lane
+///     5     1     version   as negotiated; always 5 in handshake frames
+///     6     2     shard     the sender's shard
+///     8     4     sequence  counts the frames of a peer link
 ///     12    4     body      CRC-32C of the body
 ///     16    4     checksum  CRC-32C of bytes 0 ..< 16; checked before the length is used
 ///
-/// Except in greetings, the body ends with the sender's hybrid logical clock and Lamport clock,
-/// 8 bytes each.
+/// Except in handshake frames, the body ends with the sender's hybrid logical clock and Lamport
+/// clock, 8 bytes each.
 struct FrameHeader {
     static let size = 20
     /// The size of the logical clocks at the end of a body, in bytes.
     static let stampSize = 16
-    /// Where the body's checksum stands.
     static let bodyChecksumOffset = 12
-    /// Where the header's own checksum stands, and what it covers ends.
+    /// The offset of the header's checksum, which covers the bytes before it.
     static let checksumOffset = 16
     /// The largest body, in bytes: an append of 2 MiB, one chunk more, and the logical clocks.
     static let lengthMax = (4 << 20) + stampSize
@@ -32,7 +31,7 @@ struct FrameHeader {
     /// The size of the body without the logical clocks, in bytes.
     var contentLength: Int { Int(length) - (kind.isGreeting ? 0 : Self.stampSize) }
 
-    /// Reads a header; `agreed` is the version that the lane has.
+    /// Decodes a header; `agreed` is the version negotiated for the peer link.
     static func decode(
         _ bytes: UnsafeRawBufferPointer,
         agreed: UInt8
@@ -67,7 +66,7 @@ struct FrameHeader {
     }
 }
 
-/// What a frame is; the numbers are the wire's.
+/// The type of a frame; the raw values are part of the wire format.
 enum FrameKind: UInt8 {
     case hello = 1
     case helloReply = 2
@@ -92,6 +91,6 @@ enum FrameKind: UInt8 {
     case topicUse = 22
     case catchUpOffer = 23
 
-    /// Whether it comes before the two sides have agreed on a version.
+    /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isGreeting: Bool { self == .hello || self == .helloReply }
 }

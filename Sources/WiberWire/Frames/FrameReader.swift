@@ -1,13 +1,13 @@
 public import WiberBase
 
-/// Finds the frames in a lane's bytes, whatever pieces they come in.
+/// Decodes frames from the byte stream of a peer link, however that stream is split.
 ///
-/// Holds at most one frame that is not whole, ``FrameHeader/lengthMax`` bytes and its header.
+/// The reader buffers at most one incomplete frame.
 public struct FrameReader: Sendable {
     private var rest: [UInt8] = []
-    /// The version of all frames but greetings.
+    /// The negotiated version, which all frames except the handshake must have.
     public var version = WireVersions.supported.highest
-    /// What is wrong with the lane; `nil` while it is sound.
+    /// The first decoding error, or `nil` if there has been none.
     public private(set) var damage: CodecError?
     /// The highest logical clocks in the frames that the last ``read(_:into:)`` completed.
     public private(set) var stamp = LogicalTime.zero
@@ -15,19 +15,19 @@ public struct FrameReader: Sendable {
     /// The longest body that the next frame may have, in bytes.
     private var lengthMax = FrameHeader.lengthMax
 
-    /// At the start of a lane.
+    /// Creates a reader for a new peer link.
     public init() {}
 
     /// Creates a reader that refuses a first frame whose body exceeds `firstFrameMax` bytes.
     public init(firstFrameMax: Int) { lengthMax = firstFrameMax }
 
-    /// The bytes of a frame that is not whole yet.
+    /// The number of buffered bytes of an incomplete frame.
     public var pendingByteCount: Int { rest.count }
 
     /// Appends the frames that `bytes` complete.
     ///
-    /// - Returns: `false` once something is damaged, see ``damage``: nothing after it can be
-    ///   trusted, so nothing more is ever read.
+    /// - Returns: `false` if the stream is corrupt (see ``damage``). The rest of the stream cannot
+    ///   be trusted, so all later calls also return `false`.
     public mutating func read(_ bytes: UnsafeRawBufferPointer, into frames: inout [Frame]) -> Bool {
         guard damage == nil else { return false }
         var stamp = LogicalTime.zero
@@ -66,7 +66,7 @@ public struct FrameReader: Sendable {
         }
     }
 
-    /// - Returns: how many bytes the frames took.
+    /// Decodes the complete frames in `bytes`, and returns the number of bytes consumed.
     private static func parse(
         _ bytes: UnsafeRawBufferPointer,
         _ version: UInt8,
@@ -104,7 +104,7 @@ public struct FrameReader: Sendable {
     ) throws(CodecError) -> Frame {
         var reader = ByteReader(body)
         let frame = try decode(kind, &reader)
-        // A later version may say more in its greeting.
+        // A later release may append fields to handshake frames.
         guard reader.remaining == 0 || kind.isGreeting else {
             throw .invalid(field: "length", value: UInt64(body.count))
         }

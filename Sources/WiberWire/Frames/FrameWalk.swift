@@ -1,22 +1,23 @@
 import WiberBase
 
-/// Finds whole frames in bytes that one writer made, without reading their bodies.
+/// Finds the frame boundaries in a node's output without decoding the bodies.
 ///
-/// For the simulator, which loses, repeats and swaps frames, and looks at what a node says.
+/// The simulator uses it to drop, duplicate and reorder frames, and to inspect them.
 package enum FrameWalk {
-    /// What a frame is, as far as the simulator cares.
+    /// The frame types that the simulator distinguishes.
     package enum Kind {
-        /// A beat: losing one is like losing a packet.
+        /// A heartbeat, which may be lost like a packet.
         case beat
-        /// A message of Raft, behind the group's id.
+        /// A Raft message, after its group ID.
         case raft
-        /// The start of a log, for a replica that lacks it: see ``FrameWalk/snapshot(in:)``.
+        /// A snapshot, which ``FrameWalk/snapshot(in:)`` decodes.
         case snapshot
-        /// Anything else: the lane must carry it exactly once.
+        /// Any other frame, which the peer link must deliver exactly once.
         case other
     }
 
-    /// Calls `visit` with each whole frame and its body; stops at what is none.
+    /// Calls `visit` with the ranges of each frame and its body, up to the first incomplete or
+    /// invalid frame.
     package static func forEach(
         in bytes: UnsafeRawBufferPointer,
         _ visit: (Kind, _ frame: Range<Int>, _ body: Range<Int>) -> Void
@@ -38,7 +39,7 @@ package enum FrameWalk {
         }
     }
 
-    /// Reads the body of such a frame.
+    /// Decodes the body of a snapshot frame.
     package static func snapshot(in body: UnsafeRawBufferPointer) -> InstallSnapshot? {
         var reader = ByteReader(body)
         return try? InstallSnapshot.decode(&reader)

@@ -1,9 +1,10 @@
 public import WiberBase
 
-/// Writes frames; fields stand in the order in which they are declared, little-endian, strings and
-/// blobs after their 32-bit length.
+/// Encodes the frames of the peer protocol.
+///
+/// Integers are little-endian, and strings and blobs start with a 32-bit length.
 public enum FrameWriter {
-    /// Appends a frame, in the version that the lane has.
+    /// Appends a frame in the version negotiated for the peer link.
     public static func write(
         _ frame: Frame,
         sequence: UInt32,
@@ -18,7 +19,7 @@ public enum FrameWriter {
         end(start, &bytes)
     }
 
-    /// Appends a group's message with the chunks that belong to it, without joining them first.
+    /// Appends a Raft message and its chunks as one frame, without an intermediate copy.
     public static func writeRaft(
         group: GroupID,
         message: [UInt8],
@@ -43,7 +44,7 @@ public enum FrameWriter {
         _ bytes: inout [UInt8]
     ) -> Int {
         let start = bytes.count
-        if start == 0 { bytes.reserveCapacity(256) }  // Most turns say no more to a node.
+        if start == 0 { bytes.reserveCapacity(256) }  // Enough for most event-loop iterations.
         bytes.appendInteger(UInt32(0))
         bytes.append(kind.rawValue)
         bytes.append(kind.isGreeting ? WireVersions.greeting : version)

@@ -1,45 +1,47 @@
 public import WiberBase
 
-/// Who the sender of a lane is, and what it can; more may follow in later versions.
+/// The handshake, in which the node that opens a peer link identifies itself.
+///
+/// Later releases may append fields.
 public struct Hello: Sendable, Equatable {
-    /// The versions of this protocol that it speaks.
+    /// The peer protocol versions that the sender supports.
     public var wire = WireVersions.supported
-    /// The feature levels that it can work at.
+    /// The feature levels that the sender supports.
     public var levels = LevelRange.supported
-    /// The level that it knows its cluster to be at.
+    /// The cluster's feature level, as the sender knows it.
     public var level = FeatureLevel.base
-    /// The name of its release.
+    /// The sender's release.
     public var software = ""
-    /// The cluster; zero while unformed.
+    /// The ID of the sender's cluster, or zero if it is not formed yet.
     public var cluster: UniqueID
-    /// A hash of the configured nodes.
+    /// A hash of the node list in the sender's configuration file.
     public var listHash: UInt64
-    /// The node's id.
+    /// The sender's ID in the configuration file.
     public var node: String
-    /// Its number in the cluster; zero if it is in none.
+    /// The sender's node number, or zero if it is not a member of a cluster.
     public var number = NodeID.zero
-    /// The node that is called, by its number; zero if the sender does not know it.
+    /// The node number of the intended receiver, or zero if the sender does not know it.
     public var receiver = NodeID.zero
-    /// What names its data directory.
+    /// The ID of the sender's data directory.
     public var store: UniqueID
-    /// How often that was opened.
+    /// The number of times that this data directory has been opened.
     public var incarnation: UInt64
-    /// How many lanes it opens.
+    /// The number of peer links that the sender opens to each node, one per shard.
     public var shardCount: UInt16
-    /// Where others dial it, by its own configuration.
+    /// The sender's host, according to its own configuration.
     public var host: String
-    /// Its port for clients.
+    /// The sender's client port.
     public var port: UInt16 = 0
-    /// Its port for nodes.
+    /// The sender's port for peer links.
     public var rpcPort: UInt16 = 0
-    /// Its port for HTTP.
+    /// The sender's HTTP port.
     public var httpPort: UInt16 = 0
-    /// Whether it knows no nodes but those of its configuration.
+    /// Whether the sender knows only its configured nodes, and asks for the cluster's node list.
     public var wantsNodes: Bool
-    /// The addresses at which clients reach it.
+    /// The addresses at which clients reach the sender.
     public var advertised = AdvertisedAddresses()
 
-    /// A greeting.
+    /// Creates a handshake.
     public init(
         cluster: UniqueID,
         listHash: UInt64,
@@ -108,57 +110,57 @@ public struct Hello: Sendable, Equatable {
     }
 }
 
-/// Why a node does not talk to another.
+/// The reason why a node rejects a handshake.
 public enum HelloRefusal: UInt8, Sendable {
-    /// Its data belongs to another cluster.
+    /// The sender's data belongs to another cluster.
     case otherCluster = 1
-    /// Its configuration lists other nodes.
+    /// The sender's configuration lists other nodes.
     case otherNodes = 2
-    /// The cluster knows the node with another data directory.
+    /// The cluster has recorded another data directory for the sender.
     case otherStore = 3
-    /// The cluster does not know the node.
+    /// The sender is not a member of the cluster.
     case unknownNode = 4
-    /// It speaks another version.
+    /// The two nodes have no peer protocol version in common.
     case version = 5
-    /// The node was removed from the cluster.
+    /// The sender was removed from the cluster.
     case removed = 6
-    /// Another node is at the place of the one that is called.
+    /// The sender intended to reach another node at this address.
     case otherReceiver = 7
-    /// One of them cannot work at the cluster's feature level.
+    /// One of the two nodes does not support the cluster's feature level.
     case level = 8
-    /// A reason that a later version has: its words say which.
+    /// A reason from a later release, which the reply's text explains.
     case unknown = 255
 }
 
-/// Who answers, and whether it will listen.
+/// The reply to a handshake, which identifies the replying node.
 public struct HelloReply: Sendable, Equatable {
-    /// Why not; `nil` if it will.
+    /// The reason for rejecting the handshake, or `nil` if it is accepted.
     public var refusal: HelloRefusal?
-    /// The same for people.
+    /// An explanation of the refusal for the operator.
     public var text: String
-    /// The cluster; zero while unformed.
+    /// The ID of the replying node's cluster, or zero if it is not formed yet.
     public var cluster: UniqueID
-    /// The node's id.
+    /// The replying node's ID in the configuration file.
     public var node: String
-    /// What names its data directory.
+    /// The ID of the replying node's data directory.
     public var store: UniqueID
-    /// How often that was opened.
+    /// The number of times that this data directory has been opened.
     public var incarnation: UInt64
-    /// The cluster's nodes, opaque here, for who knows none; else empty.
+    /// The cluster's encoded node list if the handshake asked for it; otherwise empty.
     public var nodes: [UInt8]
-    /// The versions of this protocol that it speaks.
+    /// The peer protocol versions that the replying node supports.
     public var wire = WireVersions.supported
-    /// The feature levels that it can work at.
+    /// The feature levels that the replying node supports.
     public var levels = LevelRange.supported
-    /// The level that it knows its cluster to be at.
+    /// The cluster's feature level, as the replying node knows it.
     public var level = FeatureLevel.base
-    /// The name of its release.
+    /// The replying node's release.
     public var software = ""
 
-    /// The most bytes of the list of nodes.
+    /// The maximum size of the node list, in bytes.
     static let nodesMax = 64 << 10
 
-    /// An answer.
+    /// Creates a reply.
     public init(
         refusal: HelloRefusal?,
         text: String,

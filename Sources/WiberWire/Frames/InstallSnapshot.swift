@@ -1,23 +1,24 @@
 public import WiberBase
 
-/// Gives a follower the start of the leader's log, which the follower's own log does not reach
-/// (Raft §7): what was before it has left the topic.
+/// Gives a follower the start of the leader's log when the follower's log ends before it (Raft §7).
+///
+/// Retention has deleted all earlier messages, so the snapshot carries no other state.
 public struct InstallSnapshot: Sendable, Equatable {
-    /// The most bytes of a chunk.
+    /// The maximum size of the first chunk, in bytes.
     public static let bytesMax = 3 << 20
 
-    /// Whose log.
+    /// The Raft group.
     public var group: GroupID
     /// The leader's term.
     public var term: Term
-    /// The term of the entry before the first.
+    /// The term of the entry before ``first``.
     public var previousTerm: Term
-    /// The log's first chunk.
+    /// The first chunk of the leader's log.
     public var first: [UInt8]
-    /// The group's last configuration chunk before it; empty if there was none.
+    /// The last configuration chunk before ``first``; empty if there is none.
     public var configuration: [UInt8]
 
-    /// A snapshot.
+    /// Creates a snapshot.
     public init(
         group: GroupID,
         term: Term,

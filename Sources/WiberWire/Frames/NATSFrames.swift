@@ -1,27 +1,27 @@
 public import WiberBase
 
-/// A change of what a node's clients want; its parts are bytes as clients sent them.
+/// A change to the subscriptions of a node's NATS clients.
 ///
 /// A change with a queue group adds or removes one worker, so it must be sent exactly once.
 public struct InterestChange: Sendable, Equatable {
-    /// The most bytes of changes that one frame should hold.
+    /// The target size of a frame of changes, in bytes.
     public static let frameBytes = 256 << 10
 
-    /// Whether it is wanted from now on, or no more.
+    /// `true` to subscribe, `false` to unsubscribe.
     public var isWanted: Bool
-    /// The subject, perhaps with wildcards.
+    /// The subject as the client sent it, which may have wildcards.
     public var subject: [UInt8]
     /// The queue group; `nil` for a plain subscription.
     public var queue: [UInt8]?
 
-    /// A change.
+    /// Creates a change.
     public init(isWanted: Bool, subject: [UInt8], queue: [UInt8]?) {
         self.isWanted = isWanted
         self.subject = subject
         self.queue = queue
     }
 
-    /// About how many bytes it takes in a frame.
+    /// The approximate encoded size, in bytes.
     public var encodedLength: Int { 9 + subject.count + (queue?.count ?? 0) }
 
     func encode(into bytes: inout [UInt8]) {
@@ -48,36 +48,36 @@ public struct InterestChange: Sendable, Equatable {
     }
 }
 
-/// A message on its way to another node, whose clients want it.
+/// A NATS message that is routed to another node's subscribers.
 ///
 ///     byte  size  field
 ///     0     1     flags     1 plain, 2 reply, 4 headers
 ///     1     4+n   subject   length u32, bytes
 ///     …     4+n   reply
 ///     …     4+n   headers
-///     …     4     queues    how many; each 4+n
+///     …     4     queues    count u32, then each name as 4+n
 ///     …     4+n   payload
 public struct RoutedMessage {
-    /// The most queue groups of one message, and the most bytes of their names: more go in another.
+    /// The maximum number of queue groups; a message with more is sent in several parts.
     public static let queuesMax = 4_096
-    /// See ``queuesMax``.
+    /// The maximum total size of the queue group names, in bytes.
     public static let queueBytesMax = 1 << 20
 
-    /// What a client published.
+    /// The message as the client published it.
     public var message: NATSPublish
-    /// Whether all plain subscriptions of the node get it.
+    /// Whether the receiver delivers the message to all its plain subscriptions.
     public var isPlain: Bool
-    /// The queue groups of which a member on that node gets it.
+    /// The queue groups in which the receiver delivers the message to one member.
     public var queues: [[UInt8]]
 
-    /// A message and who gets it.
+    /// Creates a routed message.
     public init(message: NATSPublish, isPlain: Bool, queues: [[UInt8]]) {
         self.message = message
         self.isPlain = isPlain
         self.queues = queues
     }
 
-    /// About how many bytes it takes in a frame.
+    /// The approximate encoded size, in bytes.
     public var encodedLength: Int {
         queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count
             + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
@@ -101,7 +101,7 @@ public struct RoutedMessage {
         bytes.append(contentsOf: part)
     }
 
-    /// Reads the next message of a frame's body; its parts are borrowed from it.
+    /// Decodes the next message of a frame's body; the result borrows from that body.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
         let flags = try reader.integer(UInt8.self)
         guard flags < 8 else { throw .invalid(field: "flags", value: UInt64(flags)) }

@@ -1,18 +1,21 @@
 public import WiberBase
 
-/// Asks another replica for entries that this one cannot read any more.
+/// Asks another replica for entries that the sender cannot read
+/// (docs/invariants.md, "Repair from replicas").
 public struct RepairRequest: Sendable, Equatable {
-    /// Names the request, among those of the sender.
+    /// The request's ID, which is unique among the sender's requests.
     public var request: UInt64
-    /// Whose log.
+    /// The Raft group.
     public var group: GroupID
-    /// The first entry that is wanted.
+    /// The index of the first requested entry.
     public var first: LogIndex
-    /// The last entry that is wanted; zero asks for the log from the first on, see ``RepairReply/start``.
+    /// The index of the last requested entry.
+    ///
+    /// Zero asks for a snapshot that starts at ``first``; see ``RepairReply/start``.
     public var last: LogIndex
-    /// How many bytes of chunks the answer may have; the first chunk comes in any case.
+    /// The size limit for the reply's chunks, in bytes; the first chunk is sent regardless.
     public var byteBudget: UInt32
-    /// A request.
+    /// Creates a request.
     public init(
         request: UInt64,
         group: GroupID,
@@ -46,28 +49,28 @@ public struct RepairRequest: Sendable, Equatable {
     }
 }
 
-/// The answer to a ``RepairRequest``.
+/// The reply to a ``RepairRequest`` or a ``LostEntriesRequest``.
 public struct RepairReply: Sendable, Equatable {
-    /// The most bytes of chunks in an answer.
+    /// The maximum size of the chunks in a reply, in bytes.
     public static let bytesMax = 3 << 20
 
-    /// Which request.
+    /// The ID of the request.
     public var request: UInt64
-    /// Whose log.
+    /// The Raft group.
     public var group: GroupID
-    /// Chunks, one after the other; none if the sender cannot help.
+    /// The concatenated chunks; empty if the sender has none of the requested entries.
     ///
-    /// If what was asked for has left the sender's log: the log's first chunk. Where a log's start was
-    /// asked for: ``start``.
+    /// If retention has deleted the requested entries, this is the first chunk of the sender's log.
+    /// If the request asked for a snapshot, this is the encoding of ``start``.
     public var chunks: [UInt8]
-    /// An answer.
+    /// Creates a reply with chunks.
     public init(request: UInt64, group: GroupID, chunks: [UInt8]) {
         self.request = request
         self.group = group
         self.chunks = chunks
     }
 
-    /// The answer to who asked where the log begins.
+    /// Creates the reply to a request for a snapshot.
     public init(request: UInt64, start: InstallSnapshot) {
         self.request = request
         group = start.group
@@ -75,10 +78,10 @@ public struct RepairReply: Sendable, Equatable {
         start.encode(into: &chunks)
     }
 
-    /// The entry that was asked for and what is known of those before it, where a log's start was
-    /// asked for; `nil` if the sender cannot help.
+    /// The requested snapshot, or `nil` if the sender could not provide it.
     ///
-    /// If the sender's own log begins later, it sends an ``InstallSnapshot`` instead.
+    /// If the sender's log starts after the requested entry, it sends an ``InstallSnapshot`` frame
+    /// instead.
     public var start: InstallSnapshot? {
         chunks.withUnsafeBytes { bytes in
             var reader = ByteReader(bytes)
@@ -102,20 +105,20 @@ public struct RepairReply: Sendable, Equatable {
     }
 }
 
-/// Asks a replica for entries that this node's log has lost and knows by name.
+/// Asks a replica for lost WAL entries whose index, term and checksum are still known.
 public struct LostEntriesRequest: Sendable, Equatable {
-    /// The most entries in a request.
+    /// The maximum number of entries in a request.
     public static let countMax = 256
 
-    /// An entry's name.
+    /// The identity of a lost entry.
     public struct Entry: Sendable, Equatable {
-        /// Where it was.
+        /// The entry's log index.
         public var index: LogIndex
-        /// Its term.
+        /// The entry's term.
         public var term: Term
-        /// The CRC-32C of its bytes.
+        /// The entry's CRC-32C.
         public var checksum: UInt32
-        /// A name.
+        /// Creates an identity.
         public init(index: LogIndex, term: Term, checksum: UInt32) {
             self.index = index
             self.term = term
@@ -123,13 +126,13 @@ public struct LostEntriesRequest: Sendable, Equatable {
         }
     }
 
-    /// Names the request, among those of the sender.
+    /// The request's ID, which is unique among the sender's requests.
     public var request: UInt64
-    /// Whose log.
+    /// The Raft group.
     public var group: GroupID
-    /// What is wanted.
+    /// The requested entries.
     public var entries: [Entry]
-    /// A request.
+    /// Creates a request.
     public init(request: UInt64, group: GroupID, entries: [Entry]) {
         self.request = request
         self.group = group

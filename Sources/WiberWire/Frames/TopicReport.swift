@@ -1,17 +1,17 @@
 public import WiberBase
 
-/// What the leader of a topic knows about it, for nodes that do not: about once a second while it
-/// changes.
+/// A topic's statistics, which its leader sends to the other nodes about once a second while they
+/// change.
 public struct TopicReport: Sendable, Equatable {
     /// One replica, as the leader sees it.
     public struct Replica: Sendable, Equatable {
-        /// The node.
+        /// The replica's node.
         public var node: NodeID
-        /// How far its log is known to be the leader's.
+        /// The last index at which the replica's log is known to match the leader's.
         public var match: LogIndex
-        /// Whether it has everything that is committed.
+        /// Whether the replica has all committed entries.
         public var isCurrent: Bool
-        /// A replica.
+        /// Creates a replica's status.
         public init(node: NodeID, match: LogIndex, isCurrent: Bool) {
             self.node = node
             self.match = match
@@ -19,27 +19,27 @@ public struct TopicReport: Sendable, Equatable {
         }
     }
 
-    /// The most replicas in a report.
+    /// The maximum number of replicas in a report.
     public static let replicasMax = 64
 
-    /// The topic.
+    /// The topic's group.
     public var group: GroupID
     /// The leader's term.
     public var term: Term
-    /// The first message that is still there.
+    /// The sequence of the oldest retained message.
     public var first: Sequence
     /// The next message's sequence.
     public var next: Sequence
-    /// The messages.
+    /// The number of messages.
     public var messages: UInt64
-    /// The bytes of their bodies.
+    /// The total size of the message bodies, in bytes.
     public var bytes: UInt64
     /// The last message's time.
     public var lastTime: Timestamp
-    /// The replicas.
+    /// The status of each replica.
     public var replicas: [Replica]
 
-    /// A report.
+    /// Creates a report.
     public init(
         group: GroupID,
         term: Term,

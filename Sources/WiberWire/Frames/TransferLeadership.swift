@@ -1,12 +1,12 @@
 public import WiberBase
 
-/// Asks the leader of a group to let another replica lead.
+/// Asks a group's leader to transfer leadership to another replica.
 public struct TransferLeadership: Sendable, Equatable {
-    /// The group.
+    /// The Raft group.
     public var group: GroupID
-    /// Who shall lead.
+    /// The node that should become the leader.
     public var node: NodeID
-    /// A request.
+    /// Creates a request.
     public init(group: GroupID, node: NodeID) {
         self.group = group
         self.node = node

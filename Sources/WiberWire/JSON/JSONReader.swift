@@ -1,25 +1,27 @@
 import WiberBase
 
-/// Why a text is no JSON, or not the JSON that was looked for.
+/// An error for input that is not valid JSON, or does not have the expected shape.
 public struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// What was looked for.
+    /// A description of the expected input.
     public var expected: String
-    /// Where, in bytes.
+    /// The byte offset of the error.
     public var offset: Int
 
-    /// `expected a string at byte 12`.
+    /// A message such as `expected a string at byte 12`.
     public var description: String { "expected \(expected) at byte \(offset)" }
 }
 
-/// Reads JSON (RFC 8259) piece by piece, without building it.
+/// A pull parser for JSON (RFC 8259) that builds no tree.
+///
+/// Every read throws ``JSONError`` if the next value is malformed or has another type.
 public struct JSONReader {
-    /// How deep objects and arrays may lie in each other.
+    /// The maximum nesting depth of objects and arrays.
     public static let depthMax = 32
 
     private let bytes: UnsafeRawBufferPointer
     private var offset = 0
 
-    /// At the start of `bytes`.
+    /// Creates a reader that borrows `bytes`.
     public init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
     /// Reads an object; `field` gets each name and must read or skip its value.
@@ -36,13 +38,13 @@ public struct JSONReader {
         try expect(UInt8(ascii: "}"), "the end of an object")
     }
 
-    /// Makes sure that nothing but space follows.
+    /// Checks that only whitespace remains.
     public mutating func end() throws(JSONError) {
         skipSpace()
         guard offset == bytes.count else { throw error("the end of the input") }
     }
 
-    /// Reads `true` or `false`; `nil` is `null`.
+    /// Reads a Boolean, or returns `nil` for `null`.
     public mutating func flag() throws(JSONError) -> Bool? {
         if takeWord("true") { return true }
         if takeWord("false") { return false }
@@ -50,7 +52,7 @@ public struct JSONReader {
         throw error("true or false")
     }
 
-    /// Reads a number without fraction; `nil` is `null`.
+    /// Reads an integer, or returns `nil` for `null`.
     public mutating func integer() throws(JSONError) -> Int64? {
         if takeWord("null") { return nil }
         let start = offset
@@ -67,13 +69,13 @@ public struct JSONReader {
         return isNegative ? -value : value
     }
 
-    /// Reads a text; `nil` is `null`.
+    /// Reads a string, or returns `nil` for `null`.
     public mutating func text() throws(JSONError) -> String? {
         if takeWord("null") { return nil }
         return try string()
     }
 
-    /// Reads whatever comes.
+    /// Skips the next value, whatever its type.
     public mutating func skip() throws(JSONError) { try skip(depth: 0) }
 
     // MARK: Parts
@@ -95,7 +97,7 @@ public struct JSONReader {
         }
     }
 
-    /// Passes over a number, and makes sure that it ends where it seems to.
+    /// Skips a number and validates its syntax.
     private mutating func skipNumber() throws(JSONError) {
         if peek == UInt8(ascii: "-") { offset += 1 }
         if peek == UInt8(ascii: "0") { offset += 1 } else { try skipDigits() }
@@ -155,7 +157,8 @@ public struct JSONReader {
         }
     }
 
-    /// Four hexadecimal digits, and four more for the second half of a pair.
+    /// Reads the four digits of a `\u` escape, and the next escape if the two form a surrogate
+    /// pair.
     private mutating func codePoint() throws(JSONError) -> UInt32 {
         let first = try hexadecimal()
         guard first & 0xfc00 == 0xd800, offset + 1 < bytes.count,

@@ -1,12 +1,12 @@
 public import WiberBase
 
-/// A stored message as HISTORY and the HTTP API write it.
+/// The JSON form of a stored message, which HISTORY and the HTTP API use.
 extension JSONWriter {
-    /// Writes a message, as a value.
+    /// Writes a message as an object value.
     ///
-    /// `subject` is that of messages without one. What is no text is written as base64, as
-    /// `headers_base64` and `data_base64`; a subject is written as far as it is text. `isLate` is
-    /// given only in event-time order.
+    /// `subject` is used for a message that was stored without one. Headers and payloads that are
+    /// not valid UTF-8 are written as `headers_base64` and `data_base64`. Pass `isLate` only for
+    /// delivery in event-time order.
     public mutating func object(_ message: Message, subject: String, isLate: Bool? = nil) {
         object { json in
             json.field("sequence", message.sequence.rawValue)
@@ -18,7 +18,7 @@ extension JSONWriter {
             if let subject = message.body.subject, UTF8Check.isValid(subject) {
                 json.string(subject)
             } else if let subject = message.body.subject {
-                json.string(String(decoding: subject, as: UTF8.self))  // As far as it is text.
+                json.string(String(decoding: subject, as: UTF8.self))  // Replaces invalid UTF-8.
             } else {
                 json.string(subject)
             }
@@ -36,7 +36,7 @@ extension JSONWriter {
         }
     }
 
-    /// `headers`, each name with all its values; or `headers_base64`, if they are no text.
+    /// Writes `headers` with all values of each name, or `headers_base64` if they are not UTF-8.
     private static func write(_ headers: UnsafeRawBufferPointer, into json: inout JSONWriter) {
         guard UTF8Check.isValid(headers) else {
             return json.field("headers_base64", base64: headers)

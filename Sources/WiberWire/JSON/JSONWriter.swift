@@ -2,11 +2,11 @@ public import WiberBase
 
 /// Writes JSON (RFC 8259) without Foundation.
 public struct JSONWriter: Sendable {
-    /// What has been written.
+    /// The output so far.
     public private(set) var bytes: [UInt8] = []
     private var needsComma = false
 
-    /// Nothing yet.
+    /// Creates an empty writer.
     public init() {}
 
     /// Writes an object, as a value.
@@ -48,13 +48,13 @@ public struct JSONWriter: Sendable {
         }
     }
 
-    /// Writes a text field.
+    /// Writes a string field.
     public mutating func field(_ name: String, _ text: String) {
         key(name)
         string(text)
     }
 
-    /// Writes a text field, or null.
+    /// Writes a string field, or null.
     public mutating func field(_ name: String, _ text: String?) {
         key(name)
         if let text { string(text) } else { raw("null") }
@@ -71,7 +71,7 @@ public struct JSONWriter: Sendable {
         if let number { field(name, number) } else { field(name, String?.none) }
     }
 
-    /// Writes a field with three digits after the point.
+    /// Writes `thousandths / 1000` as a number field with three decimals.
     public mutating func field(_ name: String, thousandths: UInt64, isNegative: Bool = false) {
         key(name)
         value { writer in
@@ -102,7 +102,7 @@ public struct JSONWriter: Sendable {
         }
     }
 
-    /// Writes a truth field.
+    /// Writes a Boolean field.
     public mutating func field(_ name: String, _ flag: Bool) {
         key(name)
         raw(flag ? "true" : "false")
@@ -124,13 +124,13 @@ public struct JSONWriter: Sendable {
         }
     }
 
-    /// Writes a text value.
+    /// Writes a string value.
     public mutating func string(_ text: String) {
         var text = text
         text.withUTF8 { string(UnsafeRawBufferPointer($0)) }
     }
 
-    /// Writes a text value from UTF-8.
+    /// Writes a string value from bytes, which must be valid UTF-8.
     public mutating func string(_ text: UnsafeRawBufferPointer) {
         value { writer in
             writer.bytes.append(UInt8(ascii: "\""))
@@ -139,7 +139,7 @@ public struct JSONWriter: Sendable {
         }
     }
 
-    /// Writes bytes that are not text as a base64 field (RFC 4648).
+    /// Writes binary data as a base64 field (RFC 4648).
     public mutating func field(_ name: String, base64 data: UnsafeRawBufferPointer) {
         key(name)
         value { writer in
@@ -149,14 +149,14 @@ public struct JSONWriter: Sendable {
         }
     }
 
-    /// Begins a field.
+    /// Writes a field's name; the caller must write its value next.
     public mutating func key(_ name: String) {
         string(name)
         bytes.append(UInt8(ascii: ":"))
         needsComma = false
     }
 
-    /// Begins a field whose name is UTF-8.
+    /// Writes a field's name from bytes, which must be valid UTF-8.
     public mutating func key(_ name: UnsafeRawBufferPointer) {
         string(name)
         bytes.append(UInt8(ascii: ":"))
@@ -179,9 +179,9 @@ public struct JSONWriter: Sendable {
             return bytes.append(contentsOf: text)
         }
         var start = 0
-        for (place, byte) in text.enumerated() where isSpecial(byte) {
-            bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: text[start..<place]))
-            start = place + 1
+        for (index, byte) in text.enumerated() where isSpecial(byte) {
+            bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: text[start..<index]))
+            start = index + 1
             switch byte {
             case UInt8(ascii: "\""): bytes.appendLiteral("\\\"")
             case UInt8(ascii: "\\"): bytes.appendLiteral("\\\\")

@@ -1,10 +1,10 @@
-/// Well-formed UTF-8 (RFC 3629).
+/// Validates UTF-8 (RFC 3629).
 public enum UTF8Check {
     /// Whether all of `bytes` is well-formed.
     public static func isValid(_ bytes: UnsafeRawBufferPointer) -> Bool {
         var offset = 0
         while offset < bytes.count {
-            // Most text is ASCII: eight characters at once.
+            // Most text is ASCII, so check eight bytes at a time.
             while offset + 8 <= bytes.count,
                 bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
                     & 0x8080_8080_8080_8080 == 0
@@ -19,7 +19,7 @@ public enum UTF8Check {
         return true
     }
 
-    /// The length of the character at `offset`, in bytes; 0 if there is none.
+    /// The length in bytes of the character at `offset`, or 0 if it is malformed.
     static func sequenceLength(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Int {
         let first = bytes[offset]
         if first < 0x80 { return 1 }
@@ -29,8 +29,8 @@ public enum UTF8Check {
         let lowest: UInt8 = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80
         let highest: UInt8 = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf
         guard second >= lowest, second <= highest else { return 0 }
-        for place in offset + 2..<max(offset + 2, offset + length) {
-            guard bytes[place] & 0xc0 == 0x80 else { return 0 }
+        for index in offset + 2..<max(offset + 2, offset + length) {
+            guard bytes[index] & 0xc0 == 0x80 else { return 0 }
         }
         return length
     }

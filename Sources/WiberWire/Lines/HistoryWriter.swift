@@ -7,12 +7,13 @@ public struct HistoryWriter: Sendable {
     private let from: Sequence
     private let limit: UInt64
     private var messages = JSONWriter()
-    /// The messages so far.
+    /// The number of messages added.
     public private(set) var count: UInt64 = 0
 
-    /// A reply without messages.
+    /// Creates an empty reply.
     ///
-    /// `subject` is that of messages without one; `nil`: the topic's name.
+    /// `subject` is used for messages that were stored without one, and defaults to the topic's
+    /// name.
     public init(topic: String, subject: String? = nil, from: Sequence, limit: UInt64) {
         self.topic = topic
         self.subject = subject ?? topic
@@ -20,7 +21,7 @@ public struct HistoryWriter: Sendable {
         self.limit = limit
     }
 
-    /// The bytes of the messages so far.
+    /// The size of the JSON of the messages added, in bytes.
     public var byteCount: Int { messages.bytes.count }
 
     /// Adds a message.
@@ -29,7 +30,7 @@ public struct HistoryWriter: Sendable {
         messages.object(message, subject: subject)
     }
 
-    /// Appends the whole line.
+    /// Appends the complete reply line.
     public func finish(into bytes: inout [UInt8]) {
         var json = JSONWriter()
         json.string(topic)

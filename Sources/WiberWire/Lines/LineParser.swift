@@ -1,7 +1,7 @@
 import WiberBase
 import WiberTime
 
-/// Takes one line apart; nothing is copied.
+/// Parses one line of the text protocol without copying it.
 struct LineParser {
     private let line: UnsafeRawBufferPointer
     private let payloadMax: Int
@@ -16,7 +16,7 @@ struct LineParser {
         let command = word()
         // A leading NUL would vanish in the packed integer.
         guard command.count <= 8, command.first != 0 else { throw unknown(command) }
-        // Upper case, packed into one integer: a switch over numbers instead of strings.
+        // Pack the upper-case command into an integer, which is faster to switch on than a string.
         var packed: UInt64 = 0
         for byte in command {
             let isLower = byte >= UInt8(ascii: "a") && byte <= UInt8(ascii: "z")
@@ -30,7 +30,7 @@ struct LineParser {
         }
     }
 
-    /// Every request that has no text.
+    /// Parses the commands that have no payload.
     private mutating func parseControl(
         _ packed: UInt64,
         _ command: UnsafeRawBufferPointer
@@ -86,7 +86,7 @@ struct LineParser {
             request.id = id
         }
         guard offset < line.count else { throw arguments(usage) }
-        offset += 1  // The one space before the text; all others belong to it.
+        offset += 1  // Skip one space; further spaces are part of the payload.
         guard offset < line.count else { throw arguments(usage) }
         guard offset <= LineLimits.controlLengthMax else {
             throw LineError(code: .tooLong, text: "The command and its arguments exceed 4 KiB.")
@@ -177,7 +177,7 @@ struct LineParser {
 
     // MARK: Arguments
 
-    /// The bytes up to the next space, after any spaces; empty at the end.
+    /// Returns the next space-delimited token, which is empty at the end of the line.
     private mutating func word() -> UnsafeRawBufferPointer {
         while offset < line.count, line[offset] == UInt8(ascii: " ") { offset += 1 }
         let start = offset
@@ -217,7 +217,7 @@ struct LineParser {
         guard word().isEmpty else { throw arguments(usage) }
     }
 
-    /// - Returns: whether it is a subject, with dots.
+    /// Validates a topic name or subject, and returns whether it is a subject (has dots).
     private func check(
         name: UnsafeRawBufferPointer,
         _ usage: String
@@ -247,7 +247,7 @@ struct LineParser {
             + " is several such tokens separated by dots."
     )
 
-    /// Whether `id` is UTF-8 that a person can read and type.
+    /// Whether `id` is valid UTF-8 without spaces or control characters.
     private static func isText(_ id: UnsafeRawBufferPointer) -> Bool {
         var isASCII = true
         for byte in id {
@@ -268,7 +268,7 @@ struct LineParser {
             + " nanoseconds since 1970. The message was not stored."
     )
 
-    /// Far above every sequence, far below what could overflow.
+    /// A limit far above any real sequence, and low enough that parsing cannot overflow.
     private static let numberMax = UInt64(Int64.max) / 10
 
     private mutating func optionalNumber(_ name: String) throws(LineError) -> UInt64? {

@@ -1,7 +1,7 @@
 public import WiberBase
 public import WiberTime
 
-/// A request of the line protocol; byte ranges are borrowed from the line.
+/// A request of the text protocol; byte ranges are borrowed from the line.
 public enum LineRequest {
     /// `PING`
     case ping
@@ -11,7 +11,7 @@ public enum LineRequest {
     case subscribe(UnsafeRawBufferPointer, SubscribeOptions)
     /// `UNSUB <topic>`
     case unsubscribe(UnsafeRawBufferPointer)
-    /// `HISTORY <topic> [from] [limit]`; without `from`, or with `-` in its place, the newest.
+    /// `HISTORY <topic> [from] [limit]`; if `from` is omitted or `-`, the newest messages.
     case history(UnsafeRawBufferPointer, from: Sequence?, limit: UInt64?)
     /// `TOPICS`
     case topics
@@ -21,7 +21,7 @@ public enum LineRequest {
     case help
     /// `QUIT`
     case quit
-    /// `RELAYED`: another node asks, for a client of its own.
+    /// `RELAYED`: the connection is from another node, which proxies reads for its clients.
     case relayed
     /// `CONNECT {…}`: the first line of a NATS client.
     case connect
@@ -45,9 +45,7 @@ public struct SubscribeOptions: Equatable, Sendable {
         public var dropsLate = false
         /// Whether the client gets `CURSOR` lines.
         public var wantsCursors = false
-        /// Where to resume.
-        ///
-        /// It takes the place of ``SubscribeOptions/from``.
+        /// The position at which to resume, which overrides ``SubscribeOptions/from``.
         public var cursor: ReorderCursor?
 
         /// Creates options that flag late messages.
@@ -69,29 +67,29 @@ public struct SubscribeOptions: Equatable, Sendable {
     }
 }
 
-/// A publish; its parts are borrowed from the line.
+/// A publish request; its byte ranges are borrowed from the line.
 public struct PublishRequest {
     /// A topic's name, or a subject if it has dots.
     public var topic: UnsafeRawBufferPointer
     /// Whether `topic` is a subject.
     public var topicIsSubject: Bool
-    /// What identifies the message: UTF-8 without spaces and control characters, 1 to
-    /// ``LineLimits/idLengthMax`` bytes.
+    /// The message ID: 1 to ``LineLimits/idLengthMax`` bytes of UTF-8 without spaces or control
+    /// characters.
     public var id: UnsafeRawBufferPointer?
-    /// The producer's time.
+    /// The producer's event time.
     public var eventTime: Timestamp?
-    /// The text.
+    /// The rest of the line after the arguments.
     public var payload: UnsafeRawBufferPointer
 }
 
-/// What a line may hold.
+/// The size limits of the text protocol.
 public enum LineLimits {
-    /// The longest text, in bytes (1 MiB).
+    /// The maximum size of a payload, in bytes (1 MiB).
     public static let payloadLengthMax = 1 << 20
-    /// The most bytes of a line that are not its text (4 KiB).
+    /// The maximum size of a command and its arguments, in bytes (4 KiB).
     public static let controlLengthMax = 4_096
-    /// The longest line without its end, in bytes.
+    /// The maximum size of a line without its terminator, in bytes.
     public static let lineLengthMax = payloadLengthMax + controlLengthMax
-    /// The longest message id, in bytes.
+    /// The maximum size of a message ID, in bytes.
     public static let idLengthMax = 1_024
 }

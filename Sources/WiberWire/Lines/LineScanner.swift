@@ -1,35 +1,34 @@
 import WiberBase
 
-/// What the bytes at hand begin with.
+/// The result of scanning for the next line.
 public enum LineStep {
-    /// A line that has not ended: offer the same bytes again once there are more behind them.
+    /// The line is incomplete; pass the same bytes again when more have arrived.
     case needMore
-    /// Nothing to answer: an empty line, or a part of one that was refused already; skip `consumed`
-    /// bytes and go on.
+    /// An empty line, or the rest of a rejected one; drop `consumed` bytes without a reply.
     case skipped(consumed: Int)
-    /// A request; its line took `consumed` bytes. It may be offered again, if it has to wait.
+    /// A request of `consumed` bytes; a caller that must wait may scan it again later.
     case request(LineRequest, consumed: Int)
-    /// A line that is no request; skip `consumed` bytes.
+    /// An invalid line; reply with the error and drop `consumed` bytes.
     case invalid(LineError, consumed: Int)
 }
 
-/// Finds the requests in a client's bytes, whatever pieces they come in.
+/// Finds the requests in a text-protocol client's byte stream, however that stream is split.
 ///
-/// Keeps no bytes itself: the caller offers what is not consumed again, with more behind it. A line
-/// that is too long is refused once and then skipped to its end in bounded memory: at most
-/// ``LineLimits/lineLengthMax`` bytes and the line's end are ever left unconsumed.
+/// The scanner buffers nothing: the caller passes unconsumed bytes again, followed by new ones. A
+/// line that is too long is rejected once and then skipped. The caller therefore never has to keep
+/// more than ``LineLimits/lineLengthMax`` bytes and a line terminator.
 public struct LineScanner: Sendable {
     private var isSkipping = false
-    /// How far the bytes on offer are known to have no line end, so that none is looked at twice.
+    /// The length of the prefix known to have no line feed, so that no byte is searched twice.
     private var scanned = 0
 
-    /// At the start of a line.
+    /// Creates a scanner at the start of a line.
     public init() {}
 
-    /// Looks at the next line in `bytes`, which begins where the last step ended.
+    /// Scans the next line of `bytes`, which must start at the first unconsumed byte.
     ///
-    /// A step is one line, so that a caller who does not consume a request finds it again.
-    /// `payloadMax` is the longest message, in bytes.
+    /// Each call handles one line, so a caller that does not consume a request gets it again.
+    /// `payloadMax` is the maximum size of a message, in bytes.
     public mutating func next(
         in bytes: UnsafeRawBufferPointer,
         payloadMax: Int = LineLimits.payloadLengthMax
@@ -59,8 +58,9 @@ public struct LineScanner: Sendable {
         }
     }
 
-    /// Waits for the line's end, unless the line is too long already, whatever comes: its last byte
-    /// may be a carriage return that does not count.
+    /// Waits for the end of the line, unless the line is already too long.
+    ///
+    /// The limit allows one extra byte, which may be the terminator's carriage return.
     private mutating func unended(_ bytes: UnsafeRawBufferPointer, _ payloadMax: Int) -> LineStep {
         if isSkipping, !bytes.isEmpty { return .skipped(consumed: bytes.count) }
         guard bytes.count > payloadMax + LineLimits.controlLengthMax + 1 else {
@@ -80,13 +80,13 @@ public struct LineScanner: Sendable {
     }
 }
 
-/// Looks for a byte eight at a time.
+/// Fast searches in a byte buffer.
 package enum ByteSearch {
-    /// For bytes that are seldom there: without a way out in the middle many are looked at at a time.
+    /// Searches for bytes that are usually absent; having no early exit lets the loop vectorize.
     @inline(__always)
     static func contains(_ bytes: UnsafeRawBufferPointer, where isWanted: (UInt8) -> Bool) -> Bool {
         var found: UInt8 = 0
-        for place in bytes.indices { found |= isWanted(bytes[place]) ? 1 : 0 }
+        for index in bytes.indices { found |= isWanted(bytes[index]) ? 1 : 0 }
         return found != 0
     }
 

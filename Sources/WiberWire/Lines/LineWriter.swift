@@ -1,7 +1,7 @@
 public import WiberBase
 public import WiberTime
 
-/// Writes what a node says on the line protocol; every line ends in CR LF.
+/// Writes a node's replies in the text protocol; every line ends in CR LF.
 public enum LineWriter {
     /// Writes `OK <sequence>`, with `duplicate` for a message that was stored before.
     public static func ok(_ sequence: Sequence, isDuplicate: Bool, into bytes: inout [UInt8]) {
@@ -10,7 +10,7 @@ public enum LineWriter {
         bytes.appendLiteral(isDuplicate ? " duplicate\r\n" : "\r\n")
     }
 
-    /// Writes `ERR <CODE> <what, and what to do>`.
+    /// Writes `ERR <CODE> <text>`, with control characters replaced by spaces.
     public static func error(_ code: LineErrorCode, _ text: String, into bytes: inout [UInt8]) {
         bytes.appendLiteral("ERR ")
         bytes.append(contentsOf: code.rawValue.utf8)
@@ -67,7 +67,7 @@ public enum LineWriter {
         bytes.append(UInt8(ascii: " "))
     }
 
-    /// Text in one line: `\\`, `\n`, `\r`, and bytes that are not UTF-8 as `\xHH`.
+    /// Escapes a payload for one line: `\\`, `\n`, `\r`, and `\xHH` for invalid UTF-8.
     static func escape(_ text: UnsafeRawBufferPointer, into bytes: inout [UInt8]) {
         if !ByteSearch.contains(text, where: { $0 < 32 || $0 >= 127 || $0 == UInt8(ascii: "\\") }) {
             return bytes.append(contentsOf: text)

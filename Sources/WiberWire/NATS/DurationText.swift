@@ -43,7 +43,7 @@ enum DurationText {
         }
     }
 
-    /// A decimal number of units; what is less than a nanosecond is left out.
+    /// Converts a decimal number of units to nanoseconds, rounding down; `nil` on overflow.
     private static func scaled(
         _ digits: ArraySlice<UInt8>,
         fraction: ArraySlice<UInt8>,
@@ -60,7 +60,7 @@ enum DurationText {
         var (part, scale): (UInt64, UInt64) = (0, unit)
         for digit in fraction {
             scale /= 10
-            part += UInt64(digit - 48) * scale  // Less than ten units of at most an hour.
+            part += UInt64(digit - 48) * scale  // Cannot overflow: a unit is at most an hour.
         }
         let (sum, isMore) = whole.addingReportingOverflow(part)
         return isOver || isMore ? nil : sum

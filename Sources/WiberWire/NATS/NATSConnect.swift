@@ -1,41 +1,43 @@
 import WiberBase
 
-/// What a client says of itself, and how it wants to be treated.
+/// The options and identity that a NATS client sends in CONNECT.
 public struct NATSConnect: Equatable, Sendable {
     /// Whether each operation is answered with `+OK`.
     public var isVerbose = true
-    /// Whether subjects of publishes are checked.
+    /// Whether the server validates the subjects of publishes.
     public var isPedantic = true
-    /// Whether it gets what it publishes itself.
+    /// Whether the client receives its own messages.
     public var echoes = true
-    /// Whether it takes and sends headers.
+    /// Whether the client supports headers.
     public var hasHeaders = false
-    /// Whether a request that nobody hears is answered at once.
+    /// Whether a request without subscribers gets an immediate 503 reply.
     public var wantsNoResponders = false
-    /// 1: it takes INFO at any time.
+    /// The protocol version; with 1, the client accepts INFO at any time.
     public var protocolVersion: Int64 = 0
-    /// What it calls itself.
+    /// The client's name.
     public var name = ""
-    /// The language of its library.
+    /// The language of the client library.
     public var language = ""
-    /// The version of its library.
+    /// The version of the client library.
     public var version = ""
 
-    /// What a client is that says nothing.
+    /// Creates the defaults, which apply to fields that CONNECT omits.
     public init() {}
 
-    /// Reads the JSON of CONNECT.
+    /// Parses the JSON of CONNECT.
     ///
-    /// - Throws: ``NATSFailure``: the connection ends.
+    /// - Throws: ``NATSFailure`` if the JSON or an option is invalid. The connection must then be
+    ///   closed.
     public init(_ json: UnsafeRawBufferPointer) throws(NATSFailure) {
         try update(json)
     }
 
-    /// Reads the JSON of another CONNECT: what it does not say stays as it was.
+    /// Applies the JSON of a later CONNECT; omitted fields keep their values.
     ///
-    /// Unknown fields are passed over; the kinds of those that nats-server knows must be right.
+    /// Unknown fields are ignored, but the fields that nats-server knows must have the right type.
     ///
-    /// - Throws: ``NATSFailure``: the connection ends.
+    /// - Throws: ``NATSFailure`` if the JSON or an option is invalid. The connection must then be
+    ///   closed.
     public mutating func update(_ json: UnsafeRawBufferPointer) throws(NATSFailure) {
         var hasAccount = false
         var isAccountNew = false

@@ -1,12 +1,11 @@
 import WiberBase
 
-/// Looks into a message's header block: `NATS/1.0`, then `Key: Value` lines, then an empty one.
+/// Reads a message's header block: `NATS/1.0`, then `Key: Value` lines, then an empty line.
 public enum NATSHeaders {
     /// The longest header block that a topic stores, in bytes.
     public static let lengthMax = 65_535
 
-    /// The first value of a key, as it is spelled, without the space around it; `nil` if there is
-    /// none, or it is empty.
+    /// Returns the trimmed first value of a case-sensitive key, or `nil` if it is missing or empty.
     public static func value(
         of key: StaticString,
         in headers: UnsafeRawBufferPointer
@@ -42,15 +41,15 @@ public enum NATSHeaders {
         return false
     }
 
-    /// All values of each name, in the order in which the names come first.
+    /// Returns all values of each name, ordered by the name's first occurrence.
     ///
-    /// Names are as they are spelled, values without the space around them; a line without a colon,
-    /// as that of the version, is passed over.
+    /// Names keep their case, and values are trimmed. Lines without a colon, such as the version
+    /// line, are skipped.
     public static func fields(
         in headers: UnsafeRawBufferPointer
     ) -> [(name: UnsafeRawBufferPointer, values: [UnsafeRawBufferPointer])] {
         var fields: [(name: UnsafeRawBufferPointer, values: [UnsafeRawBufferPointer])] = []
-        var places: [[UInt8]: Int] = [:]
+        var indexOfName: [[UInt8]: Int] = [:]
         var start = 0
         while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
@@ -58,17 +57,17 @@ public enum NATSHeaders {
             guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > 0 else { continue }
             let name = UnsafeRawBufferPointer(rebasing: line[..<colon])
             let value = trimmed(line[(colon + 1)...])
-            if let place = places[Array(name)] {
-                fields[place].values.append(value)
+            if let index = indexOfName[Array(name)] {
+                fields[index].values.append(value)
             } else {
-                places[Array(name)] = fields.count
+                indexOfName[Array(name)] = fields.count
                 fields.append((name: name, values: [value]))
             }
         }
         return fields
     }
 
-    /// Whether a message only asks which way it would take, as `nats trace` does.
+    /// Whether the message only traces its route and must not be delivered, as with `nats trace`.
     public static func isTraceOnly(_ headers: UnsafeRawBufferPointer) -> Bool {
         guard let only = value(of: "Nats-Trace-Only", in: headers),
             value(of: "Nats-Trace-Dest", in: headers) != nil

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// What a NATS client asks for; byte ranges are borrowed from its bytes.
+/// An operation from a NATS client; byte ranges are borrowed from the input.
 public enum NATSOperation {
     /// `CONNECT {…}`: the JSON.
     case connect(UnsafeRawBufferPointer)
@@ -8,28 +8,28 @@ public enum NATSOperation {
     case publish(NATSPublish)
     /// `SUB <subject> [queue] <sid>`
     case subscribe(NATSSubscribe)
-    /// `UNSUB <sid> [max]`; without a number, or with one that is none: at once, which is 0.
+    /// `UNSUB <sid> [max]`; a missing or invalid `max` is 0, which unsubscribes at once.
     case unsubscribe(sid: UnsafeRawBufferPointer, max: UInt64)
     /// `PING`
     case ping
     /// `PONG`
     case pong
-    /// `+OK` and `INFO {…}`, which mean nothing when a client says them.
+    /// `+OK` and `INFO {…}`, which have no effect when a client sends them.
     case ignored
 }
 
-/// A publish.
+/// A published NATS message, whose parts are borrowed.
 public struct NATSPublish {
-    /// Where to.
+    /// The destination subject.
     public var subject: UnsafeRawBufferPointer
-    /// Where an answer goes.
+    /// The reply subject.
     public var reply: UnsafeRawBufferPointer?
     /// The header block with its empty line; `nil` for `PUB`.
     public var headers: UnsafeRawBufferPointer?
-    /// What the message says.
+    /// The application's data.
     public var payload: UnsafeRawBufferPointer
 
-    /// A publish, of whatever is given.
+    /// Creates a message.
     public init(
         subject: UnsafeRawBufferPointer,
         reply: UnsafeRawBufferPointer? = nil,
@@ -43,36 +43,38 @@ public struct NATSPublish {
     }
 }
 
-/// A subscription.
+/// The arguments of `SUB`.
 public struct NATSSubscribe {
-    /// What to: wildcards are allowed.
+    /// The subject, which may have wildcards.
     public var subject: UnsafeRawBufferPointer
     /// The queue group, of which one member gets each message.
     public var queue: UnsafeRawBufferPointer?
-    /// The client's own name for it.
+    /// The subscription ID that the client chose.
     public var sid: UnsafeRawBufferPointer
 }
 
-/// Why a connection ends, in nats-server's words, which clients match.
+/// A protocol error that closes the connection.
+///
+/// The texts are those of nats-server, because clients match on them.
 public enum NATSFailure: Error, Hashable, Sendable {
-    /// No operation, or a payload that does not end where it should.
+    /// An unknown operation, or a payload that is not followed by CR LF.
     case unknownOperation
-    /// A line that is too long.
+    /// The control line is too long.
     case controlLine
-    /// A message over `max_payload`.
+    /// The message exceeds `max_payload`.
     case payload
-    /// CONNECT asks for a protocol that nobody speaks.
+    /// CONNECT asks for an unsupported protocol version.
     case clientProtocol
-    /// CONNECT asks for what needs headers, without them.
+    /// CONNECT enables `no_responders` without `headers`.
     case noRespondersWithoutHeaders
     /// CONNECT names an account.
     case authorization
     /// PINGs were not answered.
     case stale
-    /// Arguments that cannot be: nats-server says nothing, and closes.
+    /// Invalid arguments, on which nats-server closes the connection without an error.
     case silent
 
-    /// What goes into `-ERR '…'`; `nil`: nothing is said.
+    /// The text for `-ERR '…'`, or `nil` if no error is sent.
     public var text: String? {
         switch self {
         case .unknownOperation: "Unknown Protocol Operation"
@@ -87,10 +89,10 @@ public enum NATSFailure: Error, Hashable, Sendable {
     }
 }
 
-/// What a NATS client may send.
+/// The size limits of the NATS client protocol.
 public enum NATSLimits {
-    /// The longest argument part of a line, in bytes.
+    /// The maximum size of a control line's arguments, in bytes.
     public static let controlLineMax = 4_096
-    /// The longest verb with the space behind it, in bytes.
+    /// The maximum size of a verb and the following space, in bytes.
     static let verbMax = 8
 }

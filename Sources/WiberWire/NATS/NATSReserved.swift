@@ -1,8 +1,8 @@
-/// Subjects that the servers use among themselves: clients may not publish to them.
+/// The subjects that nats-server reserves for internal use.
 ///
-/// They are those of nats-server, whether Wiber uses them or not: who is refused there is refused here.
+/// Wiber rejects the same subjects as nats-server, although it does not use all of them.
 public enum NATSReserved {
-    /// Whether a client may not publish to this.
+    /// Whether clients may not publish to `subject`.
     public static func isSubject(_ subject: UnsafeRawBufferPointer) -> Bool {
         switch subject.first {
         case UInt8(ascii: "_"): begins(subject, "_GR_.", more: 1)
@@ -11,7 +11,7 @@ public enum NATSReserved {
         }
     }
 
-    /// Whether a client may not ask for answers here.
+    /// Whether clients may not use `reply` as a reply subject.
     public static func isReply(_ reply: UnsafeRawBufferPointer) -> Bool {
         switch reply.first {
         case UInt8(ascii: "_"): begins(reply, "_R_.", more: 0) || begins(reply, "_GR_.", more: 1)
@@ -20,7 +20,7 @@ public enum NATSReserved {
         }
     }
 
-    /// Whether it begins so, with at least so many bytes behind.
+    /// Whether `subject` has the prefix `start`, followed by at least `more` bytes.
     private static func begins(
         _ subject: UnsafeRawBufferPointer,
         _ start: StaticString,

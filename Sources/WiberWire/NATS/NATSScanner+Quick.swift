@@ -1,9 +1,11 @@
 import WiberBase
 
-/// Publishes as clients write them, which is most of what comes.
+/// The fast path for publishes in the canonical form that client libraries write.
 extension NATSScanner {
-    /// A publish whose line has capital letters, single spaces and CR LF; `nil` if it has not, or
-    /// does not end in `bytes`: then ``next(in:takesHeaders:payloadMax:)`` looks at it in full.
+    /// Scans a publish whose control line is upper case, has single spaces and ends in CR LF.
+    ///
+    /// - Returns: `nil` for any other or incomplete line, which
+    ///   ``next(in:takesHeaders:payloadMax:)`` then parses in full.
     static func quickPublish(
         in bytes: UnsafeRawBufferPointer,
         takesHeaders: Bool,
@@ -19,7 +21,7 @@ extension NATSScanner {
         }
         let verb = hasHeaders ? 5 : 4
         let limit = min(bytes.count, verb + NATSLimits.controlLineMax)
-        var line = QuickLine(bytes: bytes, place: verb, limit: limit)
+        var line = QuickLine(bytes: bytes, position: verb, limit: limit)
         guard let subject = line.word(), !line.isAtEnd, let second = line.word() else { return nil }
         var reply: Range<Int>?
         var size = second
@@ -54,32 +56,32 @@ extension NATSScanner {
         number(UnsafeRawBufferPointer(rebasing: bytes[range]))
     }
 
-    /// Words with one space between them.
+    /// Splits a control line at single spaces.
     private struct QuickLine {
         let bytes: UnsafeRawBufferPointer
-        var place: Int
+        var position: Int
         let limit: Int
-        /// Whether the last word ended the line.
+        /// Whether the last token ended the line.
         var isAtEnd = false
 
-        /// The next word, which a space or a carriage return ends; `nil` for anything else.
+        /// Returns the next token, or `nil` unless a space or carriage return follows it.
         mutating func word() -> Range<Int>? {
-            let start = place
-            while place < limit, bytes[place] > UInt8(ascii: " ") { place += 1 }
-            guard place < limit, place > start else { return nil }
-            let word = start..<place
-            switch bytes[place] {
+            let start = position
+            while position < limit, bytes[position] > UInt8(ascii: " ") { position += 1 }
+            guard position < limit, position > start else { return nil }
+            let word = start..<position
+            switch bytes[position] {
             case UInt8(ascii: " "): break
             case UInt8(ascii: "\r"): isAtEnd = true
             default: return nil
             }
-            place += 1
+            position += 1
             return word
         }
 
-        /// Behind the line's end; `nil` if it has none.
+        /// The offset after the line feed, or `nil` if no line feed follows.
         var end: Int? {
-            place < bytes.count && bytes[place] == UInt8(ascii: "\n") ? place + 1 : nil
+            position < bytes.count && bytes[position] == UInt8(ascii: "\n") ? position + 1 : nil
         }
     }
 }

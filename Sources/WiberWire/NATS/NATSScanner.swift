@@ -1,23 +1,23 @@
 import WiberBase
 
-/// What a NATS client's bytes begin with.
+/// The result of scanning for a NATS client's next operation.
 public enum NATSStep {
-    /// An operation that has not ended: offer the same bytes again once there are more behind them.
+    /// The operation is incomplete; pass the same bytes again when more have arrived.
     case needMore
-    /// An operation; it took `consumed` bytes.
+    /// An operation of `consumed` bytes.
     case operation(NATSOperation, consumed: Int)
-    /// The connection ends.
+    /// A protocol error; the connection must be closed.
     case failed(NATSFailure)
 }
 
-/// Finds the operations of the NATS client protocol in bytes, whatever pieces they come in.
+/// Finds the operations in a NATS client's byte stream, however that stream is split.
 ///
-/// It keeps nothing between steps: the caller offers what is not consumed again, with more behind
-/// it. It never leaves more than a control line and a payload of the longest kind unconsumed.
+/// The scanner has no state: the caller passes unconsumed bytes again, followed by new ones. The
+/// caller never has to keep more than one control line and one payload.
 public enum NATSScanner {
-    /// Whether a connection's first bytes are those of a NATS client; `nil` while they may be.
+    /// Whether a connection starts with `CONNECT` and a space or `{`, as a NATS client's does.
     ///
-    /// They are `CONNECT`, and then a space or the JSON.
+    /// - Returns: `nil` if more bytes are needed to decide.
     public static func isNATS(_ bytes: UnsafeRawBufferPointer) -> Bool? {
         guard !bytes.isEmpty else { return nil }
         switch Verb.connect.match(bytes) {
@@ -30,10 +30,10 @@ public enum NATSScanner {
         }
     }
 
-    /// Looks at the next operation in `bytes`, which begins where the last step ended.
+    /// Scans the next operation of `bytes`, which must start at the first unconsumed byte.
     ///
-    /// A client that said that it `takesHeaders` may send them, nobody else. A publish of more than
-    /// `payloadMax` bytes fails as soon as its line is complete.
+    /// `HPUB` is accepted only with `takesHeaders`. A publish of more than `payloadMax` bytes fails
+    /// as soon as its control line is complete.
     public static func next(
         in bytes: UnsafeRawBufferPointer,
         takesHeaders: Bool,
@@ -62,7 +62,7 @@ public enum NATSScanner {
             let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: searched, from: start)
         else {
             if bytes.count <= start + NATSLimits.controlLineMax { return .needMore }
-            // The last byte may be a carriage return that does not count.
+            // The last byte may be the terminator's carriage return, which does not count.
             let isEnding =
                 bytes.count == start + NATSLimits.controlLineMax + 1
                 && bytes[bytes.count - 1] == UInt8(ascii: "\r")
@@ -72,7 +72,7 @@ public enum NATSScanner {
         let line = UnsafeRawBufferPointer(rebasing: bytes[start..<(hasReturn ? end - 1 : end)])
         guard line.count <= NATSLimits.controlLineMax else { return .failed(.controlLine) }
         guard takesHeaders || verb != .publishWithHeaders else { return .failed(.silent) }
-        // It would be repeated in MSG, where clients may take it for the line's end.
+        // A carriage return would be copied into MSG, where clients may take it for a line end.
         guard
             !verb.hasWords
                 || ByteSearch.firstIndex(of: UInt8(ascii: "\r"), in: line, from: 0) == nil
@@ -132,7 +132,7 @@ public enum NATSScanner {
         }
     }
 
-    /// `<subject> [reply] [#headers] <#total>`, then so many bytes and CR LF.
+    /// Parses `<subject> [reply] [#headers] <#total>`, followed by that many bytes and CR LF.
     private static func publish(
         _ arguments: Arguments,
         hasHeaders: Bool,
@@ -157,7 +157,8 @@ public enum NATSScanner {
         )
     }
 
-    /// The payload behind a publish's line, of which `headers` bytes are the header block.
+    /// Scans the `total` bytes after a control line, of which the first `headers` are the header
+    /// block.
     static func publish(
         subject: UnsafeRawBufferPointer,
         reply: UnsafeRawBufferPointer?,
@@ -189,7 +190,7 @@ public enum NATSScanner {
         return .operation(.publish(publish), consumed: end + length + 2)
     }
 
-    /// Decimal digits, with leading zeros or not; at most nine, as nats-server has it.
+    /// Parses one to nine decimal digits, as nats-server does; leading zeros are allowed.
     static func number(_ text: UnsafeRawBufferPointer) -> UInt64? {
         guard !text.isEmpty, text.count <= 9 else { return nil }
         var value: UInt64 = 0

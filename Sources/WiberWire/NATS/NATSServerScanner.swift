@@ -2,18 +2,18 @@ import WiberBase
 
 /// A message that a server delivers; byte ranges are borrowed from its bytes.
 public struct NATSDelivery {
-    /// Where it was published to.
+    /// The subject to which the message was published.
     public var subject: UnsafeRawBufferPointer
-    /// The client's own name for its subscription.
+    /// The subscription ID that the client chose.
     public var sid: UnsafeRawBufferPointer
-    /// Where an answer goes.
+    /// The reply subject.
     public var reply: UnsafeRawBufferPointer?
     /// The header block with its empty line; `nil` for `MSG`.
     public var headers: UnsafeRawBufferPointer?
-    /// What it says.
+    /// The application's data.
     public var payload: UnsafeRawBufferPointer
 
-    /// The three digits behind `NATS/1.0` in the headers, as 503; `nil` if there are none.
+    /// The three-digit status after `NATS/1.0` in the headers, such as 503, if there is one.
     public var status: Int? {
         guard let headers, headers.count >= 12, headers[8] == UInt8(ascii: " ") else { return nil }
         let digits = headers[9..<12]
@@ -24,7 +24,7 @@ public struct NATSDelivery {
     }
 }
 
-/// What a NATS server says.
+/// An operation from a NATS server.
 public enum NATSServerOperation {
     /// `INFO {…}`: the JSON.
     case info(UnsafeRawBufferPointer)
@@ -36,29 +36,30 @@ public enum NATSServerOperation {
     case pong
     /// `+OK`
     case ok
-    /// `-ERR '…'`: what is between the quotes.
+    /// `-ERR '…'`: the text between the quotes.
     case error(UnsafeRawBufferPointer)
 }
 
-/// What a NATS server's bytes begin with.
+/// The result of scanning for a NATS server's next operation.
 public enum NATSServerStep {
-    /// An operation that has not ended: offer the same bytes again once there are more behind them.
+    /// The operation is incomplete; pass the same bytes again when more have arrived.
     case needMore
-    /// An operation; it took `consumed` bytes.
+    /// An operation of `consumed` bytes.
     case operation(NATSServerOperation, consumed: Int)
-    /// No NATS server says this.
+    /// The input is not valid NATS protocol.
     case failed
 }
 
-/// Finds the operations in a NATS server's bytes, whatever pieces they come in; the client's side of
-/// ``NATSScanner``.
+/// Finds the operations in a NATS server's byte stream, however that stream is split.
+///
+/// This is the client's counterpart of ``NATSScanner``.
 public enum NATSServerScanner {
-    /// The longest line, in bytes: an INFO that lists many servers.
+    /// The maximum size of a line in bytes, enough for an INFO that lists many servers.
     public static let lineMax = 64 << 10
-    /// The longest message, in bytes: what the largest nats-server may be told to take.
+    /// The maximum size of a message in bytes, which is nats-server's highest `max_payload`.
     public static let messageMax = 64 << 20
 
-    /// Looks at the next operation in `bytes`, which begins where the last step ended.
+    /// Scans the next operation of `bytes`, which must start at the first unconsumed byte.
     public static func next(in bytes: UnsafeRawBufferPointer) -> NATSServerStep {
         guard bytes.count >= 5 else { return bytes.isEmpty ? .needMore : start(bytes) }
         switch bytes.loadUnaligned(as: UInt32.self).littleEndian {
@@ -69,7 +70,7 @@ public enum NATSServerScanner {
         }
     }
 
-    /// Fewer bytes than any operation has: whether they may become one.
+    /// Checks whether input shorter than any operation is a prefix of one.
     private static func start(_ bytes: UnsafeRawBufferPointer) -> NATSServerStep {
         if bytes.count == 5, bytes.starts(with: "+OK\r\n".utf8) {
             return .operation(.ok, consumed: 5)
@@ -108,7 +109,7 @@ public enum NATSServerScanner {
         _ bytes: UnsafeRawBufferPointer,
         hasHeaders: Bool
     ) -> NATSServerStep {
-        var line = Words(bytes: bytes, place: hasHeaders ? 5 : 4)
+        var line = Words(bytes: bytes, position: hasHeaders ? 5 : 4)
         guard let subject = line.next(), let sid = line.next(), var size = line.next() else {
             return line.isIncomplete ? .needMore : .failed
         }
@@ -130,7 +131,7 @@ public enum NATSServerScanner {
         guard spare.count <= 1, let total = number(bytes, size), headers <= total else {
             return .failed
         }
-        let start = line.place
+        let start = line.position
         guard bytes.count >= start + total + 2 else { return .needMore }
         guard bytes[start + total] == UInt8(ascii: "\r"),
             bytes[start + total + 1] == UInt8(ascii: "\n")
@@ -153,31 +154,31 @@ public enum NATSServerScanner {
         return Int(number)
     }
 
-    /// The words of a line, with one space or more between them.
+    /// Splits a control line at runs of spaces.
     private struct Words {
         let bytes: UnsafeRawBufferPointer
-        var place: Int
-        /// Whether the last word ended the line; ``place`` is behind the line then.
+        var position: Int
+        /// Whether the last token ended the line; `position` is then after the line.
         var hasEnded = false
         var isIncomplete = false
 
         mutating func next() -> Range<Int>? {
             guard !hasEnded else { return nil }
             let limit = min(bytes.count, NATSServerScanner.lineMax)
-            while place < limit, bytes[place] == UInt8(ascii: " ") { place += 1 }
-            let start = place
-            while place < limit, bytes[place] > UInt8(ascii: " ") { place += 1 }
-            guard place + 1 < limit else {
+            while position < limit, bytes[position] == UInt8(ascii: " ") { position += 1 }
+            let start = position
+            while position < limit, bytes[position] > UInt8(ascii: " ") { position += 1 }
+            guard position + 1 < limit else {
                 isIncomplete = limit < NATSServerScanner.lineMax
                 return nil
             }
-            guard place > start else { return nil }
-            let word = start..<place
-            switch bytes[place] {
-            case UInt8(ascii: " "): place += 1
-            case UInt8(ascii: "\r") where bytes[place + 1] == UInt8(ascii: "\n"):
+            guard position > start else { return nil }
+            let word = start..<position
+            switch bytes[position] {
+            case UInt8(ascii: " "): position += 1
+            case UInt8(ascii: "\r") where bytes[position + 1] == UInt8(ascii: "\n"):
                 hasEnded = true
-                place += 2
+                position += 2
             default: return nil
             }
             return word

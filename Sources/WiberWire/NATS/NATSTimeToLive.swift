@@ -1,17 +1,17 @@
 import WiberBase
 
-/// How long a message stays, as the header `Nats-TTL` says it.
+/// The value of a `Nats-TTL` header.
 public enum NATSTimeToLive: Equatable, Sendable {
-    /// As long as the topic keeps it, whatever its default is.
+    /// The message has no TTL, even if the topic has a default.
     case never
-    /// So many nanoseconds.
+    /// The message expires after this many nanoseconds.
     case nanoseconds(UInt64)
 
     private static let second: UInt64 = 1_000_000_000
 
-    /// Reads whole seconds, as `60`, a duration as Go writes it, as `1h30m` or `1.5s`, or `never`.
+    /// Parses whole seconds (`60`), a Go duration (`1h30m`, `1.5s`) or `never`.
     ///
-    /// - Returns: `nil` if it is none of them, shorter than a second, or longer than 292 years.
+    /// - Returns: `nil` for other text, and for a TTL under a second or over 292 years.
     public init?(_ text: some Collection<UInt8>) {
         guard text.count <= 64 else { return nil }
         let bytes = Array(text)

@@ -1,15 +1,15 @@
 import WiberBase
 
 extension NATSScanner {
-    /// The first word of an operation, in any case.
+    /// The case-insensitive name of an operation.
     enum Verb: CaseIterable {
         case publish, publishWithHeaders, subscribe, unsubscribe, ping, pong, connect, info, ok
         case error
 
-        /// What the bytes at hand say.
+        /// The result of matching the input against the verbs.
         enum Search {
             case found(Verb)
-            /// They may become one.
+            /// The input is a prefix of a verb.
             case incomplete
             case unknown
         }
@@ -31,7 +31,7 @@ extension NATSScanner {
 
         var length: Int { letters.utf8CodeUnitCount }
 
-        /// Whether what follows counts; after the others anything may, up to the line's end.
+        /// Whether the rest of the line is parsed; otherwise it is ignored.
         var hasArguments: Bool {
             switch self {
             case .ping, .pong, .ok: false
@@ -40,7 +40,7 @@ extension NATSScanner {
             }
         }
 
-        /// Whether its arguments are words; a space must stand before them.
+        /// Whether the arguments are space-separated tokens, which must follow a space.
         var hasWords: Bool {
             switch self {
             case .ping, .pong, .ok, .connect, .info: false
@@ -69,8 +69,8 @@ extension NATSScanner {
 
         func match(_ bytes: UnsafeRawBufferPointer) -> Search {
             let count = min(length, bytes.count)
-            for place in 1..<max(1, count)
-            where NATSScanner.Verb.letter(bytes, place) != letters.utf8Start[place] {
+            for index in 1..<max(1, count)
+            where NATSScanner.Verb.letter(bytes, index) != letters.utf8Start[index] {
                 return .unknown
             }
             guard bytes.count > length else { return .incomplete }
@@ -78,16 +78,16 @@ extension NATSScanner {
             return .found(self)
         }
 
-        /// A byte in upper case; 0 behind the end.
-        private static func letter(_ bytes: UnsafeRawBufferPointer, _ place: Int) -> UInt8 {
-            guard place < bytes.count else { return 0 }
-            let byte = bytes[place]
+        /// The upper-case byte at `index`, or 0 past the end.
+        private static func letter(_ bytes: UnsafeRawBufferPointer, _ index: Int) -> UInt8 {
+            guard index < bytes.count else { return 0 }
+            let byte = bytes[index]
             let isLower = byte >= UInt8(ascii: "a") && byte <= UInt8(ascii: "z")
             return isLower ? byte - 32 : byte
         }
     }
 
-    /// The words of a line: up to four, and how many there are.
+    /// The first four tokens of a line, and the total number of tokens.
     struct Arguments {
         private var words: InlineArray<4, UnsafeRawBufferPointer>
         private(set) var count = 0
@@ -107,7 +107,7 @@ extension NATSScanner {
             }
         }
 
-        /// - Precondition: `place` is below ``count`` and below 4.
-        subscript(_ place: Int) -> UnsafeRawBufferPointer { words[place] }
+        /// - Precondition: `index` is below ``count`` and below 4.
+        subscript(_ index: Int) -> UnsafeRawBufferPointer { words[index] }
     }
 }

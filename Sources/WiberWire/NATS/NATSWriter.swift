@@ -1,6 +1,6 @@
 public import WiberBase
 
-/// Writes what a node says to a NATS client.
+/// Writes a node's output to a NATS client.
 public enum NATSWriter {
     /// Writes `-ERR '<text>'`.
     public static func error(_ text: String, into bytes: inout [UInt8]) {
@@ -9,7 +9,7 @@ public enum NATSWriter {
         bytes.appendLiteral("'\r\n")
     }
 
-    /// Writes that a subject is not for clients.
+    /// Writes the error for a publish to a reserved subject.
     public static func violation(
         publishTo subject: UnsafeRawBufferPointer,
         into bytes: inout [UInt8]
@@ -17,7 +17,7 @@ public enum NATSWriter {
         error("Permissions Violation for Publish to \(quoted(subject))", into: &bytes)
     }
 
-    /// Writes that a reply subject is not for clients.
+    /// Writes the error for a publish with a reserved reply subject.
     public static func violation(
         replyTo reply: UnsafeRawBufferPointer,
         into bytes: inout [UInt8]
@@ -46,7 +46,7 @@ public enum NATSWriter {
         return text + "\""
     }
 
-    /// Writes `MSG` or, if there are headers and the client takes them, `HMSG`, and the payload.
+    /// Writes a message as `HMSG` if it has headers and the client supports them, or else as `MSG`.
     public static func message(
         _ message: NATSPublish,
         sid: [UInt8],
@@ -59,7 +59,9 @@ public enum NATSWriter {
         bytes.appendLiteral("\r\n")
     }
 
-    /// Writes what comes before the payload, with room for so many more bytes; `\r\n` follows that.
+    /// Writes a message's control line and headers, and reserves `room` more bytes.
+    ///
+    /// The caller must then write the payload and `\r\n`.
     @inline(__always)
     public static func head(
         _ message: NATSPublish,
@@ -91,7 +93,7 @@ public enum NATSWriter {
         if let headers { bytes.append(contentsOf: headers) }
     }
 
-    /// Writes what a publisher hears once its message is safe: `{"stream":"…","seq":1}`.
+    /// Writes the acknowledgement of a stored message: `{"stream":"…","seq":1}`.
     ///
     /// `stamp` adds `hlc` and `lamport`, as strings because JSON numbers lose precision. Strict
     /// clients reject unknown fields, so only a publisher that sent a `Wiber-` header gets them.
@@ -167,7 +169,7 @@ public enum NATSWriter {
         }
     }
 
-    /// Writes the answer to a request that nobody hears.
+    /// Writes the 503 reply to a request that has no subscribers.
     public static func noResponders(
         reply: UnsafeRawBufferPointer,
         sid: [UInt8],
@@ -190,7 +192,7 @@ public enum NATSWriter {
 }
 
 extension [UInt8] {
-    /// Grows at once and by doubling, instead of once for each part.
+    /// Grows the buffer geometrically, once per message instead of once per part.
     fileprivate mutating func reserveRoom(for length: Int) {
         if capacity < count + length { reserveCapacity(Swift.max(2 * capacity, count + length)) }
     }

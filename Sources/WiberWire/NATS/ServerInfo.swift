@@ -1,11 +1,11 @@
 import WiberBase
 
-/// What a node says of itself: the first line of every connection, in either protocol.
+/// The INFO line that a node sends first on every client connection, in either protocol.
 public struct ServerInfo: Sendable {
-    /// The version of nats-server whose protocol this is: clients choose by it what they dare to use.
+    /// The nats-server version that Wiber reports, from which clients decide which features to use.
     public static let protocolVersion = "2.12.0"
 
-    /// What names the node's data directory.
+    /// The ID of the node's data directory.
     public var serverID = ""
     /// The node's name.
     public var serverName = ""
@@ -13,30 +13,30 @@ public struct ServerInfo: Sendable {
     public var version = ""
     /// The cluster's name.
     public var cluster = ""
-    /// This connection's number.
+    /// The ID of this connection.
     public var clientID: UInt64 = 0
     /// The client's address, with or without its port.
     public var clientAddress = ""
-    /// Where clients of this node connect.
+    /// The host at which clients reach this node.
     public var host = ""
-    /// See ``host``.
+    /// The port at which clients reach this node.
     public var port = 0
-    /// The port of console and metrics.
+    /// The HTTP port, for the console and metrics.
     public var httpPort = 0
     /// The advertised address of the HTTP port, if there is one.
     public var httpAdvertise: HostPort?
     /// The client port that the node binds, whereas ``port`` may be an advertised one.
     public var listenPort = 0
-    /// `host:port` of every node; none, if there is only this one.
+    /// The `host:port` of every node; empty for a single node.
     public var urls: [String] = []
     /// The longest message that the node accepts, in bytes.
     public var payloadMax = LineLimits.payloadLengthMax
-    /// Whether clients should go elsewhere.
+    /// Whether the node is in lame duck mode, so that clients should move to another node.
     public var isLameDuck = false
     /// Whether a publish to a topic name creates the topic if it is missing.
     public var autoCreatesTopics = true
 
-    /// Nothing is known.
+    /// Creates an INFO with default values.
     public init() {}
 
     /// Writes `INFO {…}`.
@@ -73,7 +73,7 @@ public struct ServerInfo: Sendable {
         bytes.appendLiteral(" \r\n")
     }
 
-    /// `127.0.0.1:4222` and `[::1]:4222` without their ports.
+    /// Removes the port from an address such as `127.0.0.1:4222` or `[::1]:4222`.
     private static func withoutPort(_ address: String) -> String {
         guard let colon = address.lastIndex(of: ":"),
             address[colon...].dropFirst().allSatisfy(\.isNumber)

@@ -1,49 +1,49 @@
 public import WiberBase
 public import WiberTime
 
-/// What a node says about the cluster, from what it has heard (contract: `/api/cluster`).
+/// A node's view of the cluster: the document at `/api/cluster`.
 public struct ClusterStatus: Sendable {
-    /// One node.
+    /// The status of one node.
     public struct Node: Sendable {
-        /// Its id.
+        /// The node's ID in the configuration file.
         public var id: String
-        /// Where to dial it.
+        /// The host at which other nodes reach the node.
         public var host: String
-        /// Its client port.
+        /// The client port.
         public var port: Int
-        /// Its HTTP port.
+        /// The HTTP port.
         public var httpPort: Int
-        /// The addresses at which clients reach it, if they differ.
+        /// The addresses at which clients reach the node, if they differ from `host`.
         public var advertised = AdvertisedAddresses()
         /// `alive`, `suspect` or `dead`.
         public var state: String
-        /// Whether it shall lead nothing and hold nothing.
+        /// Whether the node is drained of leaders and replicas.
         public var isDrained: Bool
-        /// Whether it is on its way out of the cluster.
+        /// Whether the node is being removed.
         public var isLeaving: Bool
         /// `voter` or `learner` of the meta group, or `none`.
         public var metaRole: String
-        /// What it says that it has, and where it is.
+        /// The node's tags.
         public var tags: [String]
-        /// How many topics it holds.
+        /// The number of topics that have a replica on the node.
         public var replicas: Int
-        /// How many topics it leads.
+        /// The number of topics that the node leads.
         public var leaders: Int
-        /// Since when it is in its state.
+        /// The time at which the node entered ``state``.
         public var since: Timestamp
-        /// The time to it and back; `nil` for the answering node.
+        /// The round-trip time to the node; `nil` for the answering node.
         public var roundTrip: Instant.Span?
-        /// The feature levels at which it can work, if that is known.
+        /// The feature levels that the node supports, if known.
         public var levels: LevelRange?
-        /// The versions of the protocol between nodes that it speaks, if that is known.
+        /// The peer protocol versions that the node supports, if known.
         public var wire: WireVersions?
-        /// The release that it runs, if that is known.
+        /// The node's release, if known.
         public var software: String?
-        /// The state of its clock.
+        /// The state of the node's clock.
         public var clock = ClockState.unsynchronized
-        /// Its clock minus cluster time, in nanoseconds, if that is known.
+        /// The node's clock minus cluster time in nanoseconds, if known.
         public var clockOffset: Int64?
-        /// A node.
+        /// Creates a node's status.
         public init(
             id: String,
             host: String,
@@ -83,7 +83,7 @@ public struct ClusterStatus: Sendable {
 
     /// The cluster's name.
     public var cluster: String
-    /// What names it for ever; zero while unformed.
+    /// The cluster's ID, or zero if it is not formed yet.
     public var clusterID: UniqueID
     /// The answering node.
     public var node: String
@@ -91,12 +91,12 @@ public struct ClusterStatus: Sendable {
     public var metaLeader: String?
     /// The cluster's feature level.
     public var level: FeatureLevel
-    /// What is in the way of a higher one that the answering node knows; `nil` if nothing is.
+    /// The reason why the level cannot rise to the next supported one, if there is any.
     public var levelWaitsFor: String?
     /// All nodes.
     public var nodes: [Node]
 
-    /// A cluster.
+    /// Creates a cluster's status.
     public init(
         cluster: String,
         clusterID: UniqueID,

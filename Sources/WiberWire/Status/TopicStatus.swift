@@ -1,18 +1,19 @@
 public import WiberBase
 
-/// What a node says about a topic, from its own replica (contract: `/api/topics`).
+/// A node's view of a topic: one element of the document at `/api/topics`.
 public struct TopicStatus: Sendable {
     /// One replica of a topic.
     public struct Replica: Sendable {
-        /// The node's id.
+        /// The node's ID in the configuration file.
         public var node: String
         /// `leader`, `follower`, `learner` (has no vote yet), or `unknown`.
         public var role: String
-        /// How far its log is known to be the leader's; known on the leader only.
+        /// The last index at which the replica's log matches the leader's; known on the leader
+        /// only.
         public var matchIndex: UInt64?
-        /// Whether it has everything that is committed; known on the leader only.
+        /// Whether the replica has all committed entries; known on the leader only.
         public var isCurrent: Bool?
-        /// A replica.
+        /// Creates a replica's status.
         public init(node: String, role: String, matchIndex: UInt64?, isCurrent: Bool?) {
             self.node = node
             self.role = role
@@ -21,17 +22,17 @@ public struct TopicStatus: Sendable {
         }
     }
 
-    /// What somebody asked the topic to be.
+    /// The topic's settings.
     public var configuration: TopicConfiguration
-    /// The leader's id, if it is known.
+    /// The ID of the leader's node, if known.
     public var leader: String?
-    /// The replicas.
+    /// The status of each replica.
     public var replicas: [Replica] = []
-    /// The number of replicas that it should have; written only if it has fewer.
+    /// The number of replicas that the topic should have; written only if it has fewer.
     public var wantedReplicas = 0
     /// Whether the topic was lost in a recovery of the cluster.
     public var isLost = false
-    /// The ids of the nodes that shall hold it; `nil` unless it moves.
+    /// The IDs of the nodes to which the topic is moving; `nil` if it is not moving.
     public var target: [String]?
     /// The leader's term.
     public var term: UInt64 = 0
@@ -41,26 +42,26 @@ public struct TopicStatus: Sendable {
     public var firstSequence: UInt64 = 1
     /// The last message's sequence; one less than the first if there is none.
     public var lastSequence: UInt64 = 0
-    /// The messages.
+    /// The number of messages.
     public var messages: UInt64 = 0
-    /// The bytes of their bodies.
+    /// The total size of the message bodies, in bytes.
     public var bytes: UInt64 = 0
-    /// The messages between the first and the last that are gone.
+    /// The number of deleted messages between the first and the last sequence.
     public var removed: UInt64 = 0
-    /// Messages in a row that the answering node is to erase from its disk, and has not yet.
+    /// The number of message ranges that the answering node has yet to erase from its disk.
     public var erasuresPending: UInt64 = 0
-    /// The different subjects of its messages, about; known where the topic is indexed by subject.
+    /// The approximate number of distinct subjects; known only if the topic has a subject index.
     public var subjectCount: UInt64?
     /// The first message's time, if it is known.
     public var firstTime: Timestamp?
     /// The last message's time, if there is one.
     public var lastTime: Timestamp?
-    /// Connections of the answering node that follow the topic.
+    /// The number of the answering node's connections that subscribe to the topic.
     public var subscribers: UInt64 = 0
-    /// Messages a thousand seconds, over the last ten.
+    /// Messages per second over the last ten seconds, multiplied by 1,000.
     public var publishRateThousandths: UInt64 = 0
 
-    /// An empty topic.
+    /// Creates the status of an empty topic.
     public init(configuration: TopicConfiguration) { self.configuration = configuration }
 
     /// Writes the topic as a value.
@@ -130,8 +131,8 @@ public struct TopicStatus: Sendable {
         json.field("archive", configuration.isArchived)
         json.field("rollup", configuration.allowsRollup)
         json.field("message_ttl", configuration.allowsTimeToLive)
-        if let life = configuration.timeToLiveDefault {
-            json.field("default_ttl_ms", life / 1_000_000)
+        if let timeToLive = configuration.timeToLiveDefault {
+            json.field("default_ttl_ms", timeToLive / 1_000_000)
         }
         if let floor = configuration.keepFrom { json.field("keep_from", floor) }
         if let idle = configuration.deleteAfterIdle {

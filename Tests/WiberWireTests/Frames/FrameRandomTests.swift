@@ -13,19 +13,19 @@ struct FrameRandomTests {
         }
     }
 
-    @Test func `random bodies under a right checksum never trap`() {
+    @Test func `random bodies with a valid checksum never trap`() {
         for seed in 0..<UInt64(20_000) {
             var random = RandomSource(seed: seed)
             let kind = UInt8.random(in: 0...13, using: &random)
             var body = garbage(48, &random)
             // Small numbers, so that lengths and counts often fit.
-            for place in body.indices where Bool.random(using: &random) { body[place] &= 3 }
+            for index in body.indices where Bool.random(using: &random) { body[index] &= 3 }
             let lane = Lane.receiving(sealed(kind: kind, body))
             #expect(lane.frames.count == (lane.damage == nil ? 1 : 0), "seed \(seed)")
         }
     }
 
-    @Test func `frames in random parts arrive as in one`() {
+    @Test func `frames are decoded the same when split at random`() {
         for seed in 0..<UInt64(1_000) {
             var random = RandomSource(seed: seed)
             let frames = (0..<20).map { _ in
@@ -44,7 +44,7 @@ struct FrameRandomTests {
         }
     }
 
-    @Test func `damage in random parts is found, and what came before it counts`() {
+    @Test func `corruption in a split stream is detected, and earlier frames are delivered`() {
         for seed in 0..<UInt64(1_000) {
             var random = RandomSource(seed: seed)
             var bytes = FrameSamples.bytes()

@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberWire
 
-/// One frame and more of every kind.
+/// At least one sample of every frame type.
 enum FrameSamples {
     static let all: [Frame] = [
         .hello(hello), .helloReply(reply(nil)), .helloReply(reply(.otherStore)), .goodbye,
@@ -156,7 +156,7 @@ enum FrameSamples {
         runs: []
     )
 
-    /// The frames as a lane sends them.
+    /// The encoded frames.
     static func bytes(_ frames: [Frame] = all) -> [UInt8] {
         var bytes: [UInt8] = []
         for (number, frame) in frames.enumerated() {
@@ -166,7 +166,7 @@ enum FrameSamples {
     }
 }
 
-/// A lane's receiving end.
+/// The receiving end of a peer link.
 struct Lane {
     private var reader = FrameReader()
     private(set) var frames: [Frame] = []
@@ -180,7 +180,7 @@ struct Lane {
         Array(bytes).withUnsafeBytes { reader.read($0, into: &frames) }
     }
 
-    /// What arrives of bytes that come at once.
+    /// A link that has received these bytes in one piece.
     static func receiving(_ bytes: some Collection<UInt8>) -> Lane {
         var lane = Lane()
         lane.receive(bytes)

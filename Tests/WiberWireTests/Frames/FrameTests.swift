@@ -5,21 +5,21 @@ import WiberBase
 
 @Suite("Frames between nodes")
 struct FrameTests {
-    @Test func `every frame comes back as it was sent`() {
+    @Test func `every frame round-trips`() {
         let lane = Lane.receiving(FrameSamples.bytes())
         #expect(lane.frames == FrameSamples.all)
         #expect(lane.damage == nil)
         #expect(lane.pendingByteCount == 0)
     }
 
-    @Test func `so it does one byte at a time`() {
+    @Test func `frames round-trip one byte at a time`() {
         var lane = Lane()
         for byte in FrameSamples.bytes() { lane.receive([byte]) }
         #expect(lane.frames == FrameSamples.all)
         #expect(lane.pendingByteCount == 0)
     }
 
-    @Test func `so it does in two parts, wherever they part`() {
+    @Test func `frames round-trip when split at any offset`() {
         let bytes = FrameSamples.bytes()
         for cut in bytes.indices {
             var lane = Lane.receiving(bytes[..<cut])
@@ -28,7 +28,7 @@ struct FrameTests {
         }
     }
 
-    @Test func `every prefix has the frames that are whole, and waits`() {
+    @Test func `every prefix yields exactly its complete frames`() {
         let bytes = FrameSamples.bytes()
         var ends: [Int] = []
         for count in 1...FrameSamples.all.count {
@@ -44,8 +44,8 @@ struct FrameTests {
     }
 
     @Test(arguments: FrameSamples.all.indices)
-    func `a frame with any bit flipped is refused`(place: Int) {
-        let sample = FrameSamples.bytes([FrameSamples.all[place]])
+    func `a frame with any bit flipped is refused`(index: Int) {
+        let sample = FrameSamples.bytes([FrameSamples.all[index]])
         for bit in 0..<sample.count * 8 {
             var bytes = sample
             bytes[bit / 8] ^= 1 << (bit % 8)
@@ -55,7 +55,7 @@ struct FrameTests {
         }
     }
 
-    @Test func `a header with any bit flipped is refused before its body comes`() {
+    @Test func `a header with any bit flipped is refused before its body arrives`() {
         let sample = FrameSamples.bytes([.raft(GroupID(1), [1, 2, 3])])[..<FrameHeader.size]
         #expect(Lane.receiving(sample).damage == nil)
         for bit in 0..<FrameHeader.size * 8 {
@@ -67,8 +67,8 @@ struct FrameTests {
     }
 
     @Test(arguments: FrameSamples.all.indices)
-    func `a body of any other length is refused, though its checksum is right`(place: Int) {
-        let sample = FrameSamples.bytes([FrameSamples.all[place]])
+    func `a body of the wrong length is refused despite a valid checksum`(index: Int) {
+        let sample = FrameSamples.bytes([FrameSamples.all[index]])
         let body = Array(sample[FrameHeader.size...])
         let isOpen = sample[4] == FrameKind.raft.rawValue
         for count in 0..<body.count where !isOpen || count < 8 {
@@ -79,12 +79,14 @@ struct FrameTests {
         let lane = Lane.receiving(sealed(kind: sample[4], body + [0]))
         let isGreeting = FrameKind(rawValue: sample[4])?.isGreeting ?? false
         #expect(lane.frames.isEmpty || isOpen || isGreeting)
-        if isGreeting { #expect(lane.frames == [FrameSamples.all[place]], "a later one says more") }
+        if isGreeting {
+            #expect(lane.frames == [FrameSamples.all[index]], "a later release may add fields")
+        }
     }
 
     @Test(arguments: FrameSamples.all.indices)
-    func `a body with any bit flipped never traps, though its checksum is right`(place: Int) {
-        let sample = FrameSamples.bytes([FrameSamples.all[place]])
+    func `a body with any bit flipped never traps despite a valid checksum`(index: Int) {
+        let sample = FrameSamples.bytes([FrameSamples.all[index]])
         let body = Array(sample[FrameHeader.size...])
         for bit in 0..<body.count * 8 {
             var bytes = body
@@ -94,7 +96,7 @@ struct FrameTests {
         }
     }
 
-    @Test func `a lane has the version that both sides agreed on, and greetings have theirs`() {
+    @Test func `frames use the negotiated version, and the handshake uses a fixed one`() {
         var bytes: [UInt8] = []
         let greeting = FrameSamples.all[0]
         FrameWriter.write(greeting, sequence: 0, version: 6, into: &bytes)
@@ -125,7 +127,7 @@ struct FrameTests {
         #expect(Lane.receiving(sealed(kind: 2, body)).frames == [.helloReply(reply)])
     }
 
-    @Test func `frames before the damage count, none after it does`() {
+    @Test func `frames before corruption are delivered, and none after it`() {
         let sample = FrameSamples.bytes([.goodbye])
         let damaged = sealed(kind: 200, [])
         var lane = Lane.receiving(sample + damaged + sample)
@@ -137,7 +139,7 @@ struct FrameTests {
         #expect(lane.pendingByteCount == 0)
     }
 
-    @Test func `what is wrong has a name`() {
+    @Test func `the error names the invalid field`() {
         func damage(length: Int = 0, version: UInt8 = 5) -> CodecError? {
             let header = header(length: length, kind: 3, version: version, bodyChecksum: 0)
             return Lane.receiving(header).damage
@@ -151,7 +153,8 @@ struct FrameTests {
         #expect(Lane.receiving(sample).damage == .checksumMismatch(field: "frame header"))
     }
 
-    @Test func `the largest frame is read, in pieces too, and a larger one refused at its header`()
+    @Test
+    func `the largest frame is decoded, also in pieces, and a larger one is refused at its header`()
     {
         let count = FrameHeader.lengthMax - FrameHeader.stampSize - 8
         let frame = Frame.raft(GroupID(1), [UInt8](repeating: 7, count: count))
@@ -168,7 +171,7 @@ struct FrameTests {
         )
     }
 
-    @Test func `a report has at most as many replicas as its limit`() {
+    @Test func `a report with too many replicas is refused`() {
         let most = Frame.topicReport(FrameSamples.report(replicas: TopicReport.replicasMax))
         #expect(Lane.receiving(FrameSamples.bytes([most])).frames == [most])
         let more = Frame.topicReport(FrameSamples.report(replicas: TopicReport.replicasMax + 1))
@@ -178,7 +181,7 @@ struct FrameTests {
         )
     }
 
-    @Test func `chunks beside a message are the message's end`() throws {
+    @Test func `chunks are appended to the end of their Raft message`() throws {
         var builder = ChunkBuilder()
         Array("hello".utf8).withUnsafeBytes { bytes in
             _ = builder.append(MessageBody(payload: bytes), time: Timestamp(5))
@@ -197,12 +200,12 @@ struct FrameTests {
     }
 }
 
-/// A frame whose header is right, whatever its body is.
+/// A frame with a valid header and an arbitrary body.
 func sealed(kind: UInt8, _ body: [UInt8]) -> [UInt8] {
     header(length: body.count, kind: kind, bodyChecksum: CRC32C.checksum(body)) + body
 }
 
-/// A header whose own checksum is right.
+/// A header whose own checksum is valid.
 func header(
     length: Int,
     kind: UInt8,

@@ -1,7 +1,7 @@
 import Testing
 import WiberWire
 
-@Suite("JSON that is read piece by piece")
+@Suite("The JSON pull parser")
 struct JSONReaderTests {
     private func read<Value>(
         _ text: String,
@@ -28,7 +28,7 @@ struct JSONReaderTests {
         (try? read(text) { (reader) throws(JSONError) in try reader.skip() }.get()) != nil
     }
 
-    @Test func `whole numbers are read as they are`() {
+    @Test func `integers are parsed`() {
         #expect(integer(" 0 ") == .success(0))
         #expect(integer("-0") == .success(0))
         #expect(integer("-17") == .success(-17))
@@ -40,19 +40,19 @@ struct JSONReaderTests {
         "", "-", "- 0", "-\t1", "+1", "01", "-01", "1.5", "1e2", "1 2", "0x1",
         "9223372036854775808", "--1", "1-",
     ])
-    func `what is no whole number is refused`(text: String) {
+    func `other values are refused as integers`(text: String) {
         #expect(throws: JSONError.self, "\(text)") { try integer(text).get() }
     }
 
     @Test(arguments: ["0", "-1", "1.25", "-0.5e+10", "1E-2", "[1, 2.0]", "{\"a\": 10}"])
-    func `numbers of any kind are passed over`(text: String) {
+    func `any valid number can be skipped`(text: String) {
         #expect(isValue(text), "\(text)")
     }
 
     @Test(arguments: [
         "- 1", "+", ".5", "1.", "1e", "1e+", "00", "1+1", "1..2", "-", "--", "[1 2]", "e5",
     ])
-    func `what only looks like a number is not passed over`(text: String) {
+    func `a malformed number cannot be skipped`(text: String) {
         #expect(!isValue(text), "\(text)")
     }
 }

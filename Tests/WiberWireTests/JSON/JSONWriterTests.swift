@@ -6,7 +6,7 @@ import WiberBase
 
 @Suite("JSON")
 struct JSONWriterTests {
-    @Test func `values of every kind`() {
+    @Test func `every type of value is written`() {
         let json = text { json in
             json.object { json in
                 json.field("text", "a")
@@ -36,7 +36,7 @@ struct JSONWriterTests {
         )
     }
 
-    @Test func `every character comes back from another reader`() throws {
+    @Test func `every character round-trips through another parser`() throws {
         for start in stride(from: UInt32(0), through: 0x10ffff, by: 997) {
             let scalars = (start..<start + 16).compactMap(Unicode.Scalar.init)
             var name = ""
@@ -50,7 +50,7 @@ struct JSONWriterTests {
         #expect(json.utf8.allSatisfy { $0 >= 32 })
     }
 
-    @Test func `base64 of any length comes back from another reader`() throws {
+    @Test func `base64 of any length round-trips through another parser`() throws {
         for count in 0..<70 {
             var random = RandomSource(seed: UInt64(count))
             let bytes = (0..<count).map { _ in UInt8.random(in: 0...255, using: &random) }

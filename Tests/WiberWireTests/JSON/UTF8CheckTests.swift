@@ -12,7 +12,7 @@ struct UTF8CheckTests {
         }
     }
 
-    @Test func `so do longer ones around the limits of each length`() {
+    @Test func `longer sequences at the range boundaries agree with the standard library`() {
         let edges: [UInt8] = [
             0x00, 0x41, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc2, 0xdf, 0xe0,
             0xe1,
@@ -30,7 +30,7 @@ struct UTF8CheckTests {
         }
     }
 
-    @Test func `nothing is text`() { #expect(isValid([])) }
+    @Test func `empty input is valid`() { #expect(isValid([])) }
 
     private func compare(_ bytes: [UInt8]) {
         guard isValid(bytes) != isText(bytes) else { return }

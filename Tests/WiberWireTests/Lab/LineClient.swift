@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberWire
 
-/// What a connection makes of its bytes, in words that can be compared.
+/// The result of scanning a line, in a form that can be compared.
 enum Outcome: Hashable, CustomStringConvertible {
     case ping
     case publish(topic: [UInt8], isSubject: Bool, id: [UInt8]?, payload: [UInt8])
@@ -67,17 +67,17 @@ enum Outcome: Hashable, CustomStringConvertible {
     }
 }
 
-/// A connection as a session keeps it: the bytes that are not consumed are offered again.
+/// Drives the scanner as a session does, passing unconsumed bytes again.
 struct LineClient {
     private var scanner = LineScanner()
     private var inbox: [UInt8] = []
-    /// What the bytes so far have been.
+    /// The results so far.
     private(set) var outcomes: [Outcome] = []
-    /// What a person would have read.
+    /// The error texts so far.
     private(set) var errors: [LineError] = []
-    /// The most bytes that were ever left over.
+    /// The largest number of unconsumed bytes so far.
     private(set) var inboxMax = 0
-    /// Whether each request waits for its turn once before it is taken.
+    /// Whether each request is scanned twice, as if it had to wait.
     var refusesFirst = false
     private var wasRefused = false
 
@@ -95,7 +95,7 @@ struct LineClient {
         inboxMax = max(inboxMax, inbox.count)
     }
 
-    /// - Returns: how many bytes are done with; `nil` if more are needed.
+    /// - Returns: the number of bytes consumed, or `nil` if more are needed.
     private mutating func take(_ step: LineStep) -> Int? {
         switch step {
         case .needMore: return nil
@@ -115,17 +115,17 @@ struct LineClient {
         }
     }
 
-    /// What a connection makes of bytes that come at once.
+    /// The results for bytes that arrive in one piece.
     static func outcomes(_ bytes: some Collection<UInt8>) -> [Outcome] {
         var client = LineClient()
         client.receive(bytes)
         return client.outcomes
     }
 
-    /// What a connection makes of one line.
+    /// The results for one line.
     static func outcome(_ line: String) -> Outcome? { outcomes(Array((line + "\n").utf8)).first }
 
-    /// What a person reads about a line that is no request.
+    /// The error text for an invalid line.
     static func error(_ line: [UInt8]) -> LineError? {
         var client = LineClient()
         client.receive(line + [10])

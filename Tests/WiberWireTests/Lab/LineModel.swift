@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberWire
 
-/// The line protocol, written again as plainly as can be: what the parser is compared with.
+/// A simple reference parser of the text protocol, with which the real one is compared.
 enum LineModel {
     static func outcomes(_ bytes: [UInt8]) -> [Outcome] {
         var lines = bytes.split(separator: 10, omittingEmptySubsequences: false)

@@ -2,7 +2,7 @@ import WiberBase
 
 @testable import WiberWire
 
-/// What a writer appends, as text; behind bytes that it must leave alone.
+/// The text that a writer appends to a buffer, whose existing bytes it must not change.
 func written(_ body: (inout [UInt8]) -> Void) -> String {
     var bytes: [UInt8] = Array("> ".utf8)
     body(&bytes)

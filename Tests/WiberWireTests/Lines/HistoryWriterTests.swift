@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("The reply to HISTORY")
 struct HistoryWriterTests {
-    @Test func `without messages it is an empty list`() {
+    @Test func `a reply without messages has an empty list`() {
         let writer = HistoryWriter(topic: "t", from: Sequence(1), limit: 100)
         #expect(writer.count == 0)
         #expect(writer.byteCount == 0)
@@ -15,7 +15,7 @@ struct HistoryWriterTests {
         )
     }
 
-    @Test func `messages follow each other`() {
+    @Test func `messages are listed in order`() {
         var writer = HistoryWriter(topic: "t", from: Sequence(4), limit: 2)
         withMessage(sequence: 4, payload: Array("say \"hi\"\n".utf8)) { writer.add($0) }
         withMessage(
@@ -37,7 +37,7 @@ struct HistoryWriterTests {
         )
     }
 
-    @Test func `headers are there with all their values, or as bytes`() {
+    @Test func `headers are written with all their values, or as base64`() {
         func headers(_ block: [UInt8]) -> String {
             var writer = HistoryWriter(topic: "t", from: Sequence(1), limit: 1)
             withMessage(sequence: 1, payload: [120], headers: block) { writer.add($0) }
@@ -53,7 +53,7 @@ struct HistoryWriterTests {
         #expect(headers([0xff, 10]) == #""headers_base64":"/wo=","data":""#)
     }
 
-    @Test func `whatever a message holds, the reply is one line of JSON`() throws {
+    @Test func `the reply is one line of JSON for any payload`() throws {
         for seed in 0..<UInt64(500) {
             var random = RandomSource(seed: seed)
             func bytes(_ count: Int) -> [UInt8] {
@@ -61,9 +61,9 @@ struct HistoryWriterTests {
             }
             var writer = HistoryWriter(topic: "t", from: Sequence(1), limit: 3)
             let payloads = [bytes(3), bytes(Int(seed) % 20), Array("t\u{0}é\r\n".utf8)]
-            for (place, payload) in payloads.enumerated() {
+            for (index, payload) in payloads.enumerated() {
                 withMessage(
-                    sequence: UInt64(place + 1),
+                    sequence: UInt64(index + 1),
                     payload: payload,
                     subject: String(decoding: bytes(4), as: UTF8.self),
                     id: bytes(2),

@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberWire
 
-@Suite("Requests of the line protocol")
+@Suite("Requests of the text protocol")
 struct LineParserTests {
     @Test(arguments: [
         ("PING", "ping"),
@@ -40,7 +40,7 @@ struct LineParserTests {
         ("CONNECT {\"verbose\":false}", "connect"),
         ("connect {}", "connect"),
     ])
-    func `a request is what it says`(line: String, expected: String) {
+    func `valid requests are parsed`(line: String, expected: String) {
         #expect(LineClient.outcome(line)?.description == expected)
     }
 
@@ -87,7 +87,7 @@ struct LineParserTests {
         ("SUB t 18446744073709551616", .badNumber),
         ("SUB t 99999999999999999999999999999999999999999", .badNumber),
     ])
-    func `what is no request has a code, and says what to do`(line: String, code: LineErrorCode) {
+    func `an invalid request gets a code and a remedy`(line: String, code: LineErrorCode) {
         let error = LineClient.error(Array(line.utf8))
         #expect(error?.code == code)
         #expect(error?.text.isEmpty == false)
@@ -106,7 +106,7 @@ struct LineParserTests {
     }
 
     @Test(arguments: [[0], [0, 0x50], [0xff], [0xc0, 0x80], [0xed, 0xa0, 0x80], [0xf4, 0x90]])
-    func `bytes that are no text are refused in names, ids and numbers`(bytes: [UInt8]) {
+    func `invalid UTF-8 is refused in names, IDs and numbers`(bytes: [UInt8]) {
         func code(_ before: String, _ after: String) -> LineErrorCode? {
             LineClient.error(Array(before.utf8) + bytes + Array(after.utf8))?.code
         }
@@ -122,7 +122,7 @@ struct LineParserTests {
         #expect(code("PUB", " t x") == .unknownCommand)
     }
 
-    @Test func `every byte but the line's end may stand in a text`() {
+    @Test func `a payload may contain every byte except the line terminator`() {
         let payload = (0...255).map { UInt8($0) }.filter { $0 != 10 } + [1]
         let outcomes = LineClient.outcomes(Array("PUB t ".utf8) + payload + [13, 10])
         #expect(
@@ -132,14 +132,14 @@ struct LineParserTests {
         )
     }
 
-    @Test func `every single byte is one word or none`() {
+    @Test func `a line of any single byte is handled`() {
         for byte in UInt8.min...UInt8.max where byte != 10 {
             let outcomes = LineClient.outcomes([byte, 10])
             #expect(outcomes == (byte == 13 ? [] : [.invalid(.unknownCommand)]), "\(byte)")
         }
     }
 
-    @Test func `names have 255 bytes, ids 1024, what stands before a text 4096`() {
+    @Test func `names are limited to 255 bytes, IDs to 1024 and arguments to 4096`() {
         let name = String(repeating: "n", count: 255)
         #expect(LineClient.outcome("PUB \(name) x")?.description.hasPrefix("publish") == true)
         #expect(LineClient.outcome("PUB n\(name) x") == .invalid(.badName))

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("Random bytes as lines")
 struct LineRandomTests {
-    /// What hostile and friendly clients are made of.
+    /// The fragments from which valid and invalid streams are built.
     private static let pieces: [[UInt8]] =
         [
             "PUB", "PUBID", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP", "QUIT", "PING",
@@ -18,7 +18,7 @@ struct LineRandomTests {
         ].map { Array($0.utf8) } + [[0xff], [0xc0, 0x80], [0xf0, 0x9f]]
 
     @Test(arguments: 0..<10)
-    func `random streams in random parts are what a plain reading of the whole says`(part: UInt64) {
+    func `randomly split random streams agree with the reference parser`(part: UInt64) {
         for number in 0..<UInt64(10_000) {
             let seed = part * 10_000 + number
             var random = RandomSource(seed: seed)
@@ -33,7 +33,7 @@ struct LineRandomTests {
         }
     }
 
-    @Test func `random streams are of every kind`() {
+    @Test func `the random streams cover every kind of request`() {
         var kinds: Set<String> = []
         for seed in 0..<UInt64(10_000) {
             var random = RandomSource(seed: seed)

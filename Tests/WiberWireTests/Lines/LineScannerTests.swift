@@ -18,17 +18,17 @@ struct LineScannerTests {
         .invalid(.unknownCommand),
     ]
 
-    @Test func `a session's bytes at once are its requests`() {
+    @Test func `a session is scanned in one piece`() {
         #expect(LineClient.outcomes(session) == expected)
     }
 
-    @Test func `so are they one at a time`() {
+    @Test func `a session is scanned one byte at a time`() {
         var client = LineClient()
         for byte in session { client.receive([byte]) }
         #expect(client.outcomes == expected)
     }
 
-    @Test func `so are they in two parts, wherever they part`() {
+    @Test func `a session is scanned when split at any offset`() {
         for cut in 0...session.count {
             var client = LineClient()
             client.receive(session[..<cut])
@@ -44,27 +44,27 @@ struct LineScannerTests {
         }
     }
 
-    @Test func `with any bit flipped they are still what a plain reading says`() {
-        for place in session.indices {
+    @Test func `a session with any bit flipped agrees with the reference parser`() {
+        for index in session.indices {
             for bit in 0..<8 {
                 var bytes = session
-                bytes[place] ^= 1 << bit
+                bytes[index] ^= 1 << bit
                 #expect(
                     LineClient.outcomes(bytes) == LineModel.outcomes(bytes),
-                    "bit \(bit) of byte \(place)"
+                    "bit \(bit) of byte \(index)"
                 )
             }
         }
     }
 
-    @Test func `a request that waits for its turn is found again`() {
+    @Test func `an unconsumed request is found again`() {
         var client = LineClient()
         client.refusesFirst = true
         client.receive(session)
         #expect(client.outcomes == expected)
     }
 
-    @Test func `the longest line is a request`() {
+    @Test func `a line of the maximum length is accepted`() {
         let payload = [UInt8](repeating: 0x78, count: LineLimits.payloadLengthMax)
         for end in ["\n", "\r\n"] {
             var client = LineClient()
@@ -96,7 +96,7 @@ struct LineScannerTests {
         }
     }
 
-    @Test func `an endless line is answered once and kept nowhere`() {
+    @Test func `an endless line gets one error and is not buffered`() {
         var client = LineClient()
         let piece = [UInt8](repeating: 0x78, count: 256 << 10)
         for _ in 0..<32 { client.receive(piece) }
@@ -106,7 +106,7 @@ struct LineScannerTests {
         #expect(client.outcomes == [.invalid(.tooLong), .ping])
     }
 
-    @Test func `what waits behind a skipped line is not read with it`() {
+    @Test func `the request after a skipped line is scanned separately`() {
         var client = LineClient()
         client.receive([UInt8](repeating: 0x78, count: LineLimits.lineLengthMax + 2))
         client.refusesFirst = true
@@ -118,21 +118,21 @@ struct LineScannerTests {
         )
     }
 
-    @Test func `empty lines are nothing, however many`() {
+    @Test func `any number of empty lines is ignored`() {
         let bytes = [UInt8](repeating: 10, count: 100_000) + Array("PING\n".utf8)
         #expect(LineClient.outcomes(bytes) == [.ping])
     }
 
-    @Test func `a byte is found wherever it is`() {
+    @Test func `a byte is found at any offset`() {
         for count in 0..<40 {
-            for place in 0..<count {
+            for index in 0..<count {
                 for start in 0...count {
                     var bytes = [UInt8](repeating: 11, count: count)
-                    bytes[place] = 10
+                    bytes[index] = 10
                     let found = bytes.withUnsafeBytes {
                         ByteSearch.firstIndex(of: 10, in: $0, from: start)
                     }
-                    #expect(found == (start <= place ? place : nil))
+                    #expect(found == (start <= index ? index : nil))
                 }
             }
         }

@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberWire
 
-@Suite("Replies of the line protocol")
+@Suite("Replies of the text protocol")
 struct LineWriterTests {
     @Test(arguments: [
         (UInt64(0), "0"), (1, "1"), (10, "10"), (99, "99"), (1_234_567_890, "1234567890"),
@@ -94,7 +94,7 @@ struct LineWriterTests {
         return line
     }
 
-    /// What a client does with the text of a `MSG` line.
+    /// Unescapes the payload of a `MSG` line, as a client does.
     private func unescaped(_ line: [UInt8]) -> [UInt8] {
         var bytes: [UInt8] = []
         var rest = line[...]
@@ -118,7 +118,7 @@ struct LineWriterTests {
     }
 }
 
-/// What another reader makes of an object.
+/// Parses an object with an independent JSON parser.
 func parsed(_ json: some StringProtocol) throws -> [String: Any] {
     let value = try JSONSerialization.jsonObject(with: Data(json.utf8))
     return try #require(value as? [String: Any])

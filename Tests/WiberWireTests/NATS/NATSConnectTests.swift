@@ -21,12 +21,12 @@ struct NATSConnectTests {
         return result
     }
 
-    @Test func `what is not said is verbose, pedantic and echoed`() throws {
+    @Test func `verbose, pedantic and echo are on by default`() throws {
         #expect(try connect("{}") == NATSConnect())
         #expect(try connect(" { } ").isVerbose)
     }
 
-    @Test func `what a client says is taken, and what nobody knows passed over`() throws {
+    @Test func `known fields are parsed, and unknown fields are ignored`() throws {
         let options = try connect(
             """
             {"verbose":false,"pedantic":false,"Echo":false,"headers":true,"no_responders":true,\
@@ -45,7 +45,7 @@ struct NATSConnectTests {
         "{\"name\":\"\\x\"}", "{\"name\":\"a\n\"}", "{\"name\":\"abc}", "{\"name\":\"\\u12\"}",
         "{\"a\":" + String(repeating: "[", count: 40) + String(repeating: "]", count: 40) + "}",
     ])
-    func `what is no JSON, or has the wrong kind, ends the connection`(json: String) {
+    func `invalid JSON or a wrong type closes the connection`(json: String) {
         #expect(throws: NATSFailure.silent) { try connect(json) }
     }
 
@@ -53,12 +53,12 @@ struct NATSConnectTests {
         "user", "pass", "auth_token", "nkey", "jwt", "sig", "proxy_sig", "remote_account", "Name",
         "lang", "version", "account",
     ])
-    func `what is a text for nats-server must be one, although it is passed over`(name: String) {
+    func `ignored fields must be strings where nats-server requires that`(name: String) {
         #expect(throws: NATSFailure.silent) { try connect("{\"\(name)\":1}") }
         #expect(throws: Never.self) { try connect("{\"\(name)\":null}") }
     }
 
-    @Test func `another CONNECT changes what it names, and nothing else`() throws {
+    @Test func `a second CONNECT changes only the fields that it names`() throws {
         let first =
             "{\"verbose\":false,\"echo\":false,\"headers\":true,\"name\":\"a\",\"lang\":\"go\"}"
         var options = try connect(first)
@@ -70,7 +70,7 @@ struct NATSConnectTests {
         #expect(options == expected)
     }
 
-    @Test func `what a client may not ask for is refused by name`() {
+    @Test func `unsupported options are refused with their specific error`() {
         #expect(throws: NATSFailure.clientProtocol) { try connect("{\"protocol\":2}") }
         #expect(throws: NATSFailure.noRespondersWithoutHeaders) {
             try connect("{\"no_responders\":true}")
@@ -88,10 +88,10 @@ struct NATSConnectTests {
         for count in 0...json.count {
             _ = try? connect(String(decoding: json[..<count], as: UTF8.self))
         }
-        for place in json.indices {
+        for index in json.indices {
             for bit in 0..<8 {
                 var bytes = json
-                bytes[place] ^= 1 << bit
+                bytes[index] ^= 1 << bit
                 _ = bytes.withUnsafeBytes { try? NATSConnect($0) }
             }
         }

@@ -24,7 +24,7 @@ struct NATSHeadersTests {
             ("Nats-Msg-Id: \n", nil),
         ] as [(String, String?)]
     )
-    func `a header's value is found as it is spelled, without space around it`(
+    func `a header's value is found by its exact name, and is trimmed`(
         headers: String,
         expected: String?
     ) {
@@ -72,7 +72,7 @@ struct NATSHeadersTests {
         return bytes
     }
 
-    @Test func `a routed message is read as it was written`() throws {
+    @Test func `a routed message round-trips`() throws {
         let bytes = Self.routed(true) + Self.routed(false)
         try bytes.withUnsafeBytes { bytes in
             var reader = ByteReader(bytes)
@@ -100,10 +100,10 @@ struct NATSHeadersTests {
                 }
             }
         }
-        for place in whole.indices {
+        for index in whole.indices {
             for bit in 0..<8 {
                 var bytes = whole
-                bytes[place] ^= 1 << bit
+                bytes[index] ^= 1 << bit
                 bytes.withUnsafeBytes { bytes in
                     var reader = ByteReader(bytes)
                     _ = try? RoutedMessage.decode(&reader)

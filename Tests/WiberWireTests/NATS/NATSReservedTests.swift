@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberWire
 
-@Suite("Subjects that are not for clients")
+@Suite("Subjects reserved for servers")
 struct NATSReservedTests {
     @Test(arguments: [
         ("_R_.", false, true), ("_R_.a", false, true), ("_R_", false, false),
@@ -13,14 +13,18 @@ struct NATSReservedTests {
         ("$JS.ACK.", false, false), ("$JS.ACK.a", false, true), ("", false, false),
         ("_INBOX.a", false, false), ("a._R_.b", false, false), ("_r_.a", false, false),
     ])
-    func `they are those of nats-server`(text: String, isSubject: Bool, isReply: Bool) {
+    func `the reserved subjects match those of nats-server`(
+        text: String,
+        isSubject: Bool,
+        isReply: Bool
+    ) {
         Array(text.utf8).withUnsafeBytes { subject in
             #expect(NATSReserved.isSubject(subject) == isSubject)
             #expect(NATSReserved.isReply(subject) == isReply)
         }
     }
 
-    @Test func `the words quote them as nats-server does`() {
+    @Test func `errors quote subjects as nats-server does`() {
         var bytes: [UInt8] = []
         Array("_GR_.a\"\\\u{1}\u{1f}\u{7f}\u{c}é".utf8).withUnsafeBytes {
             NATSWriter.violation(publishTo: $0, into: &bytes)

@@ -5,7 +5,7 @@ import WiberBase
 
 @Suite("Operations in a NATS client's bytes")
 struct NATSScannerTests {
-    /// What was found, as text.
+    /// The scanned operations, as text.
     private static func operations(_ bytes: [UInt8]) -> [String] {
         var client = NATSBytes()
         client.receive(bytes[...])
@@ -24,11 +24,11 @@ struct NATSScannerTests {
         "publish a - - \r\n",
     ]
 
-    @Test func `a session's bytes at once are its operations`() {
+    @Test func `a session is scanned in one piece`() {
         #expect(Self.operations(session) == expected)
     }
 
-    @Test func `so are they one at a time, and in two parts wherever they part`() {
+    @Test func `a session is scanned one byte at a time, and when split at any offset`() {
         var client = NATSBytes()
         for byte in session { client.receive([byte]) }
         #expect(client.found == expected)
@@ -40,14 +40,14 @@ struct NATSScannerTests {
         }
     }
 
-    @Test func `with any bit flipped they are the same at once and one at a time`() {
-        for place in session.indices {
+    @Test func `a session with any bit flipped scans the same in one piece and byte by byte`() {
+        for index in session.indices {
             for bit in 0..<8 {
                 var bytes = session
-                bytes[place] ^= 1 << bit
+                bytes[index] ^= 1 << bit
                 var client = NATSBytes()
                 for byte in bytes { client.receive([byte]) }
-                #expect(client.found == Self.operations(bytes), "bit \(bit) of byte \(place)")
+                #expect(client.found == Self.operations(bytes), "bit \(bit) of byte \(index)")
             }
         }
     }
@@ -69,13 +69,15 @@ struct NATSScannerTests {
         ("PUB a 1048577\r\n", "failed: Maximum Payload Violation"),
         ("PUB a 9999999999\r\n", "failed: "),
     ])
-    func `what cannot be ends the connection, in nats-server's words`(text: String, failure: String)
-    {
+    func `invalid input closes the connection with nats-server's error`(
+        text: String,
+        failure: String
+    ) {
         #expect(Self.operations(Array(text.utf8)) == [failure])
     }
 
     @Test(arguments: ["HPUB a 0 1\r\nx\r\n", "hpub a 0 1\r\n", "HPUB a\r\n"])
-    func `headers from a client that takes none end the connection, before the payload comes`(
+    func `HPUB without header support closes the connection before the payload arrives`(
         text: String
     ) {
         var client = NATSBytes()
@@ -84,7 +86,7 @@ struct NATSScannerTests {
         #expect(client.found == ["failed: "])
     }
 
-    @Test func `CONNECT and INFO need no space before their JSON, and INFO an object`() {
+    @Test func `CONNECT and INFO need no space before their JSON, and INFO needs an object`() {
         #expect(
             Self.operations(Array("CONNECT{}\r\ninfo{ }\nINFO \t{\"a\":[1]}\r\nCONNECT\r\n".utf8))
                 == ["connect {}", "ignored", "ignored", "connect "]
@@ -94,7 +96,7 @@ struct NATSScannerTests {
         }
     }
 
-    @Test func `a publish is the same however its line is written`() {
+    @Test func `the fast path and the full parser agree on publishes`() {
         var random = RandomSource(seed: 11)
         let alphabet = Array("ab. \r\n0123\u{1}>".utf8)
         let starts = ["PUB a 1", "PUB a r 2", "HPUB a 1 2", "HPUB a r 2 3", "PUB a\t2"]
@@ -102,16 +104,16 @@ struct NATSScannerTests {
             var bytes = Array((starts.randomElement(using: &random) ?? "").utf8)
             bytes += Array("\r\nabcd\r\n".utf8)
             for _ in 0..<Int.random(in: 0...2, using: &random) {
-                let place = Int.random(in: 4..<bytes.count, using: &random)
-                bytes[place] = alphabet.randomElement(using: &random) ?? 0
+                let index = Int.random(in: 4..<bytes.count, using: &random)
+                bytes[index] = alphabet.randomElement(using: &random) ?? 0
             }
             var lower = bytes
-            lower[1] |= 0x20  // Only capital letters are read the quick way.
+            lower[1] |= 0x20  // Lower case bypasses the fast path.
             #expect(Self.operations(bytes) == Self.operations(lower), "\(bytes)")
         }
     }
 
-    @Test func `a control line has a limit, whether it ends or not`() {
+    @Test func `the control line limit also applies to unterminated lines`() {
         let most = String(repeating: "x", count: NATSLimits.controlLineMax)
         #expect(Self.operations(Array("CONNECT \(most)\r\n".utf8)) == ["connect \(most)"])
         let failure = ["failed: maximum control line exceeded"]
@@ -122,7 +124,7 @@ struct NATSScannerTests {
         #expect(Self.operations(Array("SUB\(spaces)".utf8)) == failure)
     }
 
-    @Test func `random bytes behind an operation never trap`() {
+    @Test func `random bytes after an operation never trap`() {
         var random = RandomSource(seed: 7)
         let alphabet = Array("PUBSHNCOGI \r\n\t019.>*{}\"+-".utf8)
         for _ in 0..<20_000 {
@@ -141,12 +143,15 @@ struct NATSScannerTests {
             ("C0", false), ("\u{3}ONNECT ", false),
         ] as [(String, Bool?)]
     )
-    func `the first word tells a NATS client from a person`(text: String, isNATS: Bool?) {
+    func `the first verb distinguishes a NATS client from a text client`(
+        text: String,
+        isNATS: Bool?
+    ) {
         #expect(Array(text.utf8).withUnsafeBytes(NATSScanner.isNATS) == isNATS)
     }
 }
 
-/// A client's bytes, in whatever pieces, and what is found in them.
+/// Feeds a client's bytes to the scanner in pieces, and collects the operations.
 private struct NATSBytes {
     private var rest: [UInt8] = []
     private(set) var found: [String] = []

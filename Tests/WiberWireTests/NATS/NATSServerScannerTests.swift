@@ -21,7 +21,7 @@ struct NATSServerScannerTests {
         bytes.map { String(decoding: $0, as: UTF8.self) } ?? "-"
     }
 
-    /// What is found in bytes that come in these pieces.
+    /// The operations found in a stream that arrives in these pieces.
     private static func found(_ pieces: [ArraySlice<UInt8>]) -> [String] {
         var rest: [UInt8] = []
         var found: [String] = []
@@ -61,7 +61,7 @@ struct NATSServerScannerTests {
         }
     }
 
-    @Test func `a session's bytes are its operations, wherever they part`() {
+    @Test func `a session is scanned when split at any offset`() {
         #expect(Self.found([session[...]]) == expected)
         #expect(Self.found(session.map { [$0] }) == expected)
         for cut in 0...session.count {
@@ -69,11 +69,11 @@ struct NATSServerScannerTests {
         }
     }
 
-    @Test func `with any bit flipped they are the same at once and one at a time`() {
-        for place in session.indices {
+    @Test func `a session with any bit flipped scans the same in one piece and byte by byte`() {
+        for index in session.indices {
             for bit in 0..<8 {
                 var bytes = session
-                bytes[place] ^= 1 << bit
+                bytes[index] ^= 1 << bit
                 #expect(Self.found(bytes.map { [$0] }) == Self.found([bytes[...]]))
             }
         }
@@ -84,7 +84,7 @@ struct NATSServerScannerTests {
         "MSG a 1 1\r\nxyz", "MSG a 1 99999999999\r\n", "HELLO\r\n", "FOO", "-ER!", "\r\n\r\n\r\n",
         "MSG a 1 999999999\r\n",
     ])
-    func `what no server says is refused`(text: String) {
+    func `invalid server output is refused`(text: String) {
         #expect(Self.found([Array(text.utf8)[...]]) == ["failed"])
     }
 }

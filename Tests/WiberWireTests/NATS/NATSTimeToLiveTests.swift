@@ -17,25 +17,25 @@ struct NATSTimeToLiveTests {
         #expect(read(text) == .nanoseconds(seconds * Self.second))
     }
 
-    @Test func `parts of a second count`() {
+    @Test func `fractions of a second are kept`() {
         #expect(read("1.5s") == .nanoseconds(1_500_000_000))
         #expect(read("1s1ns") == .nanoseconds(1_000_000_001))
         #expect(read("1.0000000001s") == .nanoseconds(1_000_000_000))
     }
 
     @Test(arguments: ["never", "NEVER", "Never"])
-    func `a message may have no end`(text: String) { #expect(read(text) == .never) }
+    func `never disables the TTL`(text: String) { #expect(read(text) == .never) }
 
     @Test(arguments: [
         "", "0", "999ms", "0s", "-1", "+60", "1d", "60 s", " 60", "s", "1h-30m", ".s", "1.5",
         "9223372037", "99999999999999999999", "18446744073709551615s", "1e9", "h1", "1hh", "1h30",
         "nevers", "2562048h", String(repeating: "0", count: 64) + "1",
     ])
-    func `what is none is refused`(text: String) {
+    func `an invalid TTL is refused`(text: String) {
         #expect(read(text) == nil)
     }
 
-    @Test func `noise never traps`() {
+    @Test func `random input never traps`() {
         var random = RandomSource(seed: 5)
         let bytes = Array("0123456789.smhnuµ-+e ".utf8)
         for _ in 0..<20_000 {

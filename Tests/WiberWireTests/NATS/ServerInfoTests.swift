@@ -4,7 +4,7 @@ import WiberBase
 
 @testable import WiberWire
 
-@Suite("What a node says first")
+@Suite("The INFO line")
 struct ServerInfoTests {
     private func parsed(_ info: ServerInfo) throws -> [String: Any] {
         var bytes: [UInt8] = []
@@ -15,7 +15,7 @@ struct ServerInfoTests {
         return try #require(json as? [String: Any])
     }
 
-    @Test func `it says who answers, and what clients go by`() throws {
+    @Test func `INFO identifies the node and its capabilities`() throws {
         var info = ServerInfo()
         info.serverID = "abc"
         info.serverName = "n\"1"
@@ -42,7 +42,7 @@ struct ServerInfoTests {
         ("127.0.0.1:1", "127.0.0.1"), ("[::1]:1", "::1"), ("::1", "::1"), ("unknown", "unknown"),
         ("", ""), (":", ""),
     ])
-    func `an address is told without its port`(address: String, host: String) throws {
+    func `the client's address is reported without its port`(address: String, host: String) throws {
         var info = ServerInfo()
         info.clientAddress = address
         #expect(try parsed(info)["client_ip"] as? String == host)

@@ -7,7 +7,7 @@ import WiberBase
 struct StatusTests {
     private let start = Timestamp(1_795_394_164_000_000_001)
 
-    @Test func `a topic has the contract's fields and more`() {
+    @Test func `a topic has all documented fields`() {
         var configuration = TopicConfiguration(name: "orders", replicas: 3)
         configuration.description = "New \"orders\""
         configuration.retention.maxAge = 86_400_000_000_000
@@ -44,7 +44,7 @@ struct StatusTests {
         )
     }
 
-    @Test func `a topic that may not be everywhere, or hold everything, says so`() throws {
+    @Test func `a topic reports its placement and quota`() throws {
         var configuration = TopicConfiguration(name: "t", replicas: 1)
         configuration.placement = .init(tags: ["ssd"], spread: "zone")
         configuration.quota = .init(bytes: 10)
@@ -70,7 +70,7 @@ struct StatusTests {
         #expect((topic["dedup"] as? [String: Any])?["by"] as? String == text)
     }
 
-    @Test func `a cluster has the contract's fields and more`() {
+    @Test func `a cluster has all documented fields`() {
         let cluster = ClusterStatus(
             cluster: "demo",
             clusterID: UniqueID(high: 1, low: 0xabc),

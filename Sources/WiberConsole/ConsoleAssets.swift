@@ -7,7 +7,7 @@ public enum ConsoleAssets {
     /// `console.css`; `nil` if the binary was built without the bundle.
     public static let style = bytes(of: wiber_console_style())
 
-    /// The page that loads the bundle, or that says how to build it.
+    /// The HTML page that loads the bundle, or build instructions if there is no bundle.
     ///
     /// `extraScript` is the name of a file that is loaded before the bundle.
     public static func page(extraScript: String? = nil) -> String {

@@ -5,7 +5,7 @@ import WiberWire
 
 /// The console's access level, from the setting `http.console`.
 public enum ConsoleAccess: String, CaseIterable, Sendable {
-    /// It can read and change everything.
+    /// The console can read and change everything.
     case enabled
     /// Requests from a browser cannot change anything.
     case readOnly = "read_only"

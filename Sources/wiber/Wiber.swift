@@ -2,7 +2,7 @@ import ArgumentParser
 import Glibc
 import WiberServer
 
-/// The one binary: server, client commands and tools.
+/// The root command, which groups the server, the client commands and the tools.
 @main
 struct Wiber: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -54,7 +54,7 @@ struct Wiber: AsyncParsableCommand {
     static func main() async {
         do {
             let typed = Array(CommandLine.arguments.dropFirst())
-            // These two must not end a server, even before it has installed its handlers.
+            // These signals must not kill a server before it has installed its handlers.
             if typed.first == "serve" || typed.starts(with: ["cluster", "up"]) {
                 signal(SIGHUP, SIG_IGN)
                 signal(SIGUSR1, SIG_IGN)

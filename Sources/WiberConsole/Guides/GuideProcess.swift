@@ -83,7 +83,7 @@ final class GuideProcess: Sendable {
         posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO)
         posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO)
         posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0)
-        // An inherited descriptor would keep the node's ports and its data directory's lock.
+        // An inherited descriptor would keep the node's ports bound and its data directory locked.
         _ = wiber_spawn_close_from(&actions, STDERR_FILENO + 1)
 
         let libraries = ProcessInfo.processInfo.environment["LD_LIBRARY_PATH"]

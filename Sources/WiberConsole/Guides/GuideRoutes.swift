@@ -49,7 +49,8 @@ struct GuideRoutes: Sendable {
         )
     }
 
-    /// Keeps a failure's text, which the server's middleware would replace with a general one.
+    /// Returns a failure's own message, which the server's middleware would replace with a generic
+    /// one.
     private static func respond(_ handler: () async throws -> Response) async -> Response {
         do {
             return try await handler()

@@ -14,7 +14,7 @@ actor SandboxPool {
     private static let countMax = 4
     /// An unused sandbox ends after this time.
     private static let idleMax = Duration.seconds(300)
-    /// An unused sandbox gives way to a new one after this time.
+    /// If the pool is full, a new sandbox can evict one that has been unused for this long.
     private static let idleMaxWhenFull = Duration.seconds(60)
 
     private var sandboxes: [String: Sandbox] = [:]

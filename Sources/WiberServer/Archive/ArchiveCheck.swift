@@ -3,36 +3,38 @@ public import WiberBackup
 public import WiberBase
 import WiberTopic
 
-/// Reads all that the archive in a directory has, and says what of it is damaged.
+/// Reads every object of an archive directory and reports the damaged ones.
 public struct ArchiveCheck {
-    /// What there is of a topic.
+    /// The result for one topic.
     public struct Topic {
-        /// The folder, below the directory.
+        /// The topic's folder, relative to the archive directory.
         public let folder: String
-        /// The topic's name, as its objects have it.
+        /// The topic's name, taken from the folder name.
         public let name: String
-        /// Objects that messages are read from.
+        /// The number of objects that reads use.
         public var objects = 0
-        /// Others, which later ones took the place of.
+        /// The number of objects that later objects have replaced.
         public var superseded = 0
-        /// The messages that can be read, and the bytes of their bodies.
+        /// The number of readable messages, and the total size of their bodies.
         public var totals = BackupTotals()
-        /// The first of them.
+        /// The sequence of the first readable message.
         public var first: Sequence?
-        /// The last of them.
+        /// The sequence of the last readable message.
         public var last: Sequence?
-        /// What is wrong.
+        /// One error message for each damaged or unreadable object.
         public var damage: [String] = []
     }
 
     private let root: URL
 
-    /// Of an archive's directory.
+    /// Creates a check of the archive in `directory`.
     public init(_ directory: String) {
         root = URL(filePath: directory, directoryHint: .isDirectory)
     }
 
-    /// Checks one topic after the other; those of several clusters may be there.
+    /// Checks each topic and passes its result to `body`.
+    ///
+    /// The directory may contain the topics of several clusters.
     ///
     /// - Throws: ``ClientError/file(path:reason:)`` if a directory cannot be read.
     public func run(_ body: (Topic) -> Void) throws {
@@ -101,7 +103,7 @@ public struct ArchiveCheck {
         to topic: inout Topic
     ) throws {
         let file = try FileHandle(forReadingFrom: url)
-        defer { try? file.close() }  // Nothing was written.
+        defer { try? file.close() }  // The file is read-only, so a failed close loses no data.
         let data = try file.read(upToCount: ArchiveObject.lengthMax + 1) ?? Data()
         guard data.count <= ArchiveObject.lengthMax else { throw BackupError.tooMuch }
         let object = try ArchiveObject([UInt8](data), part.name, group)

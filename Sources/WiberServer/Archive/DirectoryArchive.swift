@@ -3,17 +3,17 @@ import Glibc
 import Synchronization
 import WiberNode
 
-/// An archive in a directory, such as a file system of the network that all nodes mount.
+/// An archive in a directory, such as a network file system that all nodes mount.
 ///
-/// An object is written under a temporary name, synced, and renamed; then the directory is synced. What is
-/// left of writers that died is removed some time later, by whoever writes to that folder.
+/// An object is written under a temporary name, synced and renamed. Then the directory is synced. A
+/// later writer to the same folder removes the temporary files of crashed writers.
 final class DirectoryArchive: ArchiveStore {
     private static let temporarySuffix = ".partial"
-    /// How old a temporary file is that nobody writes any more, in seconds.
+    /// The age in seconds after which a temporary file counts as abandoned.
     private static let leftoverAge = 3_600
 
     private let root: String
-    /// Folders that this process has made sure of, and swept.
+    /// The folders that this process has created and cleared of abandoned files.
     private let folders = Mutex<Set<String>>([])
 
     init(_ root: String) { self.root = root }
@@ -23,7 +23,7 @@ final class DirectoryArchive: ArchiveStore {
         do {
             return try FileManager.default.contentsOfDirectory(atPath: path(folder))
         } catch {
-            // Only a folder that nobody has made has nothing in it.
+            // Only a missing folder counts as empty. Any other failure is an error.
             var facts = stat()
             guard stat(path(folder), &facts) != 0, errno == ENOENT else {
                 throw .failed(what: "list \(path(folder))", reason: error.localizedDescription)
@@ -38,7 +38,7 @@ final class DirectoryArchive: ArchiveStore {
         do {
             try prepare(folder)
             let temporary = path(folder) + "/" + name + Self.temporarySuffix
-            // Only an attempt of this process can have had that name.
+            // A file with this name can only come from an earlier attempt by this process.
             guard unlink(temporary) == 0 || errno == ENOENT else {
                 throw OutputFile.failure(temporary)
             }
@@ -64,7 +64,7 @@ final class DirectoryArchive: ArchiveStore {
         let path = path(folder) + "/" + name
         do {
             let file = try FileHandle(forReadingFrom: URL(filePath: path))
-            defer { try? file.close() }  // Nothing was written.
+            defer { try? file.close() }  // The file is read-only, so a failed close loses no data.
             let data = try file.read(upToCount: limit + 1) ?? Data()
             guard data.count <= limit else {
                 throw ArchiveError.failed(what: "read \(path)", reason: "the file is too large")
@@ -79,7 +79,9 @@ final class DirectoryArchive: ArchiveStore {
 
     private func path(_ folder: String) -> String { root + "/" + folder }
 
-    /// A directory that is not there is not made: what should be mounted there would hide it later.
+    /// Fails if the root directory is missing.
+    ///
+    /// The root is never created, because a later mount there would hide its contents.
     private func checkRoot() throws(ArchiveError) {
         var facts = stat()
         guard stat(root, &facts) == 0 else {
@@ -90,7 +92,7 @@ final class DirectoryArchive: ArchiveStore {
         }
     }
 
-    /// Makes a folder, durably, and sweeps it.
+    /// Creates a folder durably and removes its abandoned temporary files.
     private func prepare(_ folder: String) throws {
         guard folders.withLock({ !$0.contains(folder) }) || !isThere(path(folder)) else { return }
         var made = root

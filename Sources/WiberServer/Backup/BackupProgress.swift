@@ -1,21 +1,21 @@
-/// How far a backup or a restore of a topic is.
+/// The progress of one topic's backup or restore.
 public struct BackupProgress: Sendable {
-    /// The topic, as the backup calls it.
+    /// The topic's name in the backup.
     public var topic: String
-    /// The messages so far, and all of them.
+    /// The number of messages processed so far, and the total.
     public var messages: (done: UInt64, all: UInt64) = (0, 0)
-    /// The bytes of their bodies so far, and all of them.
+    /// The body bytes processed so far, and the total.
     public var bytes: (done: UInt64, all: UInt64) = (0, 0)
 
-    /// A topic before its first block.
+    /// Creates the progress of a topic before its first block.
     public init(topic: String) { self.topic = topic }
 
-    /// How much is done, in percent.
+    /// The share of bytes processed, from 0 to 100.
     public var percentage: Int {
         guard bytes.all > 0 else { return 100 }
         return Int(Double(bytes.done) / Double(bytes.all) * 100)
     }
 }
 
-/// Gets to know how far it is, each time that something has happened.
+/// A callback that receives the progress after each block.
 public typealias BackupObserver = (BackupProgress) -> Void

@@ -1,16 +1,16 @@
 import Foundation
 public import WiberBackup
 
-/// A backup of topics: read from a node, checked as it comes, and written.
+/// Reads topics from a node, verifies each block, and writes the backup.
 public struct BackupRun {
     private let client: LineClient
     private let target: BackupTarget
     private let observer: BackupObserver
     private var check = BackupCheck()
-    /// The topics that were deleted before their turn, if that was allowed.
+    /// The optional topics that were deleted before the backup reached them.
     public private(set) var deleted: [String] = []
 
-    /// A backup into `target`.
+    /// Creates a backup that writes to `target`.
     public init(
         client: LineClient,
         target: BackupTarget,
@@ -23,7 +23,7 @@ public struct BackupRun {
 
     /// The names of all topics, except those that are lost or being restored.
     ///
-    /// - Throws: ``ClientError``, also if the node cannot say for long which topics there are.
+    /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
     public static func allTopics(_ client: LineClient) throws -> [String] {
         let json = try client.readAll("/api/topics")
         let list = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [[String: Any]]
@@ -32,12 +32,12 @@ public struct BackupRun {
             .compactMap { $0["name"] as? String }
     }
 
-    /// Backs topics up, one after the other.
+    /// Backs up the topics in order.
     ///
-    /// `areOptional` says that those that are deleted before their turn are left out.
+    /// If `areOptional` is true, a topic that has been deleted in the meantime is skipped.
     ///
-    /// - Returns: what each of them holds.
-    /// - Throws: ``ClientError``; what was written then is no whole backup.
+    /// - Returns: the totals of each topic.
+    /// - Throws: ``ClientError``. The output is then an incomplete backup.
     public mutating func run(
         _ topics: [String],
         areOptional: Bool = false
@@ -94,7 +94,7 @@ public struct BackupRun {
 }
 
 extension BackupProgress {
-    /// Counts what a block brings.
+    /// Adds one block's messages and bytes.
     public mutating func add(_ item: BackupItem) {
         switch item {
         case .topic(let topic):
@@ -109,7 +109,7 @@ extension BackupProgress {
 }
 
 extension String {
-    /// The text as a part of a URL.
+    /// The text, percent-encoded for use in a URL's path or query.
     public var inURL: String {
         let allowed = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
         return addingPercentEncoding(withAllowedCharacters: allowed) ?? ""

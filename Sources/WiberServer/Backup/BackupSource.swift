@@ -12,7 +12,7 @@ public struct BackupSource {
     }
 
     private let place: Place
-    /// What messages call it.
+    /// The name to use in error messages.
     public let path: String
 
     /// The backup at `path`, or on standard input for `-`.
@@ -43,10 +43,11 @@ public struct BackupSource {
         }
     }
 
-    /// Gives every block of the backup, in order and checked, with its bytes; of one topic only, or
-    /// all.
+    /// Verifies each block and passes it to `visit` in order, with its bytes.
     ///
-    /// - Throws: ``ClientError`` if the backup is not whole, or what `visit` throws.
+    /// In a backup directory, `topic` limits reading to that topic's file.
+    ///
+    /// - Throws: ``ClientError`` if the backup is damaged or incomplete, or the error of `visit`.
     public func forEachBlock(
         of topic: String? = nil,
         _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void

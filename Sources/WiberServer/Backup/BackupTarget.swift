@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import WiberBackup
 
-/// Where a backup goes: a folder with a file a topic, or one stream.
+/// The destination of a backup: a directory with one file per topic, or a single stream.
 public final class BackupTarget {
     private enum Place {
         case folder(String)
@@ -13,9 +13,9 @@ public final class BackupTarget {
     private var file: OutputFile?
     private var count = 0
 
-    /// An empty folder, which is made if it is not there.
+    /// Uses an empty directory, and creates it if necessary.
     ///
-    /// - Throws: ``ClientError/file(path:reason:)``, also if there is something in it.
+    /// - Throws: ``ClientError/file(path:reason:)``, also if the directory is not empty.
     public init(folder: String) throws {
         if mkdir(folder, 0o700) == 0 {
             let parent = URL(filePath: folder).deletingLastPathComponent().path
@@ -38,7 +38,7 @@ public final class BackupTarget {
         place = .folder(folder)
     }
 
-    /// An open file or pipe.
+    /// Writes to an open file or pipe, which the caller must close.
     public init(stream descriptor: Int32) { place = .stream(descriptor) }
 
     func begin(_ topic: String) throws {
@@ -59,13 +59,13 @@ public final class BackupTarget {
         }
     }
 
-    /// The topic is whole.
+    /// Completes the current topic's file.
     func end() throws {
         try file?.finish()
         file = nil
     }
 
-    /// All topics are whole.
+    /// Completes the backup by writing its table of contents.
     func finish(_ contents: ContentsBlock) throws {
         switch place {
         case .stream: try write(contents.encoded[...])

@@ -24,7 +24,7 @@ public enum ExportRun {
 }
 
 extension UniqueID {
-    /// A new ID, which is never zero.
+    /// Returns a random ID, which is never zero.
     static func random() -> UniqueID {
         UniqueID(high: .random(in: 0...UInt64.max), low: .random(in: 1...UInt64.max))
     }

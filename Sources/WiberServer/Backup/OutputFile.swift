@@ -1,14 +1,14 @@
 import Foundation
 import Glibc
 
-/// A file that has its name only once it is whole and on disk.
+/// A file that gets its final name only after it is complete and synced.
 final class OutputFile {
     private let folder: String
     private let name: String
     private let temporary: String
     private let descriptor: Int32
 
-    /// Makes the file under a temporary name, which nothing may have.
+    /// Creates the file under a temporary name, which must not exist yet.
     ///
     /// - Throws: ``ClientError/file(path:reason:)``
     init(_ name: String, in folder: String, temporarySuffix: String) throws {
@@ -25,7 +25,7 @@ final class OutputFile {
         try Self.write(bytes, to: descriptor, path: temporary)
     }
 
-    /// Gives the file its name: it, and then the name, are on disk.
+    /// Syncs the file, renames it to its final name, and syncs the directory.
     func finish() throws {
         guard fsync(descriptor) == 0 else { throw Self.failure(temporary) }
         let path = folder + "/" + name
@@ -33,7 +33,7 @@ final class OutputFile {
         try Self.sync(folder: folder)
     }
 
-    /// Writes all of the bytes.
+    /// Writes all bytes, and continues after short or interrupted writes.
     static func write(_ bytes: ArraySlice<UInt8>, to descriptor: Int32, path: String) throws {
         var rest = bytes
         while !rest.isEmpty {

@@ -2,53 +2,55 @@ import Foundation
 public import WiberBackup
 import WiberBase
 
-/// A restore of topics: each is made, gets its messages block by block, and is then given free.
+/// Restores topics from a backup.
+///
+/// Each topic is created, receives its messages block by block, and is then opened to clients.
 public struct RestoreRun {
-    /// What is to be other than the backup says.
+    /// Settings that override those in the backup.
     public struct Changes {
-        /// Only this topic.
+        /// The only topic to restore; `nil` restores all.
         public var topic: String?
-        /// Another name for it.
+        /// A new name for that topic.
         public var name: String?
-        /// Other subjects; none at all if the list is empty.
+        /// Replacement subjects; an empty list captures no subjects.
         public var subjects: [String]?
-        /// Another number of nodes that hold it.
+        /// A replacement replica count.
         public var replicas: Int?
-        /// Whether limits let nothing go afterwards, until `keep_from` is taken away.
+        /// Whether retention deletes nothing after the restore, until `keep_from` is removed.
         public var keepsAll = false
 
-        /// Nothing.
+        /// Creates a value that overrides nothing.
         public init() {}
     }
 
-    /// For how long a node is asked again that does not answer, or cannot now, in seconds.
+    /// How long a request is retried while the cluster is unreachable or busy, in seconds.
     private static let patience = 60.0
 
     private let servers: String
     private let changes: Changes
     private let observer: BackupObserver
     private var progress = BackupProgress(topic: "")
-    /// The name of the topic that is under way; `nil` for one that is passed over.
+    /// The name of the topic being restored; `nil` while a topic is skipped.
     private var target: String?
-    /// The last message that the topic has already.
+    /// The last sequence that the topic already has from an earlier attempt.
     private var restored: UInt64 = 0
     private var done: [(topic: String, totals: BackupTotals)] = []
-    /// The topics that were restored from this backup before, and are left alone.
+    /// The topics that were skipped because they were already restored from this backup.
     public private(set) var before: [String] = []
-    /// Why topics are not restored, in words; the others are.
+    /// One error message for each topic that the cluster refused to create.
     public private(set) var refused: [String] = []
 
-    /// A restore to the cluster of these servers.
+    /// Creates a restore to `servers`, a comma-separated list of URLs.
     public init(servers: String, changes: Changes, observer: @escaping BackupObserver) {
         self.servers = servers
         self.changes = changes
         self.observer = observer
     }
 
-    /// Restores what the source has.
+    /// Restores the topics in `source`.
     ///
-    /// - Returns: the topics by their new names, and what each holds.
-    /// - Throws: ``ClientError``; given again, the restore goes on where it was.
+    /// - Returns: the new name and the totals of each restored topic.
+    /// - Throws: ``ClientError``. Running the restore again resumes it.
     public mutating func run(
         _ source: BackupSource
     ) throws -> [(topic: String, totals: BackupTotals)] {
@@ -98,7 +100,7 @@ public struct RestoreRun {
         do {
             try post("restore" + query, bytes, name)
         } catch ClientError.refused(let text) where changes.topic == nil {
-            // Another topic of its name, as a rule: no reason to lack the rest.
+            // Usually another topic has this name. Continue with the remaining topics.
             target = nil
             return refused.append(text)
         }
@@ -115,10 +117,11 @@ public struct RestoreRun {
         return fields.isEmpty ? "" : "?" + fields.joined(separator: "&")
     }
 
-    /// Gives the topic free.
+    /// Ends the restore and opens the topic to clients.
     private func finish(_ topic: String) throws {
         if changes.keepsAll {
-            // Once it is free, what is older than its limits is gone at once.
+            // Retention deletes expired messages as soon as the restore ends, so set the hold
+            // first.
             try patiently { client in
                 let path = "/api/topics/\(topic.inURL)"
                 _ = try client.post(path, json: #"{"keep_from":1}"#, method: "PATCH")
@@ -129,14 +132,14 @@ public struct RestoreRun {
                 _ = try client.post("/api/topics/\(topic.inURL)/restored", json: "{}")
             }
         } catch ClientError.refused(let text) {
-            // Given twice, since an answer got lost.
+            // The refusal may answer a retry of a request whose reply was lost.
             guard let status = try status(of: topic), !status.isRestoring else {
                 throw ClientError.refused(text)
             }
         }
     }
 
-    /// What a node knows of a topic; `nil` if there is none.
+    /// A topic's status on one node; `nil` if the topic does not exist.
     private func status(of topic: String) throws -> Status? {
         var found: Status?
         try patiently { client in
@@ -184,7 +187,9 @@ public struct RestoreRun {
         }
     }
 
-    /// Asks until a node answers: all that is asked for may be asked for again.
+    /// Retries `body` until a node answers.
+    ///
+    /// Every request of a restore is idempotent.
     private func patiently(_ body: (LineClient) throws -> Void) throws {
         let start = ContinuousClock.now
         while true {

@@ -2,11 +2,11 @@ import Synchronization
 import WiberWire
 
 extension Bench {
-    /// Sends requests, each client one after the other, and measures the time to each answer.
+    /// Measures request latency, with one outstanding request per client.
     ///
-    /// `services` clients of its own answer them; with 0, somebody else has to.
+    /// The benchmark starts `services` responders. With 0, another program must respond.
     ///
-    /// - Throws: ``ClientError``, also if nobody answers
+    /// - Throws: ``ClientError``, also if there is no responder.
     public static func request(
         _ load: BenchLoad,
         services: Int,
@@ -51,7 +51,7 @@ extension Bench {
         ]
     }
 
-    /// Answers requests with as many bytes as the load says, until `messages` have come.
+    /// Answers `load.messages` requests, each with `load.size` bytes.
     ///
     /// - Throws: ``ClientError``
     public static func serve(
@@ -64,7 +64,7 @@ extension Bench {
             load.clients,
             watch: { progress(tally.count) },
             work: { _ in
-                // The server says whose turn it is: all count together.
+                // The server distributes the requests, so all responders share one count.
                 let session = try service(load)
                 while tally.count < load.messages {
                     tally.add(try answer(load, on: session, milliseconds: 100))
@@ -96,7 +96,7 @@ extension Bench {
         return session
     }
 
-    /// Answers the requests at hand; says how many those were.
+    /// Answers the requests that have arrived, and returns their number.
     private static func answer(
         _ load: BenchLoad,
         on session: NATSSession,

@@ -2,12 +2,12 @@ import Synchronization
 import WiberWire
 
 extension Bench {
-    /// Publishes to a topic, or a stream, and waits for the acknowledgement of each message.
+    /// Publishes to a topic or a JetStream stream, and waits for each acknowledgement.
     ///
-    /// At most `window` messages of a client are unacknowledged; 1 is one after the other. With `subjects`
-    /// above 1 each goes to one of so many subjects by chance: that of the load, and a number after it.
+    /// Each client has at most `window` unacknowledged messages. If `subjects` is above 1, each
+    /// message's subject gets a random last token from 1 to `subjects`.
     ///
-    /// - Throws: ``ClientError``, also at the first message that is not stored
+    /// - Throws: ``ClientError``, also at the first message that is not stored.
     public static func store(
         _ load: BenchLoad,
         window: Int,
@@ -57,7 +57,7 @@ struct StoreRun {
     private let payload: [UInt8]
     private var sent = 0
     private var answered = 0
-    /// When each of the last ``window`` messages was sent, by its number.
+    /// The send times of the last ``window`` messages, indexed by message number modulo ``window``.
     private var sentAt: [ContinuousClock.Instant]
     private(set) var latencies = LatencyHistogram()
     private(set) var duplicates = 0
@@ -80,7 +80,7 @@ struct StoreRun {
             try sendMore(on: session)
             let before = answered
             var failure: ClientError?
-            // Nothing is waited for while more may be sent.
+            // Block only if no more messages can be sent.
             let isFull = sent == messages || sent - answered >= window
             let hasCome = try session.poll(milliseconds: isFull ? 1_000 : 0) { answer in
                 failure = failure ?? take(answer)
@@ -109,7 +109,7 @@ struct StoreRun {
         if !out.isEmpty { try session.send(out) }
     }
 
-    /// Counts an acknowledgement; what else it may be ends the run.
+    /// Counts an acknowledgement, or returns an error for any other reply.
     private mutating func take(_ answer: NATSDelivery) -> ClientError? {
         if answer.status == 503 {
             return .refused(

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Measurements of a NATS server, whichever it is.
+/// Benchmarks that work with any NATS server.
 public enum Bench {
     /// Publishes as fast as the server reads.
     ///
@@ -22,9 +22,9 @@ public enum Bench {
         return [result("publishers", load, load.messages, start, ends)]
     }
 
-    /// Receives what others publish, until all clients have `messages` each.
+    /// Receives messages from other publishers until each client has `load.messages`.
     ///
-    /// The time counts from the first message. What comes is waited for without limit.
+    /// Timing starts at the first message. There is no timeout.
     ///
     /// - Throws: ``ClientError``
     public static func subscribe(
@@ -45,7 +45,7 @@ public enum Bench {
         return [result("subscribers", load, count, start, times.map(\.last))]
     }
 
-    /// Publishes to subscribers of its own, each of which gets every message.
+    /// Runs publishers and subscribers together; each subscriber receives every message.
     ///
     /// - Throws: ``ClientError``
     public static func publishAndSubscribe(
@@ -99,7 +99,7 @@ public enum Bench {
         )
     }
 
-    /// Publishes one client's share; returns when the server had taken in all.
+    /// Publishes one client's share, and returns the time at which the server had processed it.
     private static func publish(
         _ load: BenchLoad,
         _ messages: Int,
@@ -112,7 +112,7 @@ public enum Bench {
         while left > 0 {
             let now = min(left, count)
             try session.send(now == count ? block : Array(block[..<(now * length)]))
-            // A server that pings wants to be answered.
+            // Answer the server's pings.
             while try session.poll(milliseconds: 0) {}
             left -= now
             tally.add(now)
@@ -121,7 +121,7 @@ public enum Bench {
         return .now
     }
 
-    /// Receives `load.messages`; the times of the first and the last.
+    /// Receives `load.messages` messages, and returns the arrival times of the first and the last.
     private static func receive(
         _ load: BenchLoad,
         _ gate: Gate,
@@ -131,7 +131,7 @@ public enum Bench {
         let session = try NATSSession(load.servers, name: "bench sub")
         try session.send(Array("SUB \(load.subject) 1\r\n".utf8))
         var received = 0
-        // Messages may come with the answer to the PING.
+        // Messages may arrive together with the PONG.
         try session.flush { _ in received += 1 }
         gate.arrive()
         var told = 0

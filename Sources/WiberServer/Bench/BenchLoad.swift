@@ -1,19 +1,19 @@
 import Synchronization
 
-/// What a measurement sends, and how much.
+/// The workload of a benchmark.
 public struct BenchLoad: Sendable {
-    /// The servers, tried in turn.
+    /// The servers, which are tried in order.
     public var servers: [ServerAddress]
-    /// Where messages go, or are expected.
+    /// The subject to publish or subscribe to.
     public var subject: String
-    /// How many, by all clients together.
+    /// The total number of messages for all clients.
     public var messages: Int
-    /// Bytes of payload in each.
+    /// The payload size of each message, in bytes.
     public var size: Int
-    /// Connections.
+    /// The number of connections.
     public var clients: Int
 
-    /// A load.
+    /// Creates a workload.
     public init(
         servers: [ServerAddress],
         subject: String,
@@ -28,7 +28,7 @@ public struct BenchLoad: Sendable {
         self.clients = clients
     }
 
-    /// About 64 KiB of publishes, and how many those are.
+    /// About 64 KiB of encoded publishes, and their number.
     func block(reply: String? = nil) -> (bytes: [UInt8], count: Int) {
         let one =
             Array("PUB \(subject) \(size)\r\n".utf8) + [UInt8](repeating: 120, count: size)
@@ -40,26 +40,26 @@ public struct BenchLoad: Sendable {
     func share(_ place: Int) -> Int { Crew.share(of: messages, place, among: clients) }
 }
 
-/// What clients of one kind did together.
+/// The combined result of all clients with one role.
 public struct BenchResult: Sendable {
-    /// What they are, as `publishers`.
+    /// The role, such as `publishers`.
     public var role: String
-    /// How many there were.
+    /// The number of clients.
     public var clients: Int
-    /// What they sent or received in all.
+    /// The total number of messages sent or received.
     public var messages: Int
-    /// Bytes of payload in each.
+    /// The payload size of each message, in bytes.
     public var size: Int
-    /// From the first to the last.
+    /// The time from the first message to the last.
     public var seconds: Double
-    /// How long answers took, if there were any.
+    /// The reply latencies; `nil` if this role receives no replies.
     public var latencies: LatencyHistogram?
-    /// Acknowledgements that said `duplicate`.
+    /// The number of acknowledgements that reported a duplicate.
     public var duplicates = 0
 
-    /// Messages a second.
+    /// Messages per second.
     public var rate: Double { seconds > 0 ? Double(messages) / seconds : 0 }
 }
 
-/// Shows how far a measurement is: a count, now and then.
+/// A callback that periodically receives the number of messages so far.
 public typealias BenchProgress = (Int) -> Void

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Results as text for people, JSON or CSV.
+/// Formats benchmark results as text, JSON or CSV.
 public struct BenchReport {
     private static let shares = [
         ("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999), ("max", 1),
@@ -8,10 +8,10 @@ public struct BenchReport {
 
     private let results: [BenchResult]
 
-    /// The results of one measurement.
+    /// Creates a report of one benchmark's results.
     public init(_ results: [BenchResult]) { self.results = results }
 
-    /// One line for each kind of client, and one for its latencies.
+    /// One line for each role, followed by its latencies.
     public var text: String {
         results.map { result in
             let bytes = Double(result.size) * result.rate / 1e6
@@ -36,12 +36,12 @@ public struct BenchReport {
         }.joined(separator: "\n")
     }
 
-    /// The fields `results`, each with `role`, figures and, of answers, `latency_ms`.
+    /// An object whose `results` list has `role`, the throughput and, if measured, `latency_ms`.
     public var json: [String: Any] {
         ["results": results.map(Self.fields)]
     }
 
-    /// A heading, and a row for each kind of client.
+    /// A header row, and one row for each role.
     public var csv: String {
         let heading =
             ["role", "clients", "messages", "size", "seconds", "per_second"]

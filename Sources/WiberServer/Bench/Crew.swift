@@ -1,11 +1,11 @@
 import Foundation
 import Synchronization
 
-/// Threads that work side by side, each with a connection of its own.
+/// Runs benchmark clients in parallel, one per thread.
 enum Crew {
-    /// Runs `work` in so many threads; `watch` is called ten times a second until all are done.
+    /// Runs `work` on `count` threads, and calls `watch` every 100 ms until all have finished.
     ///
-    /// - Throws: the first error of any of them, once all have ended.
+    /// - Throws: the error of the first worker that failed, by index, after all have finished.
     static func run<Result: Sendable>(
         _ count: Int,
         watch: () -> Void,
@@ -27,13 +27,13 @@ enum Crew {
         }
     }
 
-    /// The share of `messages` of one of `count` that work side by side.
+    /// The number of messages for one of `count` workers.
     static func share(of messages: Int, _ place: Int, among count: Int) -> Int {
         messages / count + (place < messages % count ? 1 : 0)
     }
 }
 
-/// A gate where all wait until the last one has come, or one has failed.
+/// A countdown latch that opens when all workers have arrived or one has failed.
 final class Gate: Sendable {
     private struct State {
         var missing: Int
@@ -45,13 +45,13 @@ final class Gate: Sendable {
 
     func arrive() { state.withLock { $0.missing -= 1 } }
 
-    /// Whether all have come, or one has failed.
+    /// Whether all workers have arrived, or one has failed.
     var isOver: Bool { state.withLock { $0.missing <= 0 || $0.isBroken } }
 
-    /// Lets nobody wait any more: somebody has failed.
+    /// Releases all waiting threads after a worker has failed.
     func abandon() { state.withLock { $0.isBroken = true } }
 
-    /// - Returns: `false` if somebody has failed.
+    /// - Returns: `false` if a worker has failed.
     func wait() -> Bool {
         while true {
             let (isOpen, isBroken) = state.withLock { ($0.missing <= 0, $0.isBroken) }
@@ -62,7 +62,7 @@ final class Gate: Sendable {
     }
 }
 
-/// A number that several threads count up and one shows.
+/// A counter that workers increment and the progress display reads.
 final class Tally: Sendable {
     private let value = Atomic<Int>(0)
     func add(_ count: Int) { value.add(count, ordering: .relaxed) }

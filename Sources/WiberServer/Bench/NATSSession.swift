@@ -1,22 +1,22 @@
 import Glibc
 import WiberWire
 
-/// A connection to any NATS server, for one thread, that keeps up with the fastest of them.
+/// A fast, single-threaded connection to any NATS server.
 ///
-/// What the server says is looked at where it was received, without a copy of each message.
+/// Messages are parsed in the receive buffer and are not copied.
 final class NATSSession {
-    /// How much is received at a time, in bytes.
+    /// The initial size of the receive buffer, in bytes.
     private static let chunkBytes = 256 << 10
 
     let connection: Connection
-    /// What was received and not consumed is in `buffer[start..<end]`.
+    /// `buffer[start..<end]` holds the bytes that are received but not yet consumed.
     private var buffer = [UInt8](repeating: 0, count: chunkBytes)
     private var start = 0
     private var end = 0
     private var pongs = 0
     private var hasInfo = false
 
-    /// Connects to the first of the servers that answers, and waits until it takes publishes.
+    /// Connects to the first server that answers, and completes the handshake.
     ///
     /// - Throws: ``ClientError``
     init(_ servers: [ServerAddress], name: String) throws {
@@ -34,7 +34,8 @@ final class NATSSession {
         for address in servers {
             do {
                 let connection = try Connection(address)
-                // A server speaks first; one that is full refuses at once.
+                // The server sends INFO first. A server at its connection limit then sends an
+                // error.
                 guard connection.canRead(within: 5_000) else {
                     throw ClientError.timeout(address: "\(address)", seconds: 5)
                 }
@@ -50,14 +51,14 @@ final class NATSSession {
 
     func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
 
-    /// Returns once the server has taken in everything that was sent.
+    /// Returns once the server has processed everything that was sent.
     func flush(each body: (NATSDelivery) throws -> Void = { _ in }) throws {
         let before = pongs
         try send(Array("PING\r\n".utf8))
         try receive(until: { self.pongs > before }, each: body)
     }
 
-    /// Gives messages to `body` until `isDone`, which is asked after each read.
+    /// Passes messages to `body` until `isDone` is true, which is checked after each read.
     func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws {
         try consume(body)
         while !isDone() {
@@ -72,7 +73,7 @@ final class NATSSession {
         }
     }
 
-    /// Takes in what is at hand, within some milliseconds; says whether there was anything.
+    /// Waits up to `milliseconds` for input, processes it, and returns whether any arrived.
     func poll(
         milliseconds: Int32,
         each body: (NATSDelivery) throws -> Void = { _ in }
@@ -102,7 +103,7 @@ final class NATSSession {
             end -= start
             start = 0
         } else {
-            // A message that is longer; the scanner refuses those that are too long.
+            // The message is longer than the buffer. The scanner bounds this growth.
             buffer += [UInt8](repeating: 0, count: buffer.count)
         }
     }

@@ -1,21 +1,21 @@
-/// Publishes one message again and again, as fast as the server acknowledges.
+/// Publishes one message repeatedly, as fast as the server acknowledges it.
 public struct BenchmarkRun {
-    /// What happened.
+    /// The counts and latencies so far.
     public private(set) var pipeline: PublishPipeline
     private let request: [UInt8]
     private let messages: Int
 
-    /// A run that has not begun; `request` is a whole `PUB` line with its end.
+    /// Creates a run; `request` is a complete `PUB` line, including its line ending.
     public init(_ line: LineClient, request: [UInt8], messages: Int, window: Int) {
         pipeline = PublishPipeline(line, window: window)
         self.request = request
         self.messages = messages
     }
 
-    /// Publishes.
+    /// Publishes all messages.
     ///
-    /// - Returns: how long it took, in seconds.
-    /// - Throws: ``ClientError``, at the first refusal too.
+    /// - Returns: the elapsed time in seconds.
+    /// - Throws: ``ClientError``, also at the first refusal.
     public mutating func run(progress: (Int) -> Void) throws -> Double {
         let start = ContinuousClock.now
         var heardAt = start

@@ -1,10 +1,10 @@
 import Glibc
 
-/// Publishes each line of an input as a message, as soon as the input has it.
+/// Publishes each input line as a message, as soon as the line is read.
 public struct BulkPublisher {
     /// The longest line, in bytes: the payload limit.
     static let lineLengthMax = 1 << 20
-    /// How long the server may be silent while it owes replies.
+    /// How long to wait for an outstanding reply.
     static let patience = Duration.seconds(Connection.replyWait)
 
     private let topic: String
@@ -15,10 +15,10 @@ public struct BulkPublisher {
     private var offset = 0
     private var isAtEnd = false
     private var tooLong = false
-    /// Why the input could not be read to its end.
+    /// The `errno` of a failed read of the input.
     private var inputError: Int32?
 
-    /// Publishes to `topic` what comes from the descriptor `input`, by default standard input.
+    /// Creates a publisher that reads the descriptor `input`, which is standard input by default.
     ///
     /// `eventTime` is called once for each message, and returns `nil` if it has no event time.
     public init(
@@ -34,12 +34,12 @@ public struct BulkPublisher {
         pipeline = PublishPipeline(line, window: window)
     }
 
-    /// Publishes until the input ends, or something goes wrong.
+    /// Publishes until the input ends or an error occurs.
     ///
-    /// In that case nothing more is sent, but the replies to what was sent are waited for. Empty
-    /// lines are left out. `progress` is given the number of messages stored, now and then.
+    /// After a refusal or an input error, it stops sending and waits for the outstanding replies.
+    /// Empty lines are skipped. `progress` periodically receives the number of stored messages.
     ///
-    /// - Returns: how many were stored, and the last one's sequence.
+    /// - Returns: the number of stored messages, and the sequence of the last one.
     /// - Throws: ``ClientError/partly(stored:refused:unknown:cause:)``
     public mutating func run(
         progress: (Int) -> Void = { _ in }
@@ -92,7 +92,7 @@ public struct BulkPublisher {
 
     private var hasWholeLine: Bool { buffer[offset...].contains(UInt8(ascii: "\n")) }
 
-    /// Adds the whole lines at hand, as far as the window allows.
+    /// Adds the complete lines in the buffer, until the window is full.
     private mutating func addLines() throws {
         while !pipeline.isFull, let end = buffer[offset...].firstIndex(of: UInt8(ascii: "\n")) {
             add(buffer[offset..<end])
@@ -114,7 +114,9 @@ public struct BulkPublisher {
         pipeline.add(Array(command.utf8) + text + [13, 10])
     }
 
-    /// Reads what the input has; its last line may lack an end.
+    /// Reads the available input.
+    ///
+    /// The last line may lack a line ending.
     private mutating func fill() {
         var poll = pollfd(fd: input, events: Int16(POLLIN), revents: 0)
         guard Glibc.poll(&poll, 1, 0) > 0 else { return }

@@ -39,7 +39,7 @@ public enum ClientError: Error, CustomStringConvertible {
         return (String(words[1]), String(words[2]))
     }
 
-    /// What failed, and what to do next.
+    /// An error message with the cause and the remedy.
     public var description: String {
         switch self {
         case .badAddress(let text):

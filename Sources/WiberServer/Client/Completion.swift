@@ -1,18 +1,18 @@
-/// What Tab offers in the shell.
+/// Tab completion for the shell.
 public struct Completion: Sendable {
-    /// The commands of the line protocol; those that take something end in a space.
+    /// The commands of the text protocol; those that take arguments end in a space.
     public static let commands = [
         "PING", "PUB ", "PUBID ", "PUBAT ", "SUB ", "UNSUB ", "HISTORY ", "TOPICS", "STATS ",
         "HELP", "QUIT",
     ]
 
-    /// The names of topics.
+    /// The topic names to complete.
     public var topics: [String]
 
-    /// Offers these topics.
+    /// Creates a completion for these topic names.
     public init(topics: [String]) { self.topics = topics }
 
-    /// The lines that `before` may become.
+    /// The possible completions of the partial line `before`.
     public func lines(for before: String) -> [String] {
         let words = before.split(separator: " ", omittingEmptySubsequences: false)
         guard let command = words.first, words.count > 1 else {
@@ -23,7 +23,7 @@ public struct Completion: Sendable {
         return topics.filter { $0.hasPrefix(start) }.map { "\(command) \($0) " }
     }
 
-    /// The longest beginning that all lines share.
+    /// The longest common prefix of the lines.
     public static func shared(_ lines: [String]) -> String {
         guard let first = lines.first else { return "" }
         return lines.dropFirst().reduce(first) { shared, line in

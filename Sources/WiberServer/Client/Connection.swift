@@ -1,23 +1,24 @@
 import Foundation
 import Glibc
 
-/// A blocking TCP connection with deadlines: what the command line needs, and no more.
+/// A minimal blocking TCP connection with timeouts.
 public final class Connection {
-    /// The longest line that is accepted, in bytes: a HISTORY reply, each byte of it escaped.
+    /// The longest accepted line, in bytes, which fits a HISTORY reply with every byte escaped.
     static let lineLengthMax = 64 << 20
 
-    /// How long a server that has greeted may take for a reply, in seconds.
+    /// How long to wait for a reply after the handshake, in seconds.
     ///
-    /// This is longer than a node waits for slow disks, so that the node's own answer arrives first.
+    /// This is longer than a node waits for slow disks, so that the node's own answer arrives
+    /// first.
     public static let replyWait = 45
 
-    /// Where it goes.
+    /// The server's address.
     public let address: ServerAddress
     let socket: Int32
     private var buffer: [UInt8] = []
     private var offset = 0
     private var chunk = [UInt8](repeating: 0, count: 64 << 10)
-    /// How long a read may take, in seconds; 0: for ever.
+    /// The read timeout in seconds; 0 disables it.
     public var timeout = 10
 
     /// Connects to the first of the host's addresses that answers; each has `timeout` seconds.
@@ -76,7 +77,7 @@ public final class Connection {
         _ = fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) & ~O_NONBLOCK)
         var isOn: Int32 = 1
         setsockopt(socket, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, 4)
-        // Who only listens must find out that the server's machine is gone.
+        // Keepalives let a client that only reads detect a dead server.
         setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &isOn, 4)
         for (option, value) in [(TCP_KEEPIDLE, 10), (TCP_KEEPINTVL, 5), (TCP_KEEPCNT, 3)] {
             var value = Int32(value)
@@ -87,7 +88,7 @@ public final class Connection {
         return .success(socket)
     }
 
-    /// How a connection that is under way ended: 0, or an error number.
+    /// Waits for a non-blocking connect, and returns 0 or an `errno` value.
     private static func outcome(_ socket: Int32, _ milliseconds: Int32) -> Int32 {
         var poll = pollfd(fd: socket, events: Int16(POLLOUT), revents: 0)
         guard Glibc.poll(&poll, 1, milliseconds) > 0 else { return ETIMEDOUT }
@@ -121,10 +122,10 @@ public final class Connection {
         }
     }
 
-    /// Whether a whole line is at hand, without waiting.
+    /// Whether a complete line is buffered.
     public var hasLine: Bool { buffer[offset...].contains(UInt8(ascii: "\n")) }
 
-    /// Whether bytes are waiting, or the other side has closed, within some milliseconds.
+    /// Waits until the socket is readable or closed; returns `false` on timeout.
     public func canRead(within milliseconds: Int32) -> Bool {
         var poll = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
         return Glibc.poll(&poll, 1, milliseconds) > 0
@@ -152,7 +153,7 @@ public final class Connection {
         )
     }
 
-    /// Waits until another descriptor (or −1) or the connection can be read; at most a second.
+    /// Waits up to a second until the connection or `descriptor` (−1 for none) is readable.
     func wait(or descriptor: Int32) {
         var polls = [
             pollfd(fd: socket, events: Int16(POLLIN), revents: 0),
@@ -161,12 +162,12 @@ public final class Connection {
         _ = Glibc.poll(&polls, 2, 1_000)
     }
 
-    /// The next line, without its end.
+    /// Reads the next line, without its line ending.
     public func line() throws -> String {
         try withLine { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// Gives the next line, without its end, as bytes.
+    /// Passes the bytes of the next line, without its line ending, to `body`.
     func withLine<Value>(_ body: (ArraySlice<UInt8>) throws -> Value) throws -> Value {
         var scanned = offset
         while true {
@@ -196,7 +197,7 @@ public final class Connection {
         offset = 0
     }
 
-    /// Everything until the other side closes.
+    /// Reads until the server closes the connection.
     public func rest() throws -> [UInt8] {
         while true {
             guard buffer.count <= Self.lineLengthMax else {
@@ -206,7 +207,7 @@ public final class Connection {
         }
     }
 
-    /// Whatever comes next; waits for it.
+    /// Waits for at least one byte, and returns all buffered bytes.
     func some() throws -> ArraySlice<UInt8> {
         while offset == buffer.count { try fill() }
         defer {

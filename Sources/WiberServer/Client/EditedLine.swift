@@ -1,19 +1,19 @@
-/// A key that means something to a line editor.
+/// A key that the line editor handles.
 public enum Key: Equatable, Sendable {
     case enter, tab, up, down, left, right, home, last, backspace, delete, end, interrupt
     case cutLine, cutRest, cutWord, redraw
     case character(Character)
 }
 
-/// Makes keys of a terminal's bytes.
+/// Decodes a terminal's bytes into keys.
 public struct KeyReader: Sendable {
-    /// What has come of an escape sequence or of a character of several bytes.
+    /// The bytes of an incomplete escape sequence or UTF-8 character.
     private var pending: [UInt8] = []
 
-    /// Nothing read yet.
+    /// Creates a reader with no pending bytes.
     public init() {}
 
-    /// The key that `byte` completes; `nil` if more must come, or if it means nothing.
+    /// The key that `byte` completes; `nil` if the key is incomplete or unknown.
     public mutating func key(_ byte: UInt8) -> Key? {
         pending.append(byte)
         guard let first = pending.first else { return nil }
@@ -71,11 +71,11 @@ public struct KeyReader: Sendable {
     }
 }
 
-/// A line with a cursor in it.
+/// A line of text with a cursor.
 public struct EditedLine: Equatable, Sendable {
-    /// What stands in it.
+    /// The line's contents.
     public private(set) var text = ""
-    /// How many characters stand before the cursor.
+    /// The number of characters before the cursor.
     public private(set) var cursor = 0
 
     /// A line with the cursor at its end.
@@ -84,7 +84,7 @@ public struct EditedLine: Equatable, Sendable {
         cursor = text.count
     }
 
-    /// Moves, inserts or removes; other keys change nothing.
+    /// Applies a movement or editing key, and ignores other keys.
     public mutating func apply(_ key: Key) {
         switch key {
         case .left: cursor = max(0, cursor - 1)
@@ -99,7 +99,7 @@ public struct EditedLine: Equatable, Sendable {
         case .character(let character):
             let length = text.count
             text.insert(character, at: place(cursor))
-            cursor += text.count - length  // An accent joins the letter before it.
+            cursor += text.count - length  // A combining accent adds no character.
         case .enter, .tab, .up, .down, .interrupt, .redraw: break
         }
     }

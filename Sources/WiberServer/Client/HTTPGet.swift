@@ -1,7 +1,6 @@
 /// One HTTP request, for the commands that use a node's API.
 public enum HTTPGet {
-    /// What the server says to a method of `path` with a JSON body; as
-    /// ``get(_:host:port:timeout:)``.
+    /// Sends a request with a JSON body, and returns the status and the response body.
     public static func send(
         _ method: String,
         _ path: String,
@@ -15,7 +14,7 @@ public enum HTTPGet {
         return try ask(head + body, host: host, port: port, timeout: timeout)
     }
 
-    /// What the server says to bytes that are posted to `path`; as ``get(_:host:port:timeout:)``.
+    /// Posts binary data, and returns the status and the response body.
     static func post(
         _ path: String,
         bytes: [UInt8],
@@ -46,7 +45,7 @@ public enum HTTPGet {
         )
     }
 
-    /// The status and the body of `path`.
+    /// Sends a GET request, and returns the status and the response body.
     ///
     /// - Throws: ``ClientError``
     public static func get(
@@ -69,7 +68,7 @@ public enum HTTPGet {
         return (answer.status, answer.body)
     }
 
-    /// Sends a whole request, and returns the response with its status line and headers.
+    /// Sends an encoded request, and returns the response with its status line and headers.
     static func exchange(
         _ request: [UInt8],
         host: String,

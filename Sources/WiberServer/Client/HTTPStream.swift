@@ -1,6 +1,6 @@
 import Foundation
 
-/// The body of an HTTP answer, piece by piece, however long it is.
+/// Streams an HTTP response body of any length.
 final class HTTPStream {
     private enum Framing {
         case chunked(left: Int)
@@ -16,7 +16,7 @@ final class HTTPStream {
     private var redirect: String?
     private(set) var status = 0
 
-    /// Asks for `path`, and for what it is redirected to.
+    /// Sends a GET request and follows redirects.
     ///
     /// - Throws: ``ClientError``
     static func get(_ path: String, _ address: ServerAddress) throws -> HTTPStream {
@@ -77,7 +77,7 @@ final class HTTPStream {
         }
     }
 
-    /// The next piece of the body; `nil` at its end, or where the connection ends.
+    /// The next piece of the body; `nil` at the end of the body.
     func next() throws -> ArraySlice<UInt8>? {
         switch framing {
         case .ended: return nil
@@ -114,7 +114,9 @@ final class HTTPStream {
         return rest[..<most]
     }
 
-    /// The body as text, of an answer that is not long; what follows `most` bytes may be missing.
+    /// Reads a short body as text.
+    ///
+    /// Anything after the first `most` bytes may be omitted.
     func text(most: Int = 1 << 20) throws -> String {
         var bytes: [UInt8] = []
         while bytes.count < most, let piece = try next() { bytes += piece }

@@ -106,7 +106,7 @@ public struct HistoryReader {
         return low
     }
 
-    /// One more than the caller wants, to find out whether there are more.
+    /// Requests one extra message, to find out whether more exist.
     private static func firstPageSize(_ limit: Int) -> Int { min(limit, pageMax - 1) + 1 }
 
     /// Passes all messages in a range to `body` until it returns `false`.

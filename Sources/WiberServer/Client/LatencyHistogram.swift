@@ -8,12 +8,12 @@ public struct LatencyHistogram: Sendable {
         numberOfSignificantValueDigits: .three
     )
 
-    /// Nothing yet.
+    /// Creates an empty histogram.
     public init() {}
 
-    /// How many were counted.
+    /// The number of recorded durations.
     public var count: UInt64 { histogram.totalCount }
-    /// The longest, in nanoseconds.
+    /// The longest recorded duration, in nanoseconds.
     public var longest: UInt64 { histogram.maxRecorded }
 
     /// Counts a duration; more than an hour counts as an hour.
@@ -21,10 +21,10 @@ public struct LatencyHistogram: Sendable {
         _ = histogram.record(min(nanoseconds, histogram.highestTrackableValue))
     }
 
-    /// Counts all that another one has counted.
+    /// Merges another histogram into this one.
     public mutating func add(_ other: LatencyHistogram) { histogram.add(other.histogram) }
 
-    /// The duration in nanoseconds that a share of all, from 0 to 1, does not exceed.
+    /// The duration in nanoseconds at the quantile `share`, from 0 to 1; 0 if there are no samples.
     public func percentile(_ share: Double) -> UInt64 {
         guard count > 0 else { return 0 }
         return min(longest, histogram.valueAtPercentile(min(max(share, 0), 1) * 100))

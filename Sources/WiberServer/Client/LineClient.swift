@@ -1,15 +1,15 @@
 import Foundation
 
-/// A client of the line protocol (contract: *Client port*).
+/// A blocking client of the text protocol.
 public final class LineClient {
-    /// The connection, past INFO.
+    /// The connection, whose INFO line has been read.
     public let connection: Connection
-    /// What INFO said.
+    /// The JSON of the server's INFO line.
     public let info: String
 
     /// Connects to the first server that answers.
     ///
-    /// - Throws: ``ClientError``, the last server's if none answers.
+    /// - Throws: the last server's ``ClientError`` if none answers.
     public init(servers: String) throws {
         var failure: any Error = ClientError.badAddress(servers)
         let addresses = try ServerAddress.list(servers)
@@ -32,16 +32,16 @@ public final class LineClient {
         throw ClientError.unreachable(address: all, reason: reason)
     }
 
-    /// Sends a request.
+    /// Sends a request line, and adds the line ending.
     public func send(_ line: String) throws { try connection.send(Array((line + "\r\n").utf8)) }
 
-    /// The reply to a request: what follows `OK `.
+    /// Reads the next reply, and returns the text after `OK `.
     ///
     /// - Throws: ``ClientError/refused(_:)`` for `ERR`.
     public func reply() throws -> String {
         while true {
             let line = try connection.line()
-            // Of subscriptions, whose end is an INFO.
+            // Skip the lines of subscriptions. An INFO line announces the end of one.
             if line.hasPrefix("MSG ") || line.hasPrefix("INFO ") { continue }
             if line.hasPrefix("ERR ") { throw ClientError.refused(line) }
             if line.hasPrefix("-ERR"), !isWiber {
@@ -54,7 +54,7 @@ public final class LineClient {
         }
     }
 
-    /// Waits for the reply to a publish without making text of it.
+    /// Reads the reply to a publish without allocating a string.
     ///
     /// - Returns: the sequence.
     /// - Throws: ``ClientError/refused(_:)`` for `ERR`.
@@ -83,7 +83,7 @@ public final class LineClient {
         return number
     }
 
-    /// A request and its reply.
+    /// Sends a request and returns its ``reply()``.
     public func request(_ line: String) throws -> String {
         try send(line)
         return try reply()
@@ -98,7 +98,7 @@ public final class LineClient {
     /// Whether the server is a Wiber node, and not another NATS server.
     public var isWiber: Bool { infoFields["wiber_version"] != nil }
 
-    /// Where this server's HTTP port is: as INFO says, or the client port + 4000.
+    /// The server's HTTP address from INFO, which defaults to the client port + 4000.
     ///
     /// The advertised address applies unless this client has bypassed the advertised client address
     /// and connected to the node's own port, as it does on the node's machine.
@@ -116,9 +116,10 @@ public final class LineClient {
         return ServerAddress(host: connection.address.host, port: port)
     }
 
-    /// What the server answers to `POST path`, or another method, with a JSON body on its HTTP port.
+    /// Sends a JSON request to the server's HTTP port, and returns the response body.
     ///
-    /// - Throws: ``ClientError``; ``ClientError/refused(_:)`` with the server's words if it refuses.
+    /// - Throws: ``ClientError``. A refusal is ``ClientError/refused(_:)`` with the server's
+    ///   message.
     @discardableResult
     public func post(
         _ path: String,
@@ -135,9 +136,10 @@ public final class LineClient {
         throw ClientError.unexpected("HTTP \(answer.status)")
     }
 
-    /// What `GET path` gives, at this server or where it sends its readers.
+    /// Sends `GET path`, follows redirects, and returns the response body.
     ///
-    /// - Throws: ``ClientError``; ``ClientError/refused(_:)`` with the server's words if it refuses.
+    /// - Throws: ``ClientError``. A refusal is ``ClientError/refused(_:)`` with the server's
+    ///   message.
     public func read(_ path: String) throws -> String {
         let stream = try overHTTP { try HTTPStream.get(path, $0) }
         let body = try stream.text(most: Self.bodyMax)
@@ -147,9 +149,9 @@ public final class LineClient {
         throw ClientError.unexpected("HTTP \(stream.status)")
     }
 
-    /// What `GET path` gives once the server knows all that the cluster has decided.
+    /// Like ``read(_:)``, but waits until the node has confirmed that its metadata is current.
     ///
-    /// - Throws: ``ClientError``, also if that takes it longer than ten seconds.
+    /// - Throws: ``ClientError``, also if the node cannot confirm that within 10 seconds.
     public func readAll(_ path: String) throws -> String {
         let start = ContinuousClock.now
         while true {
@@ -164,10 +166,12 @@ public final class LineClient {
         }
     }
 
-    /// The largest answer: a message of 8 MiB of which JSON makes six bytes each.
+    /// The largest response body.
+    ///
+    /// It fits an 8 MiB message in which JSON escapes every byte.
     private static let bodyMax = 64 << 20
 
-    /// What the server answers to `GET path` on its HTTP port.
+    /// Sends `GET path`, and returns the response body regardless of the status.
     public func get(_ path: String) throws -> String {
         let answer = try overHTTP {
             try HTTPGet.get(path, host: $0.host, port: $0.port, timeout: Connection.replyWait)
@@ -175,7 +179,10 @@ public final class LineClient {
         return String(decoding: answer.body, as: UTF8.self)
     }
 
-    /// The node has just answered: if only its HTTP port cannot be reached, that is what to say.
+    /// Runs an HTTP request.
+    ///
+    /// The client port has just answered, so a failure to connect is reported as a problem of the
+    /// HTTP port.
     private func overHTTP<Answer>(_ ask: (ServerAddress) throws -> Answer) throws -> Answer {
         guard isWiber else { throw ClientError.notWiber(address: "\(connection.address)") }
         do {

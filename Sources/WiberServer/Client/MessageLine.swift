@@ -2,16 +2,16 @@ import Foundation
 
 /// A `MSG <topic> <sequence> <time> <text>` line.
 public struct MessageLine: Sendable, Equatable {
-    /// The topic.
+    /// The topic's name.
     public var topic: String
-    /// The message's place in it.
+    /// The message's position in the topic, from 1.
     public var sequence: UInt64
-    /// When it was accepted (RFC 3339).
+    /// When the leader accepted the message (RFC 3339).
     public var time: String
-    /// The text as the line has it, with escapes.
+    /// The payload in its escaped form.
     public var text: String
 
-    /// Reads a line; `nil` if it is none of a message.
+    /// Parses a line; `nil` if it is not a `MSG` line.
     public init?(_ line: String) {
         let parts = line.split(separator: " ", maxSplits: 4, omittingEmptySubsequences: false)
         guard parts.count == 5, parts[0] == "MSG", let sequence = UInt64(parts[2]) else {
@@ -23,7 +23,7 @@ public struct MessageLine: Sendable, Equatable {
         text = String(parts[4])
     }
 
-    /// The message's bytes: the text without the escapes `\\`, `\n`, `\r` and `\xHH`.
+    /// The payload, with the escapes `\\`, `\n`, `\r` and `\xHH` decoded.
     public var bytes: [UInt8] {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]
@@ -53,7 +53,7 @@ public struct MessageLine: Sendable, Equatable {
         return bytes
     }
 
-    /// The fields of a message as `HISTORY` has them: `data`, or `data_base64` for other bytes.
+    /// The message in the JSON form of `HISTORY`, with `data_base64` if it is not UTF-8.
     public var fields: [String: Any] {
         var fields: [String: Any] = ["topic": topic, "sequence": sequence, "time": time]
         if let text = String(validating: bytes, as: UTF8.self) {

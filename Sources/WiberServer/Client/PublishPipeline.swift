@@ -1,28 +1,28 @@
-/// Keeps a window of publishes under way, so that the way there and back is paid once.
+/// Pipelines a window of publishes, so that each one does not wait for a round trip.
 public struct PublishPipeline {
-    /// The server.
+    /// The connection to the server.
     public let line: LineClient
-    /// How many publishes may wait for their reply.
+    /// The maximum number of unacknowledged publishes.
     public let window: Int
-    /// How many were sent, or will be with the next ``flush()``.
+    /// The number of publishes added, including those that wait for ``flush()``.
     public private(set) var sent = 0
-    /// How many the server has stored.
+    /// The number of publishes that the server has stored.
     public private(set) var stored = 0
-    /// How many it has refused.
+    /// The number of publishes that the server has refused.
     public private(set) var refused = 0
-    /// The first refusal: its place among all publishes, from 1, and the `ERR` line.
+    /// The number (from 1) and the `ERR` line of the first refused publish.
     public private(set) var firstRefusal: (place: Int, line: String)?
     /// The sequence in the newest reply.
     public private(set) var lastSequence: UInt64 = 0
-    /// How long replies took, from the flush.
+    /// The time from each publish's flush to its reply.
     public private(set) var latencies = LatencyHistogram()
 
     private var batch: [UInt8] = []
     private var unsent = 0
-    /// What was flushed together and waits for replies, in order.
+    /// The number of outstanding replies and the time of each flush, oldest first.
     private var flushes: [(left: Int, at: ContinuousClock.Instant)] = []
 
-    /// Nothing under way.
+    /// Creates an empty pipeline.
     ///
     /// - Precondition: `window` is at least 1.
     public init(_ line: LineClient, window: Int) {
@@ -31,21 +31,21 @@ public struct PublishPipeline {
         self.window = window
     }
 
-    /// How many wait for their reply.
+    /// The number of publishes without a reply.
     public var waiting: Int { sent - stored - refused }
-    /// Whether no more may be added before a reply is taken.
+    /// Whether the window is full.
     public var isFull: Bool { waiting >= window }
     /// Bytes that wait for ``flush()``.
     public var batchLength: Int { batch.count }
 
-    /// Adds a whole `PUB` line, with its end.
+    /// Adds a complete `PUB` line, including its line ending.
     public mutating func add(_ request: some Collection<UInt8>) {
         batch += request
         sent += 1
         unsent += 1
     }
 
-    /// Sends what was added.
+    /// Sends the publishes added since the last flush.
     public mutating func flush() throws {
         guard unsent > 0 else { return }
         try line.connection.send(batch)
@@ -54,9 +54,9 @@ public struct PublishPipeline {
         unsent = 0
     }
 
-    /// Takes all replies that are at hand, without waiting for more.
+    /// Processes the replies that have arrived, without waiting for more.
     ///
-    /// - Returns: how many.
+    /// - Returns: the number of replies.
     @discardableResult
     public mutating func takeReady() throws -> Int {
         var taken = 0
@@ -90,6 +90,6 @@ public struct PublishPipeline {
         }
     }
 
-    /// Waits, at most a second, for replies or for another descriptor (−1: none).
+    /// Waits up to a second until a reply arrives or `descriptor` (−1 for none) is readable.
     public func wait(or descriptor: Int32 = -1) { line.connection.wait(or: descriptor) }
 }

@@ -1,16 +1,16 @@
 import Foundation
 
-/// Where a server is.
+/// The host and port of a server.
 public struct ServerAddress: Sendable, Equatable, CustomStringConvertible {
-    /// Its name or number.
+    /// A host name or IP address.
     public var host: String
-    /// Its client port.
+    /// The TCP port, from 1 to 65535.
     public var port: Int
 
     /// `host:port`.
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
-    /// Reads `nats://HOST:PORT`, `HOST:PORT`, `HOST` or `[::1]:PORT`, several with commas between.
+    /// Parses a comma-separated list of `nats://HOST:PORT`, `HOST:PORT`, `HOST` or `[::1]:PORT`.
     ///
     /// - Throws: ``ClientError/badAddress(_:)``
     public static func list(_ text: String) throws -> [ServerAddress] {

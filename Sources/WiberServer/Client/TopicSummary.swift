@@ -1,6 +1,6 @@
 import Foundation
 
-/// The facts about a topic that publishing and reading need.
+/// The properties of a topic that clients need to publish and read.
 public struct TopicSummary: Decodable, Sendable {
     /// The topic's name.
     public let name: String

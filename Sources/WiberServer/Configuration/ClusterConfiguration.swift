@@ -4,7 +4,7 @@ public import WiberNode
 public import WiberTime
 import Yams
 
-/// A cluster as its YAML file describes it; `config check` and `serve` read the same.
+/// The contents of a cluster's YAML configuration file.
 public struct ClusterConfiguration: Sendable {
     /// The cluster's name.
     public var cluster = "wiber"
@@ -12,35 +12,35 @@ public struct ClusterConfiguration: Sendable {
     public var nodes: [NodeAddress] = []
     /// Whether INFO lists the nodes of the cluster (the opposite of `no_advertise`).
     public var advertisesNodes = true
-    /// Where each node has its directory.
+    /// The parent of each node's data directory.
     public var dataDirectory = "./wiber-data"
     /// Whether PUB and SUB create a missing topic.
     public var autoCreateTopics = true
-    /// What must be free on each node's disk, in bytes; `nil`: the default.
+    /// The disk space that each node keeps free, in bytes; `nil` selects the default.
     public var diskReserve: UInt64?
-    /// The most bytes that each node's directory may hold; `nil`: as many as there are.
+    /// The maximum size of each node's directory, in bytes; `nil` means unlimited.
     public var diskQuota: UInt64?
-    /// What each node may remember.
+    /// The memory limits of each node's indexes.
     public var memory = MemoryLimits()
     /// The limits on each node's clients.
     public var limits = ClientLimits()
     /// A hash of each top-level setting that a reload cannot change, comparable within one process.
     public var startupSettings: [String: Int] = [:]
-    /// Where what limits let go stays readable, for all nodes; `nil`: nowhere.
+    /// The archive directory that all nodes share; `nil` disables archiving.
     public var archiveDirectory: String?
-    /// What nodes have and where they are, by id.
+    /// The placement tags of each node, by node ID.
     public var tags: [String: [String]] = [:]
-    /// The feature level above which a node of this file does not go; `nil`: as far as it knows.
+    /// The highest feature level that the nodes may use; `nil` allows every supported level.
     public var levelMax: FeatureLevel?
-    /// How a node leaves in lame duck mode.
+    /// The timing of lame duck mode.
     public var lameDuck = LameDuckConfiguration()
-    /// How a node treats its clock.
+    /// The clock policy and the assumed clock error.
     public var clock = ClockSettings()
     /// The allowed host names and the console's access level.
     public var http = HTTPSettings()
     /// The topics to create.
     public var topics: [TopicConfiguration] = []
-    /// What is odd, as `file:line:column: …`.
+    /// Warnings about the file, each formatted as `file:line:column: …`.
     public var warnings: [String] = []
 
     /// The single node that runs without a configuration.
@@ -75,7 +75,7 @@ public struct ClusterConfiguration: Sendable {
         return configuration
     }
 
-    /// Makes a node bind `address`, in place of the address that the configuration gives it.
+    /// Overrides the address that a node listens on.
     public mutating func listen(on address: String, node name: String) {
         guard let place = nodes.firstIndex(where: { $0.name == name }) else { return }
         nodes[place].listen = address
@@ -85,9 +85,9 @@ public struct ClusterConfiguration: Sendable {
         }
     }
 
-    /// Reads a file.
+    /// Reads and validates a configuration file.
     ///
-    /// - Throws: ``ConfigurationError`` with everything that is wrong.
+    /// - Throws: ``ConfigurationError`` with every error in the file.
     public static func read(_ path: String) throws(ConfigurationError) -> ClusterConfiguration {
         let data: Data
         do {
@@ -106,7 +106,7 @@ public struct ClusterConfiguration: Sendable {
         return try parse(data, path: path)
     }
 
-    /// Reads YAML; `path` is for messages.
+    /// Parses and validates YAML; `path` appears only in error messages.
     public static func parse(
         _ data: Data,
         path: String
@@ -127,7 +127,7 @@ public struct ClusterConfiguration: Sendable {
         return configuration
     }
 
-    /// The YAML, or JSON, that a text is.
+    /// Parses YAML or JSON into a tree.
     static func root(of data: Data, path: String) throws(ConfigurationError) -> Node {
         func failure(_ line: Int, _ column: Int, _ text: String) -> ConfigurationError {
             ConfigurationError(
@@ -174,7 +174,7 @@ public struct ClusterConfiguration: Sendable {
         }
     }
 
-    /// What a node is told.
+    /// The configuration of one node.
     ///
     /// - Throws: ``UnknownNode`` if there is no such node.
     public func node(
@@ -209,11 +209,11 @@ public struct ClusterConfiguration: Sendable {
 
 /// A node that the configuration does not have.
 public struct UnknownNode: Error, CustomStringConvertible {
-    /// What was asked for.
+    /// The requested node ID.
     public var name: String
-    /// What there is.
+    /// The node IDs in the configuration.
     public var known: [String]
-    /// What is wrong, and what to do.
+    /// An error message with the cause and the remedy.
     public var description: String {
         "The configuration has no node '\(name)'\(Suggestion.text(for: name, among: known))"
     }
@@ -225,6 +225,6 @@ public enum Version {
     public static let levels: LevelRange =
         ProcessInfo.processInfo.environment["WIBER_TEST_FEATURE_LEVEL"] == nil
         ? .supported : .testing
-    /// As `--version` and INFO state it.
+    /// The version that `--version` and INFO report.
     public static let current = "0.1.0"
 }

@@ -83,7 +83,7 @@ extension ConfigurationParser {
         }
     }
 
-    /// Valid settings are nested less deeply than the depth at which this stops.
+    /// Hashes a value down to a fixed depth, which no valid setting exceeds.
     private static func hash(_ node: Node, into hasher: inout Hasher, depth: Int) {
         guard depth < 6 else { return }
         hasher.combine(node.scalar?.string)

@@ -2,9 +2,9 @@ import WiberBase
 import WiberNode
 import Yams
 
-/// Tags, and what nodes and topics may hold.
+/// Tags, placement, quotas and memory limits.
 extension ConfigurationParser {
-    /// Less than this holds little beside the write-ahead log's own files.
+    /// A smaller quota would leave little space beside the WAL's files.
     private static let diskQuotaMin: UInt64 = 512 << 20
 
     mutating func parseDiskQuota(_ node: Node?) -> UInt64? {
@@ -18,7 +18,7 @@ extension ConfigurationParser {
         return quota
     }
 
-    /// Less than this is soon full.
+    /// The smallest useful memory limit, in bytes.
     private static let memoryMin: UInt64 = 1 << 20
 
     mutating func parseMemory(_ fields: [String: Node]) -> MemoryLimits {
@@ -36,7 +36,7 @@ extension ConfigurationParser {
         return memory
     }
 
-    /// The tags of a node, or those that a topic asks for; sorted.
+    /// The sorted tags of a node, or of a topic's placement.
     mutating func parseTags(_ node: Node?) -> [String]? {
         guard let list = reader.list(node, "tags") else { return nil }
         if list.count > NodeTag.countMax {
@@ -89,7 +89,7 @@ extension ConfigurationParser {
         )
     }
 
-    /// What is to change about a topic's placement and quota; `null` lifts one.
+    /// Parses changes to a topic's placement and quota; `null` removes a setting.
     mutating func parseLimitChanges(_ fields: [String: Node], _ changes: inout TopicChanges) {
         if let node = fields["placement"] {
             let parts = reader.fields(node, "placement", known: ["tags", "spread"]) ?? [:]
@@ -106,7 +106,7 @@ extension ConfigurationParser {
         }
     }
 
-    /// `nil` if nothing is said, `.some(nil)` for `null`.
+    /// Returns `nil` if the key is absent, and `.some(nil)` for `null`.
     private mutating func change<Value>(
         _ node: Node?,
         _ read: (inout ConfigurationParser, Node) -> Value?
@@ -117,7 +117,7 @@ extension ConfigurationParser {
 }
 
 extension Node {
-    /// Whether it is `null`.
+    /// Whether the value is `null` or `~`.
     var isNull: Bool {
         scalar.map { $0.style == .plain && ["null", "~"].contains($0.string) } ?? false
     }

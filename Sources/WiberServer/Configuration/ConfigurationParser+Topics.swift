@@ -96,7 +96,7 @@ extension ConfigurationParser {
         return count
     }
 
-    /// What is to change about a topic; `null` lifts a limit.
+    /// Parses a topic update; `null` removes a limit.
     mutating func parseChanges(_ node: Node) -> TopicChanges? {
         let known = [
             "description", "subjects", "retention", "dedup", "delete_after_idle", "rollup",
@@ -144,7 +144,7 @@ extension ConfigurationParser {
         return changes
     }
 
-    /// How long messages stay that do not say it themselves.
+    /// Parses the TTL of messages that do not set their own, in nanoseconds.
     private static func timeToLive(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
         guard let life = reader.duration(node, "default_ttl") else { return nil }
         guard life >= 1_000_000_000 else {
@@ -162,12 +162,12 @@ extension ConfigurationParser {
         }
     }
 
-    /// The first message that stays whatever limits say.
+    /// Parses `keep_from`, the first sequence that retention must not delete.
     private static func floor(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
         reader.integer(node, "keep_from", in: 1...Int.max / 2).map { UInt64($0) }
     }
 
-    /// `nil` if nothing is said, `.some(nil)` for `null`.
+    /// Returns `nil` if the key is absent, and `.some(nil)` for `null`.
     private mutating func limit(
         _ node: Node?,
         _ read: (inout ConfigurationReader, Node) -> UInt64?

@@ -5,7 +5,7 @@ import WiberTime
 import WiberWire
 import Yams
 
-/// From YAML nodes to a ``ClusterConfiguration``.
+/// Converts a YAML tree into a ``ClusterConfiguration``.
 struct ConfigurationParser {
     var reader = ConfigurationReader()
     /// The tags of the nodes that were read, by id.
@@ -56,7 +56,7 @@ struct ConfigurationParser {
         return configuration
     }
 
-    /// A level that this binary does not know yet is no reason to refuse the file.
+    /// Accepts levels above those that this binary supports, so that a newer file stays valid.
     private mutating func parseLevel(_ node: Node?) -> FeatureLevel? {
         let lowest = Int(LevelRange.supported.min.rawValue)
         return reader.integer(node, "feature_level_max", in: lowest...Int(UInt16.max))

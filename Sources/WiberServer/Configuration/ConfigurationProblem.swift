@@ -1,21 +1,21 @@
-/// One thing that is wrong, or odd, in a configuration file.
+/// An error or a warning in a configuration file.
 public struct ConfigurationProblem: Sendable, Equatable {
-    /// Where, from 1; 0: the whole file.
+    /// The line number, from 1; 0 refers to the whole file.
     public var line: Int
-    /// Where in the line, from 1.
+    /// The column number, from 1.
     public var column: Int
-    /// What, and what to do.
+    /// A message with the cause and the remedy.
     public var text: String
 }
 
-/// Everything that is wrong in a configuration file, at once.
+/// All errors in a configuration file or an HTTP request body.
 public struct ConfigurationError: Error, CustomStringConvertible {
-    /// The file; empty for what somebody asked for, where a key says enough.
+    /// The file's path; empty for a request body, whose errors are shown without positions.
     public var path: String
-    /// What is wrong, in the order of the file.
+    /// The errors, in file order.
     public var problems: [ConfigurationProblem]
 
-    /// One `file:line:column: what, and what to do` a line; without the place if there is no file.
+    /// One line per error, prefixed with `file:line:column:` if there is a file.
     public var description: String {
         problems.map { path.isEmpty ? $0.text : "\(path):\($0.line):\($0.column): \($0.text)" }
             .joined(separator: "\n")

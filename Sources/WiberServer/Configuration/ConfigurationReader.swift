@@ -2,7 +2,7 @@ import WiberBase
 import WiberWire
 import Yams
 
-/// Takes values out of YAML and remembers everything that is wrong, with its place.
+/// Reads typed values from YAML, and collects each error with its position.
 struct ConfigurationReader {
     /// The number of errors that are kept, which bounds the memory that a hostile file can use.
     static let errorsMax = 1_000
@@ -28,7 +28,7 @@ struct ConfigurationReader {
         return sorted
     }
 
-    /// Text of the file as a message may show it: short, and without control characters.
+    /// Shortens text from the file and replaces its control characters, for use in a message.
     static func shown(_ text: String) -> String {
         let short = text.unicodeScalars.prefix(64).map { scalar in
             scalar.value < 32 || (127..<160).contains(scalar.value) ? "\u{FFFD}" : scalar
@@ -97,7 +97,7 @@ struct ConfigurationReader {
         return text
     }
 
-    /// A name or number of a machine, without port or scheme.
+    /// A host name or IP address, without port or scheme.
     mutating func host(_ node: Node?, _ what: String) -> String? {
         guard let text = text(node, what) else { return nil }
         guard HostName.isValid(text) else {
@@ -127,7 +127,9 @@ struct ConfigurationReader {
         return address
     }
 
-    /// A list; nothing after the colon is one without entries.
+    /// A list.
+    ///
+    /// A key without a value counts as an empty list.
     mutating func list(_ node: Node?, _ what: String) -> [Node]? {
         guard let node else { return nil }
         if let scalar = node.scalar, scalar.style == .plain,

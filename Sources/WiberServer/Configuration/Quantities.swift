@@ -1,6 +1,8 @@
-/// Sizes and times as people write them.
+/// Parses sizes and durations with units.
 public enum Quantities {
-    /// Bytes: `1048576`, `1MiB`, `500 MB`, without fraction or sign; `nil` if it is no size.
+    /// Parses a size in bytes, such as `1048576`, `1MiB` or `500 MB`.
+    ///
+    /// Returns `nil` for invalid text, which includes fractions and signs.
     static func bytes(_ text: String) -> UInt64? {
         let units: [String: UInt64] = [
             "": 1, "b": 1, "kb": 1_000, "kib": 1 << 10, "k": 1 << 10, "mb": 1_000_000,
@@ -12,7 +14,7 @@ public enum Quantities {
         return size
     }
 
-    /// Nanoseconds: `100ms`, `2m`, `1h30m`, `7d`; a bare number has no unit and is none.
+    /// Parses a duration such as `100ms`, `1h30m` or `7d`; `nil` if it is invalid or has no unit.
     public static func nanoseconds(_ text: String) -> UInt64? {
         let second: UInt64 = 1_000_000_000
         let units: [String: UInt64] = [
@@ -29,7 +31,7 @@ public enum Quantities {
         return sum
     }
 
-    /// Takes one number with its unit from the front.
+    /// Consumes one number with its unit from the start of `text`.
     private static func term(_ text: inout Substring, _ units: [String: UInt64]) -> UInt64? {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         let unit = text.dropFirst(digits.count).drop { $0 == " " }.prefix { $0.isLetter }

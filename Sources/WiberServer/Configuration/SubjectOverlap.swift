@@ -1,4 +1,4 @@
-/// Finds two patterns that some subject matches both.
+/// Finds subject patterns of different topics that match a common subject.
 struct SubjectOverlap {
     private struct Pattern {
         var words: [Substring]
@@ -6,12 +6,12 @@ struct SubjectOverlap {
         var topic: String
     }
 
-    /// By their first word, so that topics with names of their own are not compared at all.
+    /// The patterns by their first token, so that most pairs are never compared.
     private var patterns: [Substring: [Pattern]] = [:]
-    /// Those that begin with a wildcard.
+    /// The patterns that begin with a wildcard.
     private var wild: [Pattern] = []
 
-    /// Remembers a pattern.
+    /// Adds a pattern.
     ///
     /// - Returns: a pattern of another topic that overlaps it.
     mutating func add(_ text: String, of topic: String) -> (text: String, topic: String)? {

@@ -1,4 +1,4 @@
-/// Finds what somebody may have meant.
+/// Suggests corrections for misspelled names.
 public enum Suggestion {
     /// The end of an error message: the closest known word, or a list of all of them.
     static func text(for word: String, among known: [String]) -> String {
@@ -8,8 +8,7 @@ public enum Suggestion {
         return ". Expected one of: \(known.joined(separator: ", "))."
     }
 
-    /// How many letters must be added, removed, replaced or swapped with their neighbour
-    /// (optimal string alignment), of the first 64.
+    /// The edit distance (optimal string alignment) between the first 64 characters of two strings.
     public static func distance(_ left: String, _ right: String) -> Int {
         let (left, right) = (Array(left.prefix(64)), Array(right.prefix(64)))
         var before: [Int] = []

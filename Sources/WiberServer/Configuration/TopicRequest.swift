@@ -3,11 +3,11 @@ import WiberBase
 import WiberNode
 import Yams
 
-/// Topics as HTTP requests describe them: the same keys and values as in the configuration, as JSON.
+/// Parses topics from JSON request bodies, which use the keys and values of the configuration.
 enum TopicRequest {
-    /// A new topic.
+    /// Parses a new topic.
     ///
-    /// - Throws: ``ConfigurationError`` with everything that is wrong.
+    /// - Throws: ``ConfigurationError`` with every error in the body.
     static func topic(_ body: Data) throws(ConfigurationError) -> TopicConfiguration {
         let root = try Self.root(of: body).withoutNulls
         var parser = ConfigurationParser()
@@ -16,9 +16,9 @@ enum TopicRequest {
         return try result(topic, parser)
     }
 
-    /// What is to change about a topic.
+    /// Parses a topic update.
     ///
-    /// - Throws: ``ConfigurationError`` with everything that is wrong.
+    /// - Throws: ``ConfigurationError`` with every error in the body.
     static func changes(_ body: Data) throws(ConfigurationError) -> TopicChanges {
         let root = try Self.root(of: body)
         var parser = ConfigurationParser()
@@ -26,7 +26,7 @@ enum TopicRequest {
     }
 
     private static func root(of body: Data) throws(ConfigurationError) -> Node {
-        // JSON may have an emoji as two escapes, which mean nothing in YAML.
+        // JSON may escape a character as a surrogate pair, which YAML does not accept.
         let hasPairs = ["\\ud", "\\uD"].contains { body.firstRange(of: Data($0.utf8)) != nil }
         let options: JSONSerialization.WritingOptions = [.withoutEscapingSlashes, .sortedKeys]
         guard hasPairs, let object = try? JSONSerialization.jsonObject(with: body),
@@ -47,7 +47,7 @@ enum TopicRequest {
 }
 
 extension Node {
-    /// Without what is `null`, which a new topic leaves out.
+    /// The tree without `null` values, which a new topic treats as absent.
     fileprivate var withoutNulls: Node {
         guard case .mapping(let mapping) = self else { return self }
         let pairs = mapping.filter { !$0.value.isNull }.map { ($0.key, $0.value.withoutNulls) }

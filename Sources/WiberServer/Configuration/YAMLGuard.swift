@@ -1,8 +1,8 @@
-/// Refuses text that would cost a YAML reader far more than its length.
+/// Rejects YAML that would be disproportionately expensive to parse.
 ///
-/// The YAML library reads nested values by calling itself, and hashes a key with all that its
-/// aliases stand for, so depth and aliases are counted before it sees the text. The count does not
-/// know quotes: a text with very many brackets in them is refused as well.
+/// The YAML library recurses into nested values, and expands aliases when it hashes a key. Depth
+/// and aliases are therefore counted before the library sees the text. The count ignores quoting,
+/// so it also rejects a string with very many brackets.
 enum YAMLGuard {
     /// The longest file, in bytes (1 MiB).
     static let lengthMax = 1 << 20
@@ -15,7 +15,7 @@ enum YAMLGuard {
     /// How many aliases (`*name`) a file may have.
     static let aliasesMax = 32
 
-    /// The first line that is too much, and why; `nil` if all is well.
+    /// The first line that exceeds a limit, with the reason; `nil` if there is none.
     static func refusal(of text: String) -> ConfigurationProblem? {
         var open = 0
         var aliases = 0
@@ -46,7 +46,7 @@ enum YAMLGuard {
         return nil
     }
 
-    /// What one line adds.
+    /// The nesting and the aliases of one line.
     private struct Shape {
         var open: Int
         var openMax: Int

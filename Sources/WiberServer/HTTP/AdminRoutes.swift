@@ -5,10 +5,11 @@ import WiberBase
 import WiberNIO
 import WiberNode
 
-/// What changes something, by HTTP: each takes a JSON object, or another method than a page of a
-/// foreign site can make a browser send.
+/// The HTTP routes that change the cluster.
+///
+/// Each requires a JSON body or a method that a cross-site form cannot send.
 struct AdminRoutes: Sendable {
-    /// The most bytes of a request's body.
+    /// The largest request body, in bytes.
     static let bodyMax = 64 << 10
 
     let host: ShardHost
@@ -44,13 +45,15 @@ struct AdminRoutes: Sendable {
         let drained: Bool
     }
 
-    /// The body is not what the path asks for: an example of what is.
+    /// An invalid request body.
+    ///
+    /// The text usually includes a valid example.
     struct BadBody: Error, CustomStringConvertible {
         let text: String
         var description: String { text }
     }
 
-    /// A node as a configuration file has it, with the same ports by default.
+    /// A node in the format of the configuration file, with the same default ports.
     private struct Node: RequestBody {
         static let keys = ["id", "host", "port", "rpc_port", "http_port"]
         let id: String?
@@ -225,7 +228,7 @@ struct AdminRoutes: Sendable {
         _ body: Data,
         _ example: String
     ) throws(BadBody) -> Body {
-        // What is misspelt or null must not pass for what was left out: a purge would take everything.
+        // A misspelled or null field must not count as omitted, or a purge would delete everything.
         let fields = try? JSONDecoder().decode(BodyFields.self, from: body)
         if let field = fields?.names.first(where: { !Body.keys.contains($0) }) {
             let text = "Unknown field \"\(field)\". Example: \(example)"

@@ -6,9 +6,11 @@ import WiberBase
 import WiberNIO
 import WiberNode
 
-/// Backups of topics by HTTP: a topic comes as one stream of blocks, and goes back block by block.
+/// The HTTP routes for backup and restore.
+///
+/// A backup is one stream of blocks. A restore sends one block per request.
 struct BackupRoutes: Sendable {
-    /// The most blocks of restores that are under way at a time.
+    /// The maximum number of restore blocks in progress.
     static let importsMax = 16
 
     let host: ShardHost
@@ -68,7 +70,8 @@ struct BackupRoutes: Sendable {
         }
     }
 
-    /// Writes block after block; the next one is made once the connection has taken the last.
+    /// Streams the blocks, and reads each one only after the connection has accepted the previous
+    /// one.
     private static func write(
         _ first: [UInt8],
         _ session: UInt64,
@@ -86,7 +89,7 @@ struct BackupRoutes: Sendable {
         }
     }
 
-    /// A backup that cannot go on: its stream ends without its last block.
+    /// Aborts a backup, whose stream then ends without its last block.
     private struct BackupEnded: Error { let outcome: AdminOutcome }
 
     // MARK: Restore
@@ -130,7 +133,7 @@ struct BackupRoutes: Sendable {
 
     private struct BadParameter: Error { let text: String }
 
-    /// The topic that a restore begins with: what its backup says, and what the request changes.
+    /// The configuration of a restored topic: that of the backup, with the request's overrides.
     private static func topic(
         _ name: String,
         _ block: [UInt8],
@@ -173,7 +176,7 @@ struct BackupRoutes: Sendable {
     }
 }
 
-/// How many blocks of restores are under way.
+/// Limits the number of restore blocks in progress.
 private final class ImportGate: Sendable {
     private let limit: Int
     private let count = Mutex(0)

@@ -3,7 +3,7 @@ import Hummingbird
 import NIOCore
 import WiberWire
 
-/// Answers what fails with JSON that says what to do, in place of an empty body.
+/// Turns a failed request into a JSON error message instead of an empty body.
 struct ErrorsAsJSON: RouterMiddleware {
     typealias Context = BasicRequestContext
 
@@ -30,7 +30,7 @@ struct ErrorsAsJSON: RouterMiddleware {
 }
 
 extension BasicRequestContext {
-    /// What the path names: clients may send any of its characters as `%XX`.
+    /// The path's `name` parameter, percent-decoded.
     var name: String {
         let part = parameters.get("name") ?? ""
         return part.removingPercentEncoding ?? part
@@ -38,7 +38,7 @@ extension BasicRequestContext {
 }
 
 extension Response {
-    /// A body that is JSON already.
+    /// A response whose body is encoded JSON.
     static func json(_ bytes: [UInt8], status: HTTPResponse.Status = .ok) -> Response {
         Response(
             status: status,
@@ -47,7 +47,7 @@ extension Response {
         )
     }
 
-    /// `{"error":…}`.
+    /// A response with the body `{"error":…}`.
     static func error(_ status: HTTPResponse.Status, _ text: String) -> Response {
         var writer = JSONWriter()
         writer.object { $0.field("error", text) }

@@ -7,21 +7,21 @@ import WiberNIO
 
 /// An HTTP listener with limits on its connections.
 ///
-/// Its event loops are not those of shards, so that a slow reader here disturbs none.
+/// It has its own event loop, so that a slow HTTP client cannot delay the shard.
 final class HTTPServer: Sendable {
-    /// How long a connection may say nothing, or take nothing of an answer.
+    /// How long a client may send nothing, or read nothing of a response.
     static let idleTimeout = TimeAmount.seconds(60)
 
-    /// Never shut down: what a connection that was answered just now still has to do finds its loop.
+    /// The event loop, which is never shut down because a finished request may still schedule work.
     ///
     /// One loop is enough, because tasks handle the requests. Each loop costs three descriptors.
     private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     private let connections = HTTPConnections { FileLimit.current.http }
     private let running = TaskBox()
 
-    /// Listens; returns the port once requests are answered.
+    /// Starts listening, and returns the port once requests are answered.
     ///
-    /// - Throws: ``ListenError`` if the port cannot be had.
+    /// - Throws: ``ListenError`` if the port cannot be bound.
     @discardableResult
     func start(_ router: Router<BasicRequestContext>, at address: ListenAddress) async throws -> Int
     {

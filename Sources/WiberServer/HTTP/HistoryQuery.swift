@@ -2,7 +2,7 @@ import WiberBase
 
 /// A request for one page of a topic's messages.
 struct HistoryQuery: Sendable {
-    /// Where the page is.
+    /// The position of the page in the topic.
     enum Position: Equatable {
         case from(UInt64)
         case since(Timestamp)
@@ -17,7 +17,7 @@ struct HistoryQuery: Sendable {
         var scannedTo: UInt64
     }
 
-    /// The query is not valid, and how to correct it.
+    /// An invalid query, with a message that says how to correct it.
     struct Invalid: Error, CustomStringConvertible { let description: String }
 
     static let limitMax = 200
@@ -109,7 +109,7 @@ struct HistoryQuery: Sendable {
             let count = min(span, page.scannedFrom - first)
             let start = page.scannedFrom - count
             let batch = try pages(start, Int(min(count, Self.batchMax)))
-            // A reply is cut off by its size. Then the span is too long to be read at once.
+            // The reply was truncated by its size limit, so retry with a shorter span.
             if let reached = batch.last?.sequence, reached + 1 < page.scannedFrom,
                 try pages(reached + 1, 1).first.map({ $0.sequence < page.scannedFrom }) == true
             {

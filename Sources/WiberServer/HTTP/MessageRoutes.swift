@@ -4,11 +4,11 @@ import WiberBase
 import WiberNIO
 import WiberNode
 
-/// Single messages of topics by HTTP, by sequence or by subject.
+/// The HTTP routes that read single messages by sequence, subject or time.
 struct MessageRoutes: Sendable {
     let host: ShardHost
 
-    /// The query is not what the path takes: what it takes.
+    /// An invalid query, with a message that says how to correct it.
     private struct BadQuery: Error { let text: String }
 
     func add(to router: Router<BasicRequestContext>) {
@@ -82,7 +82,7 @@ struct MessageRoutes: Sendable {
     private static let usage =
         "Use last=SUBJECT, next=SUBJECT with from=SEQUENCE, or since=TIME."
 
-    /// What follows the topic in the path.
+    /// The part of the URL that follows the topic's name.
     private static func text(_ query: MessageQuery) -> String {
         switch query {
         case .at(let sequence): "messages/\(sequence.rawValue)"
@@ -95,7 +95,7 @@ struct MessageRoutes: Sendable {
 }
 
 extension Response {
-    /// The way to another node that can answer.
+    /// A redirect to another node that can answer the request.
     static func elsewhere(_ host: String, _ port: Int, _ path: String) -> Response {
         let authority = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
         return Response(

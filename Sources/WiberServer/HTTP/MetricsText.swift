@@ -3,7 +3,7 @@ import WiberNode
 
 /// Metrics in Prometheus's text form (exposition format 0.0.4).
 enum MetricsText {
-    /// All lines of one name stand together, as the format demands.
+    /// Groups the samples by metric name, as the format requires.
     static func render(_ metrics: [Metric]) -> String {
         var order: [String] = []
         var lines: [String: [Metric]] = [:]
@@ -30,7 +30,9 @@ enum MetricsText {
         return "{" + fields.joined(separator: ",") + "}"
     }
 
-    /// Backslashes and line ends are escaped everywhere, quotes in the values of labels only.
+    /// Escapes backslashes and newlines.
+    ///
+    /// Quotes are escaped only in label values.
     private static func escaped(_ text: String, quotes: Bool = false) -> String {
         let special = text.utf8.contains {
             $0 == UInt8(ascii: "\\") || $0 == UInt8(ascii: "\n")

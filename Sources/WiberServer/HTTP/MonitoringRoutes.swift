@@ -4,11 +4,13 @@ import Synchronization
 import WiberNIO
 import WiberNode
 
-/// How often each monitoring page was asked for.
+/// The number of requests for each monitoring page.
 final class RequestCounts: Sendable {
     private let counts = Mutex<[String: UInt64]>([:])
 
-    /// Only pages that exist are counted, so that nobody can fill the memory with paths.
+    /// Counts a request.
+    ///
+    /// Pass only existing pages, so that clients cannot grow the table.
     func count(_ path: String) { counts.withLock { $0[path, default: 0] &+= 1 } }
 
     var all: [(path: String, count: UInt64)] {

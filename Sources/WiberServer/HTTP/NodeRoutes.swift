@@ -101,7 +101,7 @@ struct NodeRoutes: Sendable {
         }
     }
 
-    /// The answer if `all=true` asks for the meta leader's confirmation, and there is none.
+    /// The error response if `all=true` is set and the meta leader does not confirm the metadata.
     private func doubt(_ request: Request) async throws -> Response? {
         guard request.uri.queryParameters["all"] == "true" else { return nil }
         let outcome = try await host.administer(.confirmState)

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import WiberNode
 
-/// What the kernel says about this process, under the names that Prometheus's clients use.
+/// The kernel's statistics for this process, under Prometheus's standard metric names.
 enum ProcessMetrics {
     static var current: [Metric] {
         let fields = statistics
@@ -37,7 +37,7 @@ enum ProcessMetrics {
         ]
     }
 
-    /// Resident memory in bytes, and the share of one core since the start in percent.
+    /// Resident memory in bytes, and average CPU use since the start as a percentage of one core.
     static var use: (memory: UInt64, cpu: Double) {
         let fields = statistics
         func value(_ field: Int) -> Double {
@@ -50,7 +50,7 @@ enum ProcessMetrics {
         return (UInt64(memory), (value(14) + value(15)) / ticks / max(age, 0.01) * 100)
     }
 
-    /// What follows the name, which may hold anything, in `/proc/self/stat`.
+    /// The fields of `/proc/self/stat` after the process name, which may contain any character.
     private static var statistics: [Substring] {
         text("/proc/self/stat").split(separator: ")").last?.split(separator: " ") ?? []
     }

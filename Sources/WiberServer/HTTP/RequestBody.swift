@@ -1,13 +1,13 @@
-/// A JSON object that a request brings, and all keys that it may have.
+/// A JSON request body with a fixed set of allowed keys.
 protocol RequestBody: Decodable {
     static var keys: [String] { get }
 }
 
-/// What a JSON object has, whatever it is for.
+/// The keys of any JSON object.
 struct BodyFields: Decodable {
-    /// Its keys, sorted.
+    /// All keys, sorted.
     let names: [String]
-    /// Those whose value is `null`.
+    /// The keys whose value is `null`.
     let nulls: [String]
 
     private struct Key: CodingKey {

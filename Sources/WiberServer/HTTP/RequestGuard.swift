@@ -22,7 +22,9 @@ public struct HTTPSettings: Equatable, Sendable {
 struct RequestGuard: RouterMiddleware {
     typealias Context = BasicRequestContext
 
-    /// Probes and scrapers use whatever name they like, and learn nothing about messages.
+    /// Probes and scrapers may use any host name.
+    ///
+    /// These paths reveal no message contents.
     private static let exemptPaths = HealthRoutes.paths + ["/metrics"]
     /// The header with which the `wiber` command identifies itself.
     ///
@@ -36,7 +38,7 @@ struct RequestGuard: RouterMiddleware {
     let settings: HTTPSettings
     /// Returns the hosts of the cluster's nodes.
     ///
-    /// It is asked only about names that are not known.
+    /// It is called only for a host name that is not otherwise allowed.
     let nodeHosts: @Sendable () async throws -> [String]
 
     func handle(

@@ -1,14 +1,15 @@
 import NIOCore
 
-/// Closes a connection whose client stops reading in the middle of an answer: a server that waits for it
-/// has one connection less, for as long as the client likes.
+/// Closes a connection whose client stops reading in the middle of a response.
+///
+/// Otherwise the client could occupy one of the limited connections indefinitely.
 final class SlowReaderHandler: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = Never
 
     private let patience: TimeAmount
     private var limit: Scheduled<Void>?
 
-    /// Waits for `patience` until a client has taken in what there is for it.
+    /// `timeout` is how long the channel may stay unwritable.
     init(patience: TimeAmount) { self.patience = patience }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {

@@ -10,7 +10,7 @@ import WiberWire
 /// These routes are clients of the node's own client port, so they behave exactly as other clients
 /// do, also on a node without a replica of the topic.
 struct TopicDataRoutes: Sendable {
-    /// A payload of 1 MiB, of which JSON may make six bytes each, and its headers.
+    /// Fits a 1 MiB payload in which JSON escapes every byte, and its headers.
     private static let bodyMax = 7 << 20
     private static let example = #"{"subject":"orders.eu","data":"hello","headers":{"A":["b"]}}"#
 

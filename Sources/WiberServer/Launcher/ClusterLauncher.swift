@@ -7,7 +7,7 @@ import WiberConsole
 import WiberNIO
 import WiberNode
 
-/// Runs every node of a cluster as a child process, and says what happens to them.
+/// Runs every node of a cluster as a child process, and reports their state changes.
 public final class ClusterLauncher: Sendable {
     /// How long an orderly stop may take before the nodes are killed.
     static let patience = Duration.seconds(20)
@@ -37,7 +37,7 @@ public final class ClusterLauncher: Sendable {
     private let restarts: Bool
     private let program: String
     private let children = Mutex<[String: Child]>([:])
-    /// Nodes that were stopped from the console, which `restarts` leaves alone.
+    /// Nodes that were stopped from the console, and are not restarted automatically.
     private let stoppedOnPurpose = Mutex<Set<String>>([])
     private let logs: [String: RecentLines]
     private let hangup = Hangup()
@@ -45,10 +45,10 @@ public final class ClusterLauncher: Sendable {
     private let events = AsyncStream<Event>.makeStream()
     private let say: @Sendable (String) -> Void
 
-    /// A cluster that does not run yet.
+    /// Creates a launcher without starting any node.
     ///
-    /// The nodes read the file at `configurationPath`; it must describe `configuration`.
-    /// `program` is what a person types to run this binary.
+    /// The nodes read the file at `configurationPath`, which must describe `configuration`.
+    /// `program` is the name of this binary in printed example commands.
     public init(
         configuration: ClusterConfiguration,
         configurationPath: String,
@@ -71,7 +71,7 @@ public final class ClusterLauncher: Sendable {
     ///
     /// The console listens on `consoleHost` and `consolePort`; `nil` chooses a port.
     ///
-    /// - Returns: the exit code for the whole.
+    /// - Returns: the launcher's exit status.
     /// - Throws: if a port is in use or a node cannot be started.
     public func run(
         consoleHost: String = "127.0.0.1",
@@ -101,7 +101,7 @@ public final class ClusterLauncher: Sendable {
 
     /// Turns signals into events.
     ///
-    /// A closed terminal stops the cluster, because nobody could press Ctrl-C any more.
+    /// A closed terminal stops the cluster, because the user can no longer press Ctrl-C.
     private func forward(_ signals: UnixSignalsSequence) async {
         for await signal in signals {
             if signal == .sighup, hangup.isTerminalClosed {
@@ -152,7 +152,7 @@ public final class ClusterLauncher: Sendable {
 
     /// Handles events until no node is left, and none can be started from the console.
     ///
-    /// - Returns: whether somebody asked for the end.
+    /// - Returns: whether the user requested the stop.
     private func follow(hasConsole: Bool) async -> Bool {
         var policy = RestartPolicy()
         var starting: Set<String> = []
@@ -221,9 +221,9 @@ public final class ClusterLauncher: Sendable {
         stoppedOnPurpose.withLock { _ = $0.remove(node) }
     }
 
-    /// Forgets a child.
+    /// Removes a child from the table.
     ///
-    /// - Returns: how long it lived.
+    /// - Returns: how long it ran.
     private func remove(_ node: String) -> Duration {
         let child = children.withLock { $0.removeValue(forKey: node) }
         return child.map { ContinuousClock.now - $0.startedAt } ?? .zero
@@ -288,7 +288,7 @@ public final class ClusterLauncher: Sendable {
         return isChild || process(of: node) == nil ? logs[node] : nil
     }
 
-    /// Carries out an action, and returns why it is not possible, if so.
+    /// Performs an action, and returns an error message if it is not possible.
     func perform(_ action: ProcessAction, on node: String) async -> String? {
         let process = process(of: node)
         if action == .start, process != nil { return "Node \(node) is already running." }
@@ -324,10 +324,11 @@ public final class ClusterLauncher: Sendable {
         return false
     }
 
-    // MARK: What is said
+    // MARK: Output
 
-    /// Tells of changes until the task is cancelled; a cluster that is large, or at rest, is looked at
-    /// less often.
+    /// Reports changes until the task is cancelled.
+    ///
+    /// A large or idle cluster is polled less often.
     private func look() async {
         var watch = ClusterWatch(nodes: configuration.nodes)
         while !Task.isCancelled {
@@ -340,7 +341,7 @@ public final class ClusterLauncher: Sendable {
         }
     }
 
-    /// Passes on what a node says on standard error that is no ordinary log line.
+    /// Records a node's standard error, and prints the lines that are not info or warning lines.
     private func forwardProblems(of node: String, _ pipe: Pipe) {
         let splitter = LineSplitter()
         pipe.fileHandleForReading.readabilityHandler = { [say, log = logs[node]] handle in

@@ -1,8 +1,8 @@
 import WiberNode
 
-/// Looks at every node's metrics and tells what changed: role, term, up or down, topics' leaders.
+/// Polls each node's metrics, and reports changes of availability, role, term and topic leader.
 struct ClusterWatch {
-    /// More topics than these are not told about one by one.
+    /// The maximum number of topics whose leaders are reported.
     static let topicsMax = 20
 
     private let nodes: [NodeAddress]
@@ -16,9 +16,9 @@ struct ClusterWatch {
 
     init(nodes: [NodeAddress]) { self.nodes = nodes }
 
-    /// Asks all nodes.
+    /// Polls all nodes.
     ///
-    /// - Returns: a line for each thing that is new.
+    /// - Returns: one line for each change.
     mutating func look() -> [String] {
         var states: [String: NodeState] = [:]
         for node in nodes {
@@ -35,7 +35,9 @@ struct ClusterWatch {
         return changes(to: states)
     }
 
-    /// What is new in these states; a node without one does not answer.
+    /// Describes the changes since the last call.
+    ///
+    /// A node that is missing from `states` did not answer.
     mutating func changes(to states: [String: NodeState]) -> [String] {
         var lines: [String] = []
         for node in nodes.map(\.name) {
@@ -65,21 +67,20 @@ struct ClusterWatch {
     }
 }
 
-/// What one node's metrics say about its Raft groups.
+/// The state of one node's Raft groups, taken from its metrics.
 struct NodeState: Equatable {
-    /// One group.
     struct Group: Equatable {
         var term: UInt64 = 0
         var isLeader = false
     }
 
-    /// What the metrics call the meta group.
+    /// The meta group's `topic` label.
     static let meta = "$meta"
 
-    /// By topic.
+    /// The groups by topic name.
     var groups: [String: Group] = [:]
 
-    /// Reads the text of `/metrics`; what it does not know it leaves out.
+    /// Parses the text of `/metrics`, and ignores other metrics.
     init(metrics: String) {
         for line in metrics.utf8.split(separator: UInt8(ascii: "\n")) {
             let line = Substring(line)

@@ -1,11 +1,11 @@
 import Glibc
 
-/// Tells the SIGHUP of a closed terminal from one that asks for a reload.
+/// Distinguishes the SIGHUP of a closed terminal from a request to reload.
 struct Hangup: Sendable {
     /// The standard streams that were terminals at the start.
     private let terminals = [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO].filter { isatty($0) == 1 }
 
-    /// Whether the terminal has been closed, after which it no longer answers as one.
+    /// Whether the terminal has been closed, after which `isatty` fails.
     var isTerminalClosed: Bool { terminals.contains { isatty($0) != 1 } }
 
     /// Discards further output to the terminal, because a failed write would end the process.

@@ -1,13 +1,15 @@
 import Synchronization
 
-/// Makes whole lines of the pieces that a pipe gives.
+/// Splits the output of a pipe into lines.
 final class LineSplitter: Sendable {
-    /// The longest line that is kept whole, in bytes.
+    /// An incomplete line is emitted once it exceeds this many bytes.
     static let lengthMax = 64 << 10
 
     private let rest = Mutex<[UInt8]>([])
 
-    /// The lines that `bytes` completes; what follows the last waits for more.
+    /// The lines that `bytes` completes.
+    ///
+    /// An incomplete last line stays buffered.
     func lines(in bytes: some Sequence<UInt8>) -> [String] {
         rest.withLock { rest in
             rest += bytes
@@ -26,7 +28,7 @@ final class LineSplitter: Sendable {
         }
     }
 
-    /// What is left without an end; `nil` if nothing is.
+    /// Takes the buffered incomplete line; `nil` if there is none.
     func last() -> String? {
         rest.withLock { rest in
             defer { rest.removeAll() }

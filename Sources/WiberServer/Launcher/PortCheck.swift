@@ -1,17 +1,17 @@
 import Glibc
 import WiberNode
 
-/// A port of the configuration that another program has.
+/// Configured ports that another program is using.
 public struct PortInUse: Error, CustomStringConvertible {
-    /// One line a port.
+    /// One error message per port.
     public var lines: [String]
-    /// What is wrong, and what to do.
+    /// The error messages, one per line.
     public var description: String { lines.joined(separator: "\n") }
 }
 
 /// Finds ports in use before any node is started.
 enum PortCheck {
-    /// - Throws: ``PortInUse`` with all of them.
+    /// - Throws: ``PortInUse`` with every port that is in use.
     static func check(_ nodes: [NodeAddress]) throws(PortInUse) {
         var lines: [String] = []
         for node in nodes {
@@ -43,9 +43,9 @@ enum PortCheck {
         throw PortInUse(lines: ["Cannot find \(count) free ports from 15000 to 31999."])
     }
 
-    /// Whether some address of this machine has a listener there.
+    /// Whether any address of this machine has a listener on the port.
     ///
-    /// What else may be wrong with a port, the node itself says better.
+    /// Other bind errors are left to the node, which reports them in more detail.
     private static func isInUse(_ port: Int) -> Bool {
         let descriptor = socket(
             AF_INET,

@@ -1,13 +1,13 @@
-/// Decides whether a child that ended is started again, and when.
+/// Decides whether and when a child that has exited is restarted.
 struct RestartPolicy {
-    /// How often in a row a child may end soon after its start.
+    /// The number of consecutive early exits after which a child is not restarted.
     static let quickEndsMax = 5
-    /// What counts as soon.
+    /// An exit within this time of the start counts as early.
     static let quick = Duration.seconds(10)
 
     private var quickEnds: [String: Int] = [:]
 
-    /// How long to wait before `node`, which lived for `life`, is started again; `nil`: not at all.
+    /// The delay before restarting a node that ran for `uptime`; `nil` if it must stay down.
     mutating func pause(for node: String, after life: Duration) -> Duration? {
         guard life < Self.quick else {
             quickEnds[node] = 0

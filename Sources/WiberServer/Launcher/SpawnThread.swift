@@ -3,15 +3,14 @@ import Synchronization
 
 /// The thread that starts all child processes, and lives as long as this process.
 ///
-/// The kernel ties a child's parent-death signal to the *thread* that made it: a child that a
-/// pool's thread starts is told that its parent has died when the pool retires that thread.
+/// The kernel ties a child's parent-death signal to the *thread* that created the child. A child of
+/// a pool thread would receive the signal when the pool retires that thread.
 final class SpawnThread: Sendable {
     private typealias Job = @Sendable () -> Void
 
     private let jobs = Mutex<[Job]>([])
     private let isWaiting = DispatchSemaphore(value: 0)
 
-    /// Starts the thread.
     init() {
         let thread = Thread { [self] in
             while true {

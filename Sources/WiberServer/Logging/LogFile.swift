@@ -4,7 +4,7 @@ import Glibc
 ///
 /// At most ``filesMax`` files of about ``fileSizeMax`` bytes are kept.
 struct LogFile: ~Copyable {
-    /// The size at which a file is closed, in bytes.
+    /// The size at which a file is rotated, in bytes.
     static let fileSizeMax = 16 << 20
     /// The files that are kept, the newest included.
     static let filesMax = 4
@@ -14,7 +14,7 @@ struct LogFile: ~Copyable {
     private var descriptor: Int32
     private var size: Int
 
-    /// Opens the file to append, or makes it.
+    /// Opens the file for appending, and creates it if necessary.
     ///
     /// - Throws: ``LogFileError``
     init(path: String, sizeMax: Int = LogFile.fileSizeMax) throws(LogFileError) {
@@ -33,15 +33,15 @@ struct LogFile: ~Copyable {
         Glibc.open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
     }
 
-    /// Appends whole lines.
+    /// Appends complete lines.
     mutating func write(_ bytes: [UInt8]) {
         size += writeAll(bytes, to: descriptor)
         if size >= sizeMax { rotate() }
     }
 
-    /// Continues in the file that now has the path, or in a new one.
+    /// Reopens the path, which may now be a different file.
     ///
-    /// - Returns: why the old file stays in use, or `nil`.
+    /// - Returns: the error if the old file stays in use, or `nil`.
     mutating func reopen() -> LogFileError? {
         let next = Self.open(path)
         guard next >= 0 else {
@@ -59,7 +59,8 @@ struct LogFile: ~Copyable {
         }
         size = 0
         let next = Self.open(path)
-        // The old file goes on, under its new name, and as long again: to rotate at once would cost the others.
+        // If no new file can be opened, keep writing to the renamed one for another `sizeMax`
+        // bytes. Rotating again at once would delete the older files.
         guard next >= 0 else { return }
         Glibc.close(descriptor)
         descriptor = next

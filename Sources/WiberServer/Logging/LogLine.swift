@@ -1,21 +1,21 @@
 import WiberBase
 
-/// How log lines look.
+/// The format of log lines.
 public enum LogFormat: String, Sendable, CaseIterable {
     /// For people: `TIME level message key=value …`.
     case text
-    /// One JSON object a line: `time`, `level` and `message` first, then the facts.
+    /// One JSON object per line, with `time`, `level` and `message` before the other fields.
     case json
 }
 
 /// One line of the log, without its newline.
 ///
-/// Whatever the facts hold, it stays one line, and its parts can be told apart.
+/// Values are escaped, so that no value can break the line or forge another field.
 struct LogLine {
     var time: Timestamp
     var level: String
     var message: String
-    /// Facts, in the order in which they are shown.
+    /// The key-value pairs, in display order.
     var facts: [(key: String, value: String)]
 
     func rendered(as format: LogFormat) -> String {
@@ -33,7 +33,8 @@ struct LogLine {
 
     private var json: String {
         var fields = [("time", time.rfc3339), ("level", level), ("message", message)]
-        // A fact may not pass for one of the first three.
+        // Rename a field whose key is taken, so that it cannot replace `time`, `level` or
+        // `message`.
         for fact in facts {
             let isTaken = fields.contains { $0.0 == fact.key }
             fields.append((isTaken ? fact.key + "_" : fact.key, fact.value))
@@ -42,7 +43,7 @@ struct LogLine {
         return "{" + members.joined(separator: ",") + "}"
     }
 
-    /// Without line ends, for the part that people read.
+    /// Escapes control characters, without adding quotes.
     private static func flattened(_ text: String) -> String {
         let isFlat = text.unicodeScalars.allSatisfy { !isControl($0) }
         return isFlat ? text : String(quoted(text).dropFirst().dropLast())
@@ -55,7 +56,7 @@ struct LogLine {
         return isPlain && !text.isEmpty ? text : quoted(text)
     }
 
-    /// As a JSON string.
+    /// Encodes the text as a JSON string.
     private static func quoted(_ text: String) -> String {
         var result = "\""
         for scalar in text.unicodeScalars {
@@ -74,7 +75,7 @@ struct LogLine {
         return result + "\""
     }
 
-    /// C0, DEL, C1 and the two Unicode line ends.
+    /// C0, DEL, C1, and the Unicode line and paragraph separators.
     private static func isControl(_ scalar: Unicode.Scalar) -> Bool {
         scalar.value < 0x20 || (0x7F...0x9F).contains(scalar.value)
             || scalar.value == 0x2028 || scalar.value == 0x2029

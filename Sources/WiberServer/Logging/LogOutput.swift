@@ -2,12 +2,13 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// One place where log lines go, written by a thread of its own.
+/// One destination of log lines, written on its own queue.
 ///
-/// Who logs never waits: a terminal that is held or a disk that hangs must not stop a shard. Lines
-/// that find ``pendingBytesMax`` waiting are dropped and counted. A notice in their place says so.
+/// Logging never blocks, because a paused terminal or a hung disk must not stop a shard. Once
+/// ``pendingBytesMax`` bytes are queued, further lines are dropped and counted. A notice replaces
+/// them in the output.
 final class LogOutput: Sendable {
-    /// The bytes that may wait.
+    /// The maximum number of queued bytes.
     static let pendingBytesMax = 1 << 20
 
     private struct State {
@@ -22,9 +23,9 @@ final class LogOutput: Sendable {
     private let notice: @Sendable (UInt64) -> String
     private let write: @Sendable ([UInt8]) -> Void
 
-    /// Lines go to `write`, whole lines in order, several at a time if they come quickly.
+    /// `write` receives complete lines in order, possibly several at a time.
     ///
-    /// `notice` makes the line that stands for a number of dropped lines.
+    /// `notice` formats the line that replaces a number of dropped lines.
     init(
         label: String,
         notice: @escaping @Sendable (UInt64) -> String = { "(\($0) lines were dropped here)" },
@@ -35,10 +36,10 @@ final class LogOutput: Sendable {
         self.write = write
     }
 
-    /// The lines that were dropped so far.
+    /// The number of lines dropped so far.
     var droppedLines: UInt64 { state.withLock { $0.dropped } }
 
-    /// Takes a line without its newline.
+    /// Queues a line, which has no newline.
     ///
     /// - Returns: whether this line is the first of a run of dropped lines.
     @discardableResult
@@ -87,9 +88,11 @@ final class LogOutput: Sendable {
     }
 }
 
-/// Writes all bytes to a descriptor; what fails is lost, since a log must not end a node.
+/// Writes all bytes to a descriptor.
 ///
-/// - Returns: how many could be written.
+/// A failed write discards the rest, because logging must not stop a node.
+///
+/// - Returns: the number of bytes written.
 @discardableResult
 func writeAll(_ bytes: [UInt8], to descriptor: Int32) -> Int {
     var offset = 0

@@ -3,9 +3,9 @@ import Glibc
 import Synchronization
 import WiberBase
 
-/// Where a node's log lines go: standard error, and `console.log` in a directory.
+/// Writes a node's log lines to standard error and to `console.log`.
 ///
-/// The two do not wait for each other, and nobody waits for them.
+/// Neither output blocks the other or the caller.
 final class LogSink: Sendable {
     private let errors: LogOutput
     private let file: LogOutput
@@ -14,9 +14,9 @@ final class LogSink: Sendable {
     /// The latest lines, for the console.
     let recent = RecentLines()
 
-    /// Opens the file, with its directory, whose parent exists.
+    /// Opens the file, and creates `directory` if necessary.
     ///
-    /// On a full disk, the file is opened once there is space.
+    /// The directory's parent must exist. On a full disk, the file is opened once there is space.
     ///
     /// - Throws: ``LogFileError``
     init(directory: String, format: LogFormat = .text) throws(LogFileError) {
@@ -42,10 +42,10 @@ final class LogSink: Sendable {
         return line.rendered(as: format)
     }
 
-    /// The lines that were dropped because they could not be written fast enough.
+    /// The number of lines dropped because they could not be written fast enough.
     var droppedLines: UInt64 { errors.droppedLines + file.droppedLines }
 
-    /// Writes a line to both.
+    /// Writes a line to both outputs.
     func write(_ line: String) {
         let hasBegunToDrop = errors.add(line)
         file.add(line)
@@ -56,10 +56,10 @@ final class LogSink: Sendable {
         recent.add(warning)
     }
 
-    /// Writes a line to the file only: somebody else tells standard error.
+    /// Writes a line to the file only, for a message that the caller prints to standard error.
     func writeToFile(_ line: String) { file.add(line) }
 
-    /// Opens the file again without waiting, and tells `done` of the failure, if any.
+    /// Reopens the file asynchronously, and passes any error to `done`.
     func reopenFile(_ done: @escaping @Sendable (LogFileError?) -> Void) {
         file.afterPending { [opened] in done(opened.reopen()) }
     }
@@ -71,7 +71,7 @@ final class LogSink: Sendable {
     }
 }
 
-/// A ``LogFile`` that two threads may hold.
+/// A ``LogFile`` that is safe to share between threads.
 private final class OpenLogFile: Sendable {
     private let directory: String
     /// `nil` until the disk has had space for the file.
@@ -88,14 +88,14 @@ private final class OpenLogFile: Sendable {
                 do throws(LogFileError) {
                     file = try Self.open(in: directory)
                 } catch {
-                    return  // Standard error has these lines, and a log must not end a node.
+                    return  // Standard error has these lines, and logging must not stop a node.
                 }
             }
             file?.write(bytes)
         }
     }
 
-    /// - Returns: why the old file stays in use, or `nil`.
+    /// - Returns: the error if the old file stays in use, or `nil`.
     func reopen() -> LogFileError? {
         file.withLock { $0?.reopen() }
     }

@@ -35,7 +35,7 @@ struct NodeLogHandler: LogHandler {
 }
 
 extension Logger {
-    /// Logs what a shard says about itself.
+    /// Logs a shard's trace event.
     func log(_ event: TraceEvent) {
         let level: Logger.Level =
             switch event.level {

@@ -1,6 +1,6 @@
-/// Counts in texts for people.
+/// Formats a count with its noun.
 public enum Plural {
-    /// `1 node`, `3 nodes`; `many` is for words that take more than an s.
+    /// Returns text such as `1 node` or `3 nodes`; `many` is an irregular plural.
     public static func of(
         _ count: some BinaryInteger,
         _ one: String,

@@ -6,7 +6,7 @@ import WiberWire
 /// The latest lines of a node's log, for the console.
 final class RecentLines: Sendable {
     private static let countMax = 1_000
-    /// Longer lines are cut off, in bytes.
+    /// Lines are truncated to this many bytes.
     private static let lengthMax = 2_048
 
     private struct State {

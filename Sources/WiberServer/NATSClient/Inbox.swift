@@ -1,9 +1,9 @@
-/// Names that nobody else has.
+/// Generates unique names.
 enum Inbox {
-    /// A subject for answers.
+    /// A new reply subject.
     static func new() -> String { "_INBOX." + unique() }
 
-    /// 24 letters and digits by chance.
+    /// 24 random letters and digits.
     static func unique() -> String {
         let letters = Array("0123456789abcdefghijklmnopqrstuvwxyz")
         return String((0..<24).map { _ in letters.randomElement() ?? "0" })

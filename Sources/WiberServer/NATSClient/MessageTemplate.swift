@@ -1,9 +1,10 @@
 import Foundation
 
-/// A text with places that each message fills anew, as the `nats` command has them.
+/// A payload with placeholders that are expanded for each message, as in the `nats` command.
 ///
-/// `{{Count}}`, `{{Time}}`, `{{TimeStamp}}`, `{{Unix}}`, `{{UnixNano}}`, `{{ID}}`,
-/// `{{Random MIN MAX}}` and, in answers, `{{Request}}`. Anything else in braces stays as it is.
+/// The placeholders are `{{Count}}`, `{{Time}}`, `{{TimeStamp}}`, `{{Unix}}`, `{{UnixNano}}`,
+/// `{{ID}}`, `{{Random MIN MAX}}` and, in replies, `{{Request}}`. Other text in braces is left
+/// unchanged.
 public struct MessageTemplate: Sendable {
     /// The longest text that `{{Random}}` makes, in bytes.
     static let randomMax = 1 << 20

@@ -2,17 +2,17 @@ import Foundation
 import WiberBase
 import WiberWire
 
-/// A message as commands show it.
+/// A received NATS message that owns its bytes.
 public struct NATSMessage: Sendable, Equatable {
-    /// Where it was published to.
+    /// The subject that the message was published to.
     public var subject: String
-    /// Where an answer goes.
+    /// The reply subject, if the publisher set one.
     public var reply: String?
-    /// Its headers, in their order.
+    /// The headers, in their original order.
     public var headers: [NATSHeaderField]
-    /// The digits of a status line, as 503.
+    /// The code of the status line, such as 503.
     public var status: Int?
-    /// What it says.
+    /// The message body, without headers.
     public var payload: [UInt8]
 
     init(_ delivery: NATSDelivery) {
@@ -23,7 +23,7 @@ public struct NATSMessage: Sendable, Equatable {
         payload = Array(delivery.payload)
     }
 
-    /// As JSON: `data`, or `data_base64` for what is no text.
+    /// The message as a JSON object, with `data_base64` instead of `data` if it is not UTF-8.
     public var fields: [String: Any] {
         var fields: [String: Any] = ["subject": subject]
         if let reply { fields["reply"] = reply }
@@ -41,14 +41,14 @@ public struct NATSMessage: Sendable, Equatable {
     }
 }
 
-/// A blocking client of any NATS server, for commands that do one thing after the other.
+/// A blocking client of any NATS server, for commands that work sequentially.
 public final class NATSCommandClient {
     private let session: NATSSession
     private let inbox = Inbox.new()
     private var hasInbox = false
-    /// What one read has brought; more is read once this is taken.
+    /// Received messages that ``next(within:)`` has not returned yet.
     private var arrived = RingBuffer<NATSMessage>()
-    /// Publishes that go out together.
+    /// Encoded publishes that are sent as one batch.
     private var out: [UInt8] = []
 
     /// Connects to the first of the servers that answers.
@@ -58,7 +58,7 @@ public final class NATSCommandClient {
         session = try NATSSession(try ServerAddress.list(servers), name: name)
     }
 
-    /// Publishes; the server has it once ``flush()`` returns.
+    /// Buffers a publish, which the server has received once ``flush()`` returns.
     public func publish(
         _ subject: String,
         _ payload: [UInt8],
@@ -73,7 +73,7 @@ public final class NATSCommandClient {
         out += Array((line + "\r\n").utf8) + block + payload + [13, 10]
         guard out.count > 64 << 10 else { return }
         try sendOut()
-        // A server that pings wants to be answered.
+        // Answer the server's pings.
         while try session.poll(milliseconds: 0, each: { self.arrived.append(NATSMessage($0)) }) {}
     }
 
@@ -83,7 +83,7 @@ public final class NATSCommandClient {
         out.removeAll(keepingCapacity: true)
     }
 
-    /// Waits until the server has taken in everything.
+    /// Waits until the server has processed everything sent so far.
     public func flush() throws {
         try sendOut()
         try session.flush { self.arrived.append(NATSMessage($0)) }
@@ -95,7 +95,9 @@ public final class NATSCommandClient {
         try flush()
     }
 
-    /// The next message; `nil` if none comes within the time, which is for ever if that is `nil`.
+    /// The next message; `nil` if none arrives within `limit`.
+    ///
+    /// Without a limit, it waits indefinitely.
     public func next(within limit: Duration? = nil) throws -> NATSMessage? {
         try sendOut()
         let end = limit.map { ContinuousClock.now + $0 }

@@ -1,11 +1,11 @@
-/// A header field as people write it: `Key:Value`.
+/// A NATS header field, written as `Key:Value` on the command line.
 public struct NATSHeaderField: Equatable, Sendable {
-    /// The name, whose letters matter.
+    /// The name, which is case-sensitive.
     public var name: String
-    /// The value, without spaces around it.
+    /// The value, without leading spaces.
     public var value: String
 
-    /// Reads `Key:Value` or `Key: Value`; `nil` if it is none, or would break the header block.
+    /// Parses `Key:Value` or `Key: Value`; `nil` if the text is not a valid header field.
     public init?(_ text: String) {
         guard let colon = text.firstIndex(of: ":") else { return nil }
         let name = text[..<colon]
@@ -18,14 +18,14 @@ public struct NATSHeaderField: Equatable, Sendable {
         self.value = String(value)
     }
 
-    /// The block that goes before a payload; empty if there are no fields.
+    /// Encodes the header block that precedes a payload; empty if there are no fields.
     public static func block(_ fields: [NATSHeaderField]) -> [UInt8] {
         guard !fields.isEmpty else { return [] }
         let lines = fields.map { "\($0.name): \($0.value)\r\n" }.joined()
         return Array("NATS/1.0\r\n\(lines)\r\n".utf8)
     }
 
-    /// The fields of a block; what is no field is left out.
+    /// Parses a header block, and skips invalid lines.
     public static func fields(of block: UnsafeRawBufferPointer) -> [NATSHeaderField] {
         String(decoding: block, as: UTF8.self).split(separator: "\r\n").dropFirst().compactMap {
             NATSHeaderField(String($0))

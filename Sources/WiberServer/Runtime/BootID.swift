@@ -1,9 +1,9 @@
 import Foundation
 import WiberBase
 
-/// The kernel's name for this boot of the machine.
+/// The kernel's random ID for the current boot of the machine.
 enum BootID {
-    /// Zero if the kernel does not tell.
+    /// Zero if the ID cannot be read.
     static var current: UniqueID {
         let text = (try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8))
         let digits = (text ?? "").filter(\.isHexDigit)

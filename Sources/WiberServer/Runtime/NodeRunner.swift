@@ -9,15 +9,15 @@ public import WiberNode
 
 /// Runs one node until it is asked to stop.
 public struct NodeRunner: Sendable {
-    /// What the cluster is, and which node this is.
+    /// The cluster's settings and this node's identity.
     public var configuration: NodeConfiguration
     /// The directory of this node's files.
     public var directory: String
     /// The directory of the archive that all nodes share.
     public var archive: String?
-    /// How log lines look.
+    /// The format of log lines.
     public var logFormat: LogFormat
-    /// Whether the log tells of each connection.
+    /// Whether each connection is logged.
     public var isVerbose: Bool
     /// The configuration file, which the first log line names; `nil` if there is none.
     public var configurationPath: String?
@@ -32,12 +32,12 @@ public struct NodeRunner: Sendable {
     /// The settings of the configuration file that a reload compares.
     public var startupSettings: [String: Int] = [:]
 
-    /// How long an orderly stop may take; it takes much less than a second unless the disk hangs.
+    /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
-    /// The time after SIGTERM or SIGINT at which the process ends, whatever still blocks.
+    /// The process exits this many seconds after SIGTERM or SIGINT, even if it is blocked.
     private static let exitSeconds = 15
 
-    /// A node that has not started.
+    /// Creates a runner without starting the node.
     public init(
         configuration: NodeConfiguration,
         directory: String,
@@ -66,7 +66,7 @@ public struct NodeRunner: Sendable {
     ///
     /// - Throws: an error whose description is one line that says what to do.
     public func run() async throws {
-        // A terminal or pipe that goes away must not take the node with it.
+        // A closed terminal or pipe must not kill the node.
         signal(SIGPIPE, SIG_IGN)
         let stops = AsyncStream<StopRequest>.makeStream()
         let maintenance = AsyncStream<MaintenanceRequest>.makeStream()
@@ -87,7 +87,7 @@ public struct NodeRunner: Sendable {
         try await run(until: stops.stream, maintenance: maintenance.stream)
     }
 
-    /// Serves until `stops` has an element; `ready` is told the ports.
+    /// Serves until `stops` yields a request, and passes the bound ports to `ready`.
     ///
     /// Requests in `maintenance` wait until the node listens.
     func run(
@@ -105,7 +105,7 @@ public struct NodeRunner: Sendable {
         var logger = Logger(label: "wiber") { _ in
             NodeLogHandler(sink: sink, format: format, level: level)
         }
-        // Lines for machines are often put together from many nodes.
+        // JSON logs are often aggregated from many nodes.
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
         logStart(logger)
         do {
@@ -145,7 +145,7 @@ public struct NodeRunner: Sendable {
                 ready(ports)
             }
         } catch {
-            // Standard error hears of it from the command.
+            // The command prints the error to standard error.
             sink.writeToFile("wiber: \(error)")
             throw error
         }
@@ -176,7 +176,7 @@ public struct NodeRunner: Sendable {
         }
     }
 
-    /// This node's address with an IP address to bind, and the configuration with any problem of it.
+    /// Resolves the listen address, and notes in the configuration if peers cannot reach it.
     private func resolveListenAddress(_ logger: Logger) -> (NodeAddress, NodeConfiguration) {
         var address = own
         let bound = BindAddress(resolving: address.listen)
@@ -218,8 +218,9 @@ public struct NodeRunner: Sendable {
         _ events: AsyncStream<NodeEvent>.Continuation,
         _ clientsMax: Int
     ) -> ShardHost {
-        // A turn's buffers are a few megabytes at most. Given back and asked for anew they cost a page
-        // fault a page: 1.5 instead of 2.4 million messages a second from one client to another.
+        // A turn's buffers total a few megabytes at most. Returning them to the kernel costs a page
+        // fault per page on reuse, which lowers client-to-client throughput from 2.4 to 1.5 million
+        // messages per second.
         wiber_keep_buffers(8 << 20)
         return ShardHost(
             core: core,

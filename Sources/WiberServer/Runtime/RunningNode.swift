@@ -5,27 +5,27 @@ import WiberNode
 
 /// How a node is asked to stop.
 enum StopRequest: Sendable {
-    /// At once.
+    /// Stop immediately.
     case now
-    /// Once its clients have had time to move.
+    /// Stop after clients have had time to move to other nodes.
     case lameDuck
 }
 
-/// What ends a node's run, or its stop.
+/// An event that starts or ends a node's shutdown.
 enum NodeEvent: Sendable {
     case stopAsked(StopRequest)
     case stopped
     case overdue
 }
 
-/// The ports that a node got.
+/// The ports that a node has bound.
 struct NodePorts: Sendable {
     var client: Int
     var peer: Int?
     var http: Int
 }
 
-/// Why a stop was not orderly.
+/// The node did not stop within its time limit.
 struct StopError: Error, CustomStringConvertible {
     var description: String {
         "The node could not shut down cleanly within 10 s because its disk is not"
@@ -33,7 +33,7 @@ struct StopError: Error, CustomStringConvertible {
     }
 }
 
-/// A node whose data is open: its ports, and its end.
+/// Runs the listeners and the shutdown of a node whose data directory is open.
 struct RunningNode: Sendable {
     let address: NodeAddress
     let host: ShardHost
@@ -42,8 +42,9 @@ struct RunningNode: Sendable {
     let settings: HTTPSettings
     let version: String
 
-    /// Listens and serves until `stops` has an element, then stops in order; in lame duck mode that
-    /// takes as long as the configuration says.
+    /// Serves until `stops` yields a request, then shuts down.
+    ///
+    /// In lame duck mode, the shutdown takes the configured duration.
     ///
     /// - Throws: `ListenError`, or ``StopError``.
     func run(
@@ -58,7 +59,7 @@ struct RunningNode: Sendable {
             ready(try await listen(http))
             try await serve(until: stops, events)
         } catch let error as StopError {
-            throw error  // What hangs must not be waited for.
+            throw error  // Closing would wait for the hung disk.
         } catch {
             await http.stop()
             await host.close()

@@ -1,10 +1,9 @@
-/// What one seed gave, as a worker process tells it on one line of JSON.
+/// The result of one seed, which a worker process prints as one line of JSON.
 package struct SeedOutcome: Codable, Sendable {
-    /// The seed.
     package var seed: UInt64
     /// A hash of everything that happened, in hexadecimal.
     package var traceHash: String
-    /// What was wrong: the check, then what it saw.
+    /// Each violated check, with its details.
     package var violations: [String]
     /// Nanoseconds of simulated time.
     package var simulated: UInt64

@@ -2,8 +2,9 @@ import Foundation
 import Synchronization
 package import WiberSim
 
-/// Runs many seeds in worker processes, one a core: a trap in the code under test ends a worker, and
-/// is a violation of the seed that the worker was at.
+/// Runs many seeds in parallel worker processes.
+///
+/// A trap in the code under test kills one worker, and counts as a violation of its current seed.
 package final class SeedPool: Sendable {
     private struct State {
         var next: UInt64
@@ -11,7 +12,9 @@ package final class SeedPool: Sendable {
         var failure: String?
     }
 
-    /// The most seeds that a worker gets at once; fewer towards the end, so that all end together.
+    /// The largest batch of seeds for one worker.
+    ///
+    /// Batches shrink towards the end, so that all workers finish together.
     private static let portionMax: UInt64 = 50
 
     private let end: UInt64
@@ -20,7 +23,7 @@ package final class SeedPool: Sendable {
     private let finished: @Sendable (SeedOutcome, _ done: Int) -> Void
     private let state: Mutex<State>
 
-    /// A pool for `count` seeds from `first` on, of which `jobs` run side by side.
+    /// Creates a pool that runs `count` seeds, starting at `first`, on `jobs` workers.
     ///
     /// `finished` is called after each seed, from any thread, one call at a time.
     package init(
@@ -38,7 +41,7 @@ package final class SeedPool: Sendable {
         state = Mutex(State(next: first))
     }
 
-    /// Runs all seeds; blocks.
+    /// Runs all seeds and blocks until they have finished.
     ///
     /// - Throws: ``WorkerError`` if a worker cannot be started or read.
     package func run() throws -> [SeedOutcome] {
@@ -60,7 +63,7 @@ package final class SeedPool: Sendable {
         }
     }
 
-    /// Runs a portion, with a new worker after each that died.
+    /// Runs a batch of seeds, and starts a new worker after each crash.
     private func run(_ portion: Range<UInt64>) {
         var next = portion.lowerBound
         while next < portion.upperBound {
@@ -72,7 +75,7 @@ package final class SeedPool: Sendable {
         }
     }
 
-    /// - Returns: the seed to go on with.
+    /// - Returns: the next seed to run.
     private func runWorker(_ seeds: Range<UInt64>) throws -> UInt64 {
         let process = Process()
         process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
@@ -87,7 +90,7 @@ package final class SeedPool: Sendable {
         let errors = FileManager.default.temporaryDirectory
             .appendingPathComponent("wiber-sim-\(UUID().uuidString)")
         _ = FileManager.default.createFile(atPath: errors.path, contents: nil)
-        defer { try? FileManager.default.removeItem(at: errors) }  // Only a copy of words.
+        defer { try? FileManager.default.removeItem(at: errors) }  // A leftover file is harmless.
         process.standardOutput = output
         process.standardError = try FileHandle(forWritingTo: errors)
         try process.run()
@@ -105,7 +108,7 @@ package final class SeedPool: Sendable {
         return next + 1
     }
 
-    /// Reads a worker's lines until it ends; returns the seed that has no outcome yet.
+    /// Reads a worker's output until it exits, and returns the first seed without an outcome.
     private func read(_ handle: FileHandle, from first: UInt64) throws -> UInt64 {
         var next = first
         var rest = Data()
@@ -153,6 +156,6 @@ package final class SeedPool: Sendable {
 package struct WorkerError: Error, CustomStringConvertible {
     let reason: String
 
-    /// What is wrong.
+    /// An error message with the cause.
     package var description: String { "A simulator worker failed: \(reason)" }
 }

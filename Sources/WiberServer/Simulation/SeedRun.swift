@@ -1,12 +1,13 @@
 import Foundation
 package import WiberSim
 
-/// Runs seeds one after the other in this process, for a parent that reads a line a seed.
+/// The worker's side of ``SeedPool``, which runs seeds in this process and prints their outcomes.
 package enum SeedRun {
-    /// What a worker writes before it begins a seed, so that its parent knows which one it died of.
+    /// The prefix of the line that a worker prints before each seed, which identifies a crashed
+    /// seed.
     static let begin = "begin "
 
-    /// Runs one seed.
+    /// Summarizes the report of one seed.
     package static func outcome(_ report: SimulationReport) -> SeedOutcome {
         SeedOutcome(
             seed: report.seed,

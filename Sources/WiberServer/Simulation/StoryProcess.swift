@@ -1,9 +1,9 @@
 import Foundation
 package import WiberSim
 
-/// Runs a seed's story in a process of its own: a trap in the code under test is a failure like any other.
+/// Runs one seed in a child process, so that a trap in the code under test counts as a failure.
 package enum StoryProcess {
-    /// What went wrong; `nil` if nothing did.
+    /// Runs the seed and returns its failure; `nil` if it passes.
     ///
     /// - Throws: ``WorkerError`` if the process cannot be started.
     package static func run(
@@ -38,7 +38,7 @@ package enum StoryProcess {
         )
     }
 
-    /// What runs a story with the command `wiber`.
+    /// The arguments of the `wiber` command that replays this run.
     package static func arguments(_ seed: UInt64, _ options: SimulationOptions) -> [String] {
         var words = ["sim", "run", "--seed", "\(seed)"]
         if options.scenario != .swarm { words += ["--scenario", options.scenario.rawValue] }

@@ -3,17 +3,17 @@ import WiberBackup
 import WiberBase
 import WiberServer
 
-/// What a backup or a restore says while it goes on, on standard error, and when it is done.
+/// Prints the progress of a backup or restore to standard error, and builds its summary.
 struct BackupReport {
     private let verb: String
     private let start = ContinuousClock.now
     private var shownAt = ContinuousClock.now
     private var progress = BackupProgress(topic: "")
 
-    /// `verb` says what is done to each topic.
+    /// `verb` begins each progress line, such as "Restoring".
     init(doing verb: String) { self.verb = verb }
 
-    /// Says how far it is, at most once a second.
+    /// Prints the progress, at most once a second.
     mutating func show(_ progress: BackupProgress) {
         let now = ContinuousClock.now
         guard now - shownAt >= .seconds(1) else { return }
@@ -35,7 +35,7 @@ struct BackupReport {
         show(progress)
     }
 
-    /// What was done.
+    /// The final report, as text and as JSON fields.
     struct Summary {
         let text: String
         let fields: [String: Any]

@@ -1,7 +1,7 @@
 import ArgumentParser
 import WiberServer
 
-/// The measurements over NATS.
+/// The benchmarks that use the NATS protocol.
 extension BenchCommand {
     struct Publish: ParsableCommand {
         static let configuration = CommandConfiguration(

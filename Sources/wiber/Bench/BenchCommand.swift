@@ -21,12 +21,12 @@ struct BenchCommand: ParsableCommand {
     )
 }
 
-/// How `wiber bench` shows what it has measured.
+/// The output format of `wiber bench`.
 enum BenchOutput: String, ExpressibleByArgument, CaseIterable {
     case text, json, csv
 }
 
-/// What the measurements over NATS have in common.
+/// The options that all NATS benchmarks share.
 struct BenchOptions: ParsableArguments {
     @Argument(help: "The subject.") var subject: Word
     @Option(name: [.customLong("messages"), .customLong("msgs")], help: "Number of messages.")
@@ -60,7 +60,9 @@ struct BenchOptions: ParsableArguments {
         }
     }
 
-    /// Measures, and shows the result; a failure is one line and exit code 1.
+    /// Runs a benchmark and prints its result.
+    ///
+    /// A failure prints one line and exits with status 1.
     func measure(
         _ what: String,
         goal: Int? = nil,

@@ -3,7 +3,7 @@ import Foundation
 import WiberServer
 
 extension BenchCommand {
-    /// `wiber bench lines`: the line protocol.
+    /// The command `wiber bench lines`, which uses the text protocol.
     struct Lines: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "lines",
@@ -55,7 +55,7 @@ extension BenchCommand {
             }
         }
 
-        /// How often the server's node has made its log durable so far, if it says so.
+        /// The number of WAL syncs on the connected node; `nil` if the metric is unavailable.
         private func flushes(_ line: LineClient) -> Double? {
             (try? line.get("/metrics")).flatMap {
                 MetricSample.value(of: "wiber_log_flushes_total", in: $0)

@@ -2,7 +2,9 @@ import Foundation
 import Glibc
 import WiberServer
 
-/// Reads lines from a terminal, with arrows, history and completion; a pipe is read as it is.
+/// Reads lines from a terminal, with editing, history and completion.
+///
+/// Piped input is read without editing.
 struct LineEditor {
     private static let historyMax = 1_000
 
@@ -22,9 +24,11 @@ struct LineEditor {
         history = text.split(separator: "\n").suffix(Self.historyMax).map(String.init)
     }
 
-    /// The next line, `nil` at the end; `whileIdle` is called when the server says something.
+    /// Reads the next line; `nil` at the end of the input.
     ///
-    /// - Throws: what `whileIdle` throws, such as the end of the connection.
+    /// `whileIdle` is called when the server sends data during editing.
+    ///
+    /// - Throws: the error of `whileIdle`, such as a closed connection.
     mutating func read(whileIdle: () throws -> Void) throws -> String? {
         guard isatty(STDIN_FILENO) == 1 else { return readLine(strippingNewline: true) }
         var saved = termios()

@@ -1,7 +1,7 @@
 import Foundation
 import WiberServer
 
-/// A line on standard error that grows, if somebody looks.
+/// A progress line on standard error, shown only on a terminal.
 struct ProgressBar {
     private let what: String
     private let goal: Int?
@@ -9,7 +9,9 @@ struct ProgressBar {
     private var shownAt = ContinuousClock.now
     private var isShown = false
 
-    /// Counts `what`; with a goal there is a bar and the time that is left.
+    /// `what` labels the count.
+    ///
+    /// With a goal, the line also has a bar and the remaining time.
     init(what: String, goal: Int? = nil) {
         self.what = what
         self.goal = goal

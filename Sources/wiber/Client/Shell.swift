@@ -44,7 +44,7 @@ struct Shell: ParsableCommand {
         }
     }
 
-    /// The reply to a request; lines of subscriptions before it, and of their end, are shown.
+    /// Reads the reply to a request, and prints any subscription lines that precede it.
     private func reply(_ line: LineClient) throws -> String {
         while true {
             let text = try line.connection.line()
@@ -58,7 +58,7 @@ struct Shell: ParsableCommand {
         }
     }
 
-    /// Shows what subscriptions have sent.
+    /// Prints the subscription lines that have arrived.
     private func showNews(_ line: LineClient) throws {
         while line.connection.hasLine || line.connection.canRead(within: 0) {
             let text = try line.connection.line()
@@ -82,7 +82,7 @@ struct Shell: ParsableCommand {
         return topics.compactMap { $0["name"] as? String }
     }
 
-    /// A reply as people like to read it.
+    /// Prints a reply, formatted for reading unless JSON was requested.
     private func show(_ request: String, _ reply: String) {
         guard client.output == .text, reply.hasPrefix("OK ") else { return Terminal.say(reply) }
         let json = String(reply.dropFirst(3))

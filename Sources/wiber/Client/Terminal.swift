@@ -2,9 +2,9 @@ import Foundation
 import Glibc
 import WiberServer
 
-/// Output for people, on standard output and standard error.
+/// Writes to standard output and standard error.
 enum Terminal {
-    /// What a person types to run this binary.
+    /// The name of this binary in example commands.
     static var program: String {
         let typed = CommandLine.arguments.first ?? "wiber"
         return typed.contains("/") ? typed : "wiber"
@@ -16,12 +16,12 @@ enum Terminal {
         try? FileHandle.standardError.write(contentsOf: Data((text + "\n").utf8))
     }
 
-    /// Text on standard error, without an end of line.
+    /// Writes text to standard error, without a newline.
     static func write(_ text: String) {
         try? FileHandle.standardError.write(contentsOf: Data(text.utf8))
     }
 
-    /// Text from elsewhere without what moves a terminal's cursor, as `\\xHH`.
+    /// Escapes control characters as `\xHH`, so that untrusted text cannot control the terminal.
     static func safe(_ text: String) -> String {
         guard text.unicodeScalars.contains(where: isControl) else { return text }
         var safe = ""
@@ -39,7 +39,7 @@ enum Terminal {
         scalar.value < 32 && scalar != "\t" || (127..<160).contains(scalar.value)
     }
 
-    /// A line at once, also into a pipe; ends the process if it cannot be written.
+    /// Writes a line to standard output without buffering, and exits with status 1 if that fails.
     static func say(_ text: String) {
         do {
             try FileHandle.standardOutput.write(contentsOf: Data((text + "\n").utf8))
@@ -84,7 +84,7 @@ enum Terminal {
     }
 
     static func text(_ value: Any?) -> String {
-        // What JSON has as a flag is a number of this type.
+        // `JSONSerialization` represents a Boolean as an `NSNumber` of this type.
         if let number = value as? NSNumber, String(cString: number.objCType) == "c" {
             return "\(number.boolValue)"
         }

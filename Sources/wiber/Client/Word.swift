@@ -1,13 +1,15 @@
 import ArgumentParser
 import WiberBase
 
-/// An argument that the line protocol takes as one word: a topic, a subject, a message id.
+/// An argument that is sent as one protocol token, such as a topic, subject or message ID.
+///
+/// It has 1 to 1,024 bytes, and no spaces or control characters.
 struct Word: ExpressibleByArgument, CustomStringConvertible {
     let text: String
 
     var description: String { text }
 
-    /// Whether it can be no topic's name: those have no dots.
+    /// Whether it has a dot or is a wildcard, which a topic name cannot.
     var isSubject: Bool { text.contains(".") || text == "*" || text == ">" }
 
     /// Whether it is a valid topic name.

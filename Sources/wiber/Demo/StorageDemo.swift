@@ -101,7 +101,7 @@ struct StorageDemo: AsyncParsableCommand {
             """
         )
         let order = try publish(3, awaiting: files, demo)
-        // Without a later write, the node would take the damage for a write torn by the kill.
+        // Without a later write, the node would treat the damage as a torn write.
         try publish(4, awaiting: files, demo)
         try demo.kill([node])
         let digit = NodeFiles.Location(path: order.path, offset: order.offset + "order 3: ".count)

@@ -21,7 +21,7 @@ struct TimeDemo: AsyncParsableCommand {
         /// The event time, counted from the first event.
         let milliseconds: UInt64
         let producer: String
-        /// The position of the node that the producer is connected to.
+        /// The index of the node that the producer is connected to.
         let node: Int
         let text: String
     }

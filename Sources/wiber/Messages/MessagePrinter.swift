@@ -18,7 +18,7 @@ enum MessagePrinter {
         case .raw: Self.write(message.payload + [UInt8(ascii: "\n")])
         case .json: Terminal.printJSON(message.fields.merging(["topic": topic]) { $1 })
         case .text:
-            // Milliseconds are enough for people. JSON has all nine digits.
+            // Text shows milliseconds. JSON has all nine digits.
             let time = Terminal.safe(String(message.time.prefix(23))) + "Z"
             let subject = Terminal.safe(message.subject)
             let mark = message.isLate == true ? "LATE  " : ""

@@ -184,7 +184,7 @@ struct Pub: ParsableCommand {
         try forEachPayload(body) { payload in
             try server.publish(topic.text, payload, headers: headers, reply: reply?.text)
             published += 1
-            // The next line may be a long time coming.
+            // The next line may not arrive for a long time.
             if readsLines { try server.flush() }
         }
         try server.flush()
@@ -224,7 +224,7 @@ struct Pub: ParsableCommand {
         Terminal.complain("Type one message per line. Press Ctrl-D to finish.")
     }
 
-    /// Reports a lost connection as what it means here: the message may or may not be stored.
+    /// Reports a lost connection as an unknown outcome, because the message may have been stored.
     private func awaitingAcknowledgement<Value>(_ body: () throws -> Value) throws -> Value {
         do {
             return try body()

@@ -1,6 +1,6 @@
 import WiberServer
 
-/// Prints what `wiber pub` has stored, and says once if the topic was created for it.
+/// Prints the result of `wiber pub`, and reports once if the topic was created.
 struct PublishReport {
     private let topic: String
     private let format: OutputFormat

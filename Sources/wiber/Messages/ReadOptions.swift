@@ -3,7 +3,7 @@ import Foundation
 import WiberBase
 import WiberServer
 
-/// The options that `sub` and `history` share: where to start, what to show, and how.
+/// The start position, filter and output options that `sub` and `history` share.
 struct ReadOptions: ParsableArguments {
     /// The largest sequence that the text protocol accepts.
     private static let sequenceMax = UInt64(Int64.max) / 10

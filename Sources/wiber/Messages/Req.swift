@@ -111,7 +111,7 @@ struct Reply: ParsableCommand {
     }
 }
 
-/// A time on the command line.
+/// A duration argument, such as `2s`.
 struct TimeArgument: ExpressibleByArgument, CustomStringConvertible {
     let duration: Duration
 

@@ -100,8 +100,8 @@ struct TopicSubscription {
         switch start {
         case .at(let next): return "SUB \(topic) \(next) \(options)"
         case .new(let last):
-            // A lagging replica reports an old end, and SUB knows better. The reported end is
-            // only used if this node fails before it sends a message.
+            // A lagging replica reports a stale last sequence, so let SUB choose the start. The
+            // reported sequence is only used if this node fails before it sends a message.
             start = .at(last &+ 1)
             return "SUB \(topic) \(options)"
         }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Numbers, sizes and durations as people read them.
+/// Formats numbers, sizes and durations for display.
 enum Units {
     /// A number with thousands separators: `1,234,567`.
     static func count(_ number: some BinaryInteger) -> String {

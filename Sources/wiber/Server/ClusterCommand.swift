@@ -93,7 +93,7 @@ struct ClusterCommand: AsyncParsableCommand {
             }
         }
 
-        /// What an earlier call has left in the folder, or a new cluster's.
+        /// The configuration that an earlier run left in the data directory, or a new one.
         private func ownConfiguration() throws -> (ClusterConfiguration, path: String) {
             guard (1...15).contains(nodes ?? 3) else {
                 throw ValidationError("--nodes must be from 1 to 15. Most clusters have 3 or 5.")
@@ -145,7 +145,7 @@ struct ClusterCommand: AsyncParsableCommand {
                 """
         }
 
-        /// A node that ran alone has a cluster of its own, which the others would not belong to.
+        /// Refuses the data of a one-node cluster, to which the other nodes would not belong.
         private func refuseLoneNode(of cluster: ClusterConfiguration, in folder: String) throws {
             guard cluster.nodes.count > 1, nodes(in: folder) == [cluster.nodes[0].name] else {
                 return
@@ -160,7 +160,7 @@ struct ClusterCommand: AsyncParsableCommand {
             )
         }
 
-        /// The nodes read a file, so that each can be started again by hand.
+        /// Writes the configuration to a file, so that each node can be restarted manually.
         private func write(_ cluster: ClusterConfiguration, into folder: String) throws -> String {
             var yaml = "cluster: \(cluster.cluster)\nnodes:\n"
             for node in cluster.nodes {

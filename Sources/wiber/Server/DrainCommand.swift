@@ -51,7 +51,7 @@ extension ClusterCommand {
             }
         }
 
-        /// Waits until nothing moves; returns how many topics are still there.
+        /// Waits until no more replicas can move, and returns the number left on the node.
         private func settled(_ line: LineClient) throws -> Int {
             var last = ""
             var leastLacking = Int.max
@@ -86,16 +86,18 @@ extension ClusterCommand {
             }
         }
 
-        /// What is left to do, as the cluster says it.
+        /// The remaining work of a drain, as the cluster reports it.
         private struct Rest: CustomStringConvertible {
             let holds: Int
             let leads: Int
-            /// Topics that move away from the node.
+            /// The number of topics that are moving away from the node.
             let moving: Int
-            /// Topics that move elsewhere: this node's may wait for their turn, and these for a node that is
-            /// down.
+            /// The number of other moving topics.
+            ///
+            /// This node's moves may be queued behind them, and they may be waiting for a node that
+            /// is down.
             let others: Int
-            /// How many entries all their new replicas still lack.
+            /// The total number of entries that the new replicas still lack.
             let lacking: Int
 
             init(of node: String, _ line: LineClient) throws {
@@ -114,7 +116,7 @@ extension ClusterCommand {
                     let isHere = replicas.contains { $0["node"] as? String == node }
                     if isHere && !target.contains(node) { moving += 1 } else { others += 1 }
                     let end = replicas.compactMap { $0["match_index"] as? Int }.max() ?? 0
-                    for name in target {  // Who is no member yet lacks all of it.
+                    for name in target {  // A node that is not a member yet lacks the whole log.
                         let replica = replicas.first { $0["node"] as? String == name }
                         lacking += end - (replica?["match_index"] as? Int ?? 0)
                     }

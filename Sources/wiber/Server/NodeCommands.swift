@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import WiberServer
 
-/// Where a node is, as options.
+/// The options that give a node's address.
 struct NodeOptions: ParsableArguments {
     @Option(help: "The host name or address at which others reach the node.") var host: String?
     @Option(help: "The node's client port.") var port: Int?
@@ -10,7 +10,7 @@ struct NodeOptions: ParsableArguments {
         Int?
     @Option(help: "The HTTP port. (default: client port + 4000)") var httpPort: Int?
 
-    /// The API's request for a node of a name; `nil` if nothing was said of where it is.
+    /// The API request body for node `id`; `nil` if no address option was given.
     func request(_ id: String) throws -> [String: Any]? {
         guard host != nil || port != nil || rpcPort != nil || httpPort != nil else { return nil }
         guard let host, let port else {
@@ -159,7 +159,7 @@ extension ClusterCommand {
     }
 }
 
-/// Tells how far a node is that leaves.
+/// Reports the progress of a node's removal.
 struct NodeProgress {
     let client: ClientOptions
     let node: Word
@@ -192,7 +192,7 @@ struct NodeProgress {
         }
     }
 
-    /// The node that is asked may be the one that leaves.
+    /// Runs a query, which can fail because the queried node is the one that is leaving.
     private func ask<Answer>(_ question: () throws -> Answer) throws -> Answer {
         do {
             return try question()

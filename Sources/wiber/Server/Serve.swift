@@ -96,9 +96,10 @@ struct Serve: AsyncParsableCommand {
         }
     }
 
-    /// A node of `cluster up` must not outlive it.
+    /// Stops this node when its `cluster up` parent exits.
     private static func end(with parent: Int32) {
-        // The signal is lost with the thread that asked for it, so that one stays.
+        // The parent-death signal is cleared when the requesting thread exits, so this one never
+        // does.
         Thread.detachNewThread {
             _ = wiber_signal_on_parent_death(SIGTERM)
             if getppid() != parent { kill(getpid(), SIGTERM) }
@@ -137,9 +138,10 @@ struct Serve: AsyncParsableCommand {
         return changed
     }
 
-    /// Whether this is the folder in which each node's data has a folder of its name.
+    /// Checks that `folder` is the parent of the nodes' directories.
     ///
-    /// What `cluster up` has left there is no single node's, and alone would get no leader.
+    /// Without `--config`, it also refuses the data of `cluster up`, because one of those nodes
+    /// alone could not elect a leader.
     private func check(_ folder: String) throws {
         guard !FileManager.default.fileExists(atPath: folder + "/super") else {
             throw ValidationError(
@@ -162,7 +164,7 @@ struct Serve: AsyncParsableCommand {
     }
 }
 
-/// Reads a configuration; everything that is wrong goes to standard error.
+/// Reads a configuration file, or prints all of its errors and exits with status 1.
 func readConfiguration(_ path: String) throws -> ClusterConfiguration {
     do {
         return try ClusterConfiguration.read(path)

@@ -6,9 +6,9 @@ import WiberLog
 import WiberNIO
 import WiberServer
 
-/// The directories that a `wiber data` command is about.
+/// Finds and locks the directories for the `wiber data` commands.
 enum DataDirectories {
-    /// The directory itself if it is a node's, else those of nodes in it.
+    /// The directory itself if it is a node's, and otherwise the node directories inside it.
     static func find(_ directory: String, _ output: OutputFormat) throws -> [String] {
         let manager = FileManager.default
         if isNode(directory) { return [directory] }
@@ -48,7 +48,7 @@ enum DataDirectories {
         return output.failure("\(path) is in use by a running node\(process). Stop it first.")
     }
 
-    /// Works on one directory while no node can have it.
+    /// Runs `body` while holding the directory's lock, so that no node can start on it.
     static func use<Report>(
         _ path: String,
         _ output: OutputFormat,
@@ -65,7 +65,7 @@ enum DataDirectories {
         }
     }
 
-    /// A finding as the commands print it.
+    /// A finding as a JSON object.
     static func json(_ found: Finding, in path: String) -> [String: Any] {
         [
             "path": path + "/" + found.damage.path, "offset": found.damage.offset ?? -1,

@@ -20,7 +20,7 @@ struct SimCommand: ParsableCommand {
         subcommands: [Run.self, Many.self, ShrinkSeed.self, Worker.self]
     )
 
-    /// What leaves out parts of a seed's story.
+    /// The options that select a seed and the faults to skip.
     struct Story: ParsableArguments {
         @Option(help: "The seed.") var seed: UInt64
         @Option(help: "The set of faults to inject.") var scenario: Scenario = .swarm
@@ -78,7 +78,7 @@ struct SimCommand: ParsableCommand {
             )
             let outcome = SeedRun.outcome(report)
             switch output {
-            // Beside a trace on standard output, only that goes there.
+            // If the trace goes to standard output, the report goes to standard error.
             case .text: SimText.show(report, trace == "-" ? Terminal.complain : Terminal.say)
             case .json:
                 var fields: [String: Any] = [
@@ -163,11 +163,11 @@ struct SimCommand: ParsableCommand {
 }
 
 extension Scenario: ExpressibleByArgument {
-    /// What a replay needs besides the seed.
+    /// The arguments that a replay needs besides the seed.
     var words: String { self == .swarm ? "" : " --scenario \(rawValue)" }
 }
 
-/// A run in words.
+/// Prints a simulation's report as text.
 enum SimText {
     static func show(_ fault: Fault, _ say: (String) -> Void = { Terminal.say($0) }) {
         say(

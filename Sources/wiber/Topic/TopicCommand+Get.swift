@@ -69,7 +69,7 @@ extension TopicCommand {
 }
 
 extension Terminal {
-    /// A message, one of its parts a line.
+    /// Prints a message with one field per line.
     fileprivate static func message(_ json: String) throws {
         let message = try object(json)
         let keys = ["sequence", "time", "lamport", "event_time", "subject", "id"]

@@ -60,7 +60,7 @@ extension TopicCommand {
     }
 }
 
-/// Begins a move and tells how far it is.
+/// Starts a move and reports its progress.
 struct MoveProgress {
     let client: ClientOptions
     let topic: Word

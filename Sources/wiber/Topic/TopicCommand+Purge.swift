@@ -42,7 +42,7 @@ extension TopicCommand {
             try client.post("/api/topics/\(topic.inPath)/purge", body) { _ in "Deleted \(which)." }
         }
 
-        /// The messages to delete, in words.
+        /// A phrase that describes the messages to delete.
         private var which: String {
             let all = "all messages in \(topic)" + (subject.map { " that match '\($0)'" } ?? "")
             if let before { return "\(all) before sequence \(before)" }

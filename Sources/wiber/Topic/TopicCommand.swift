@@ -140,7 +140,7 @@ struct TopicCommand: ParsableCommand {
 }
 
 extension Word {
-    /// The word as a part of a URL's path.
+    /// The token, percent-encoded for a URL's path.
     var inPath: String { text.inURL }
 }
 

@@ -5,7 +5,7 @@ import WiberBase
 
 @testable import WiberServer
 
-@Suite("A backup's folder")
+@Suite("Backup directories")
 struct BackupFolderTests {
     private func folder(_ body: (String) throws -> Void) throws {
         let path = FileManager.default.temporaryDirectory
@@ -29,7 +29,9 @@ struct BackupFolderTests {
         return [writer.block(.topic, topic.payload), writer.block(.end, end.payload)]
     }
 
-    /// Writes topics; the last one, or the contents, may be missing.
+    /// Writes a backup.
+    ///
+    /// An incomplete one lacks its last topic's file and its table of contents.
     private func write(_ names: [String], to path: String, isWhole: Bool) throws {
         let target = try BackupTarget(folder: path)
         var check = BackupCheck()
@@ -52,7 +54,7 @@ struct BackupFolderTests {
         return names
     }
 
-    @Test func `what was written is read, in its order, whatever the names`() throws {
+    @Test func `topics are read back in order, regardless of their names`() throws {
         try folder { path in
             let names = ["b", "B", "a_1-", String(repeating: "X", count: 255)]
             try write(names, to: path, isWhole: true)
@@ -63,7 +65,7 @@ struct BackupFolderTests {
         }
     }
 
-    @Test func `an interrupted backup is none, and nothing is written over it`() throws {
+    @Test func `an interrupted backup can be neither read nor overwritten`() throws {
         try folder { path in
             try write(["a", "b"], to: path, isWhole: false)
             let files = try FileManager.default.contentsOfDirectory(atPath: path).sorted()
@@ -73,7 +75,7 @@ struct BackupFolderTests {
         }
     }
 
-    @Test func `files that are missing, cut or swapped are noticed`() throws {
+    @Test func `missing, truncated and swapped files are detected`() throws {
         for harm in 0..<4 {
             try folder { path in
                 try write(["a", "b"], to: path, isWhole: true)

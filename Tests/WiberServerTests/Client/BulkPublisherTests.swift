@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Publishing many messages")
 struct BulkPublisherTests {
-    /// Publishes what a pipe has.
+    /// Publishes `input` through a pipe.
     private func publish(
         _ input: String,
         to server: FakeServer,
@@ -27,7 +27,7 @@ struct BulkPublisherTests {
     }
 
     @Test(arguments: [1, 2, 7, 100_000])
-    func `each line becomes a message, whatever the window`(window: Int) throws {
+    func `each line becomes a message, with any window`(window: Int) throws {
         let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
         let lines = (1...20_000).map { "line \($0)" }
         let result = try publish(lines.joined(separator: "\n"), to: server, window: window)
@@ -36,20 +36,20 @@ struct BulkPublisherTests {
         #expect(server.lines == lines.map { "PUB t \($0)" })
     }
 
-    @Test func `empty lines are left out, and carriage returns too`() throws {
+    @Test func `empty lines and carriage returns are dropped`() throws {
         let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
         let result = try publish("a\r\n\r\n\n  b\nc", to: server)
         #expect(result.stored == 3)
         #expect(server.lines == ["PUB t a", "PUB t   b", "PUB t c"])
     }
 
-    @Test func `nothing is nothing`() throws {
+    @Test func `empty input publishes nothing`() throws {
         let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
         #expect(try publish("", to: server).stored == 0)
         #expect(server.lines.isEmpty)
     }
 
-    @Test func `a line is sent before the next one is there`() throws {
+    @Test func `a line is sent before the next one arrives`() throws {
         let pipe = Pipe()
         // The second line is written by the server's answer to the first.
         let server = try FakeServer { _, place in
@@ -69,7 +69,7 @@ struct BulkPublisherTests {
         #expect(try publisher.run().stored == 2)
     }
 
-    @Test func `a refusal stops, and says what is stored and which line it was`() throws {
+    @Test func `a refusal stops publishing, and reports its line and the stored count`() throws {
         let server = try FakeServer { _, place in
             .lines([place == 3 ? "ERR NO_LEADER wait" : "OK \(place)"])
         }
@@ -84,7 +84,7 @@ struct BulkPublisherTests {
         #expect(server.lines.count == stored + 1)
     }
 
-    @Test func `a server that goes away leaves messages unknown`() throws {
+    @Test func `a lost connection leaves the outcome of messages unknown`() throws {
         let server = try FakeServer { _, place in
             place < 3 ? .lines(["OK \(place)"]) : .close([])
         }
@@ -108,7 +108,7 @@ struct BulkPublisherTests {
         #expect(server.lines == ["PUB t a"])
     }
 
-    @Test func `a benchmark run counts every acknowledgement and its time`() throws {
+    @Test func `a benchmark run records every acknowledgement and its latency`() throws {
         let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
         let client = try LineClient(servers: server.address)
         let request = Array("PUB t x\r\n".utf8)

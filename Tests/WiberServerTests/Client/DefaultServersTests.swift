@@ -25,7 +25,7 @@ struct DefaultServersTests {
             servers: try ServerAddress.list("a:1,b:2"),
             environment: environment
         )
-        // A launcher that was killed leaves a record that nobody has locked.
+        // A launcher that was killed leaves an unlocked record.
         let stale = home.appending(path: ".local/state/wiber/clusters/stale")
         try Data("nats://old:1".utf8).write(to: stale)
         withExtendedLifetime(record) {

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("The line editor")
 struct EditedLineTests {
-    /// The line that these bytes of a terminal leave.
+    /// The line that results from this terminal input.
     private func line(_ typed: String) -> EditedLine {
         var reader = KeyReader()
         var line = EditedLine()

@@ -4,9 +4,9 @@ import Synchronization
 
 @testable import WiberServer
 
-/// A server of one connection that answers each line as a test says.
+/// A server that accepts one connection and answers each line as the test specifies.
 final class FakeServer: Sendable {
-    /// What to do with a line.
+    /// The response to a line.
     enum Answer: Sendable {
         /// Send these lines.
         case lines([String])
@@ -18,10 +18,10 @@ final class FakeServer: Sendable {
     let address: String
     private let received = Mutex<[String]>([])
 
-    /// What came, without ends of lines.
+    /// The lines received, without line endings.
     var lines: [String] { received.withLock { $0 } }
 
-    /// Listens on a free port; `answer` is given the line and its place, from 1.
+    /// Listens on a free port; `answer` receives each line and its number, from 1.
     init(
         greeting: String = "INFO {\"server_name\":\"n1\",\"wiber_version\":\"0\",\"http_port\":1}",
         answer: @escaping @Sendable (String, Int) -> Answer
@@ -38,7 +38,7 @@ final class FakeServer: Sendable {
         }
     }
 
-    /// A free port of this machine, with a socket that has it.
+    /// Opens a listening socket on a free loopback port.
     static func listen() throws -> (socket: Int32, port: Int) {
         let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         _ = fcntl(listener, F_SETFD, FD_CLOEXEC)

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Latencies")
 struct LatencyHistogramTests {
-    @Test func `percentiles agree with sorted values to two per mille`() {
+    @Test func `percentiles are within two per thousand of the exact values`() {
         var random = SplitMix(state: 3)
         var histogram = LatencyHistogram()
         var values: [UInt64] = []
@@ -24,7 +24,7 @@ struct LatencyHistogramTests {
         #expect(histogram.count == 10_000)
     }
 
-    @Test func `small values are exact, huge ones do not trap, and none give zero`() {
+    @Test func `small values are exact, huge ones are clamped, and no samples give zero`() {
         var histogram = LatencyHistogram()
         #expect(histogram.percentile(0.5) == 0)
         for value: UInt64 in 0..<128 { histogram.record(nanoseconds: value) }

@@ -4,14 +4,14 @@ import Testing
 
 @testable import WiberServer
 
-@Suite("The line client")
+@Suite("The text protocol client")
 struct LineClientTests {
     @Test(arguments: [
         ("nats://127.0.0.1:4222", "127.0.0.1", 4_222), ("localhost", "localhost", 4_222),
         ("h:1", "h", 1), ("wiber://h:65535/", "h", 65_535), ("[::1]:9101", "::1", 9_101),
         (" nats://h ", "h", 4_222),
     ])
-    func `an address has a host and perhaps a port`(text: String, host: String, port: Int) throws {
+    func `an address has a host and an optional port`(text: String, host: String, port: Int) throws {
         #expect(try ServerAddress.list(text) == [ServerAddress(host: host, port: port)])
     }
 
@@ -20,13 +20,13 @@ struct LineClientTests {
         "[::1]x",
         "http://h", "nats://user@h",
     ])
-    func `what is no address is refused`(text: String) {
+    func `an invalid address is refused`(text: String) {
         #expect(throws: ClientError.self) { try ServerAddress.list(text) }
     }
 
-    @Test func `several servers are tried in turn`() throws {
+    @Test func `several servers are tried in order`() throws {
         let (socket, port) = try FakeServer.listen()
-        close(socket)  // Now nobody listens there.
+        close(socket)  // The port now refuses connections.
         let server = try FakeServer { _, _ in .lines(["PONG"]) }
         let client = try LineClient(servers: "127.0.0.1:\(port),\(server.address)")
         #expect(try client.request("PING") == "PONG")
@@ -34,7 +34,7 @@ struct LineClientTests {
         #expect(client.httpAddress.port == 1)
     }
 
-    @Test func `a server that is not there is named, with what to start`() throws {
+    @Test func `the error for an unreachable server has its address and a remedy`() throws {
         let (socket, port) = try FakeServer.listen()
         close(socket)
         let error = #expect(throws: ClientError.self) {
@@ -65,12 +65,12 @@ struct LineClientTests {
         #expect(server.lines == ["STATS", "UNSUB t", "X"])
     }
 
-    @Test func `something else than INFO at the start is refused`() throws {
+    @Test func `a first line other than INFO is refused`() throws {
         let server = try FakeServer(greeting: "HTTP/1.1 400 Bad Request") { _, _ in .close([]) }
         #expect(throws: ClientError.self) { try LineClient(servers: server.address) }
     }
 
-    @Test func `a connection that ends is said so`() throws {
+    @Test func `a closed connection is reported`() throws {
         let server = try FakeServer { _, _ in .close(["OK unfinish"]) }
         let client = try LineClient(servers: server.address)
         #expect(try client.request("PUB t x") == "unfinish")
@@ -91,7 +91,7 @@ struct MessageLineTests {
     }
 
     @Test(arguments: ["", "OK 1", "MSG", "MSG t 1", "MSG t x time text", "MSG t -1 time text"])
-    func `other lines are none`(line: String) {
+    func `other lines are not messages`(line: String) {
         #expect(MessageLine(line) == nil)
     }
 
@@ -100,12 +100,12 @@ struct MessageLineTests {
         (#"\xff\x00z"#, [0xff, 0, 0x7a]), (#"\xfg"#, Array(#"\xfg"#.utf8)),
         (#"\x1"#, Array(#"\x1"#.utf8)), (#"\q\"#, Array(#"\q\"#.utf8)), ("", []),
     ])
-    func `escapes are undone, and what is none stays`(text: String, bytes: [UInt8]) throws {
+    func `escapes are decoded, and invalid ones are kept`(text: String, bytes: [UInt8]) throws {
         let line = try #require(MessageLine("MSG t 1 time \(text)"))
         #expect(line.bytes == bytes)
     }
 
-    @Test func `bytes that are no text are told as base64`() throws {
+    @Test func `a payload that is not UTF-8 is shown as base64`() throws {
         let line = try #require(MessageLine(#"MSG t 1 time \xff"#))
         #expect(line.fields["data"] == nil)
         #expect(line.fields["data_base64"] as? String == "/w==")

@@ -9,7 +9,7 @@ struct MessageTemplateTests {
         return String(decoding: template.text(number: number, request: [104, 105]), as: UTF8.self)
     }
 
-    @Test func `places are filled, and what is none stays`() {
+    @Test func `placeholders are expanded, and unknown ones are kept`() {
         #expect(text("{{Count}}/{{Count}} {{Request}}!") == "7/7 hi!")
         #expect(
             text("{{count}} {{}} {{Random 2 1}} {{Random 1}} {{Count")
@@ -19,7 +19,7 @@ struct MessageTemplateTests {
         #expect(text("{{Random 0 99999999999999999999}}").hasPrefix("{{"))
     }
 
-    @Test func `chance and time are within their bounds`() {
+    @Test func `random and time placeholders stay within their bounds`() {
         for _ in 0..<50 {
             #expect((3...5).contains(text("{{Random 3 5}}").utf8.count))
         }
@@ -30,7 +30,7 @@ struct MessageTemplateTests {
         #expect(text("{{Time}}").contains(":"))
     }
 
-    @Test func `a header is a name and a value, and nothing that breaks the block`() {
+    @Test func `a header needs a valid name and a value without line breaks`() {
         #expect(NATSHeaderField("Key:Value")?.value == "Value")
         #expect(NATSHeaderField("Key:  a: b")?.value == "a: b")
         for text in ["", "Key", ":x", "a b:c", "Key:a\r\nX:y", "Ké:x"] {

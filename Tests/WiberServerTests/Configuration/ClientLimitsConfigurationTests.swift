@@ -24,7 +24,7 @@ struct ClientLimitsConfigurationTests {
         ("ping_interval: 1ms", "from 100ms to 24h"), ("max_topics: -1", "from 1 to"),
         ("max_topics: 1\ntopics: [{name: a}, {name: b}]", "`topics` lists 2"),
     ])
-    func `an invalid limit is an error with its place`(yaml: String, words: String) {
+    func `an invalid limit is reported with its position`(yaml: String, words: String) {
         let error = #expect(throws: ConfigurationError.self) { try parse(yaml + Self.nodes) }
         #expect(error?.problems.map(\.line) == [1])
         #expect(error?.description.contains(words) == true)

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Errors in a configuration")
 struct ConfigurationErrorTests {
-    /// The lines that are shown for a file that is refused.
+    /// The error lines for an invalid file.
     private func complaints(_ yaml: String) -> [String] {
         do {
             _ = try parse(yaml)
@@ -15,7 +15,7 @@ struct ConfigurationErrorTests {
         }
     }
 
-    @Test func `all errors are listed at once, in the order of the file, with their places`() {
+    @Test func `all errors are listed in file order, with their positions`() {
         let lines = complaints(
             """
             clusterr: demo
@@ -100,7 +100,7 @@ struct ConfigurationErrorTests {
         ("nodes: [{id: a, id: b, host: h, port: 1}]", "Duplicate key 'id'. Keep only one."),
         ("nodes: *nowhere", "Invalid YAML"),
     ])
-    func `what is wrong with the nodes is said`(yaml: String, text: String) {
+    func `errors in the list of nodes are reported`(yaml: String, text: String) {
         let lines = complaints(yaml)
         #expect(lines.contains { $0.contains(text) }, "\(lines)")
         #expect(lines.allSatisfy { $0.hasPrefix("c.yaml:") }, "\(lines)")
@@ -147,7 +147,7 @@ struct ConfigurationErrorTests {
             "Subject 'a.b.*' of topic u overlaps 'a.*.c' of topic t"
         ),
     ])
-    func `what is wrong elsewhere is said`(yaml: String, text: String) {
+    func `errors in other settings are reported`(yaml: String, text: String) {
         let lines = complaints("nodes: [{id: a, host: h, port: 1}]\n" + yaml)
         #expect(lines.count == 1, "\(lines)")
         #expect(lines.contains { $0.hasPrefix("c.yaml:2:") && $0.contains(text) }, "\(lines)")
@@ -166,7 +166,7 @@ struct ConfigurationErrorTests {
         #expect(lines.last?.contains("4000 more not shown") == true)
     }
 
-    @Test func `a file that is not there is said so`() {
+    @Test func `a missing file is reported`() {
         let error = #expect(throws: ConfigurationError.self) {
             try ClusterConfiguration.read("/nowhere/c.yaml")
         }

@@ -14,7 +14,7 @@ func parse(_ yaml: String) throws(ConfigurationError) -> ClusterConfiguration {
 
 @Suite("Configuration")
 struct ConfigurationTests {
-    @Test func `the file of the manual, which has every key, is right`() throws {
+    @Test func `the complete example in the reference is valid`() throws {
         let root = URL(filePath: #filePath.replacing(/Tests.WiberServerTests.*/, with: ""))
         let path = root.appending(path: "docs/reference/configuration.md")
         let page = try String(contentsOf: path, encoding: .utf8)
@@ -25,7 +25,7 @@ struct ConfigurationTests {
         #expect(cluster.memory == MemoryLimits() && cluster.autoCreateTopics)
     }
 
-    @Test func `every key of the contract is read`() throws {
+    @Test func `every documented key is read`() throws {
         let cluster = try parse(
             """
             cluster: demo
@@ -116,14 +116,14 @@ struct ConfigurationTests {
         #expect(try parse(nodes + "disk_reserve: 0").node("a").diskReserve == 0)
     }
 
-    @Test func `what a node may remember can be more, or less`() throws {
+    @Test func `memory limits can be raised and lowered`() throws {
         let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
         let memory = try parse(nodes + "dedup_memory: 64MiB\nsubject_memory: 4GiB").node("a").memory
         #expect(memory.ids == 64 << 20 && memory.subjects == 4 << 30)
         #expect(memory.timesToLive == MemoryLimits().timesToLive)
     }
 
-    @Test func `an archive is a directory, and topics ask for it`() throws {
+    @Test func `the archive needs a directory, and topics opt in`() throws {
         let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
         #expect(try !parse(nodes).node("a").hasArchive)
         let cluster = try parse(
@@ -137,7 +137,7 @@ struct ConfigurationTests {
         }
     }
 
-    @Test func `a file can hold the feature level down, also one that a later release knows`()
+    @Test func `feature_level_max caps the level, and may exceed the supported levels`()
         throws
     {
         let nodes = "nodes: [{ id: a, host: 10.0.0.1, port: 4222 }]\n"
@@ -173,7 +173,7 @@ struct ConfigurationTests {
         #expect(cluster.topics == [topic])
     }
 
-    @Test func `a topic without entries after the colon is no error`() throws {
+    @Test func `an empty topics key is valid`() throws {
         #expect(try parse("nodes: [{id: a, host: h, port: 1}]\ntopics:\n").topics.isEmpty)
     }
 
@@ -196,7 +196,7 @@ struct ConfigurationTests {
         #expect(warnings.allSatisfy { $0.hasPrefix("c.yaml:1:8: warning: ") })
     }
 
-    @Test func `aliases stand for what they name`() throws {
+    @Test func `aliases resolve to their anchors`() throws {
         let cluster = try parse(
             """
             nodes: [{ id: a, host: h, port: 1 }]
@@ -208,7 +208,7 @@ struct ConfigurationTests {
         #expect(cluster.topics.map(\.retention.maxAge) == [3_600_000_000_000, 3_600_000_000_000])
     }
 
-    @Test func `a node is told what the file says`() throws {
+    @Test func `a node's configuration is derived from the file`() throws {
         let cluster = try parse("cluster: c\nnodes: [{id: n1, host: h, port: 9}]")
         let node = try cluster.node("n1")
         #expect(node.cluster == "c")
@@ -217,7 +217,7 @@ struct ConfigurationTests {
         #expect(throws: UnknownNode.self) { try cluster.node("n2") }
     }
 
-    @Test func `without a file there are a single node, and clusters on this machine`() {
+    @Test func `the single node and the local cluster have default ports`() {
         let single = ClusterConfiguration.single()
         #expect(single.nodes.map(\.port) == [4_222])
         #expect(single.nodes.map(\.httpPort) == [8_222])

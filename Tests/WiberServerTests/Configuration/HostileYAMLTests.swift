@@ -4,9 +4,9 @@ import WiberBase
 
 @testable import WiberServer
 
-@Suite("YAML that wants to do harm")
+@Suite("Hostile YAML")
 struct HostileYAMLTests {
-    /// A way to nest, by what is repeated.
+    /// A way to nest YAML, named after the repeated element.
     enum Nesting: CaseIterable {
         case lists, mappings, dashes, questions, indentation, aliases
 
@@ -24,12 +24,12 @@ struct HostileYAMLTests {
     }
 
     @Test(arguments: Nesting.allCases)
-    func `what nests too deep is refused before it is read`(nesting: Nesting) {
+    func `excessive nesting is refused before parsing`(nesting: Nesting) {
         let error = #expect(throws: ConfigurationError.self) { try parse(nesting.yaml) }
         #expect(error?.problems.count == 1)
     }
 
-    @Test func `a laughing mapping key is refused at once`() {
+    @Test func `a billion-laughs mapping key is refused immediately`() {
         var yaml = "a0: &a0 [x]\n"
         for level in 1..<40 {
             yaml += "a\(level): &a\(level) [*a\(level - 1), *a\(level - 1), *a\(level - 1)]\n"
@@ -38,7 +38,7 @@ struct HostileYAMLTests {
         #expect(throws: ConfigurationError.self) { try parse(yaml) }
     }
 
-    @Test func `what is too long or no text is refused`() {
+    @Test func `oversized and non-UTF-8 input is refused`() {
         let long = Data(repeating: UInt8(ascii: "#"), count: YAMLGuard.lengthMax + 1)
         #expect(throws: ConfigurationError.self) {
             try ClusterConfiguration.parse(long, path: "c.yaml")
@@ -48,13 +48,13 @@ struct HostileYAMLTests {
         }
     }
 
-    @Test func `a thousand topics take no time`() throws {
+    @Test func `thousands of topics are parsed`() throws {
         let topics = (0..<5_000).map { "  - { name: topic\($0) }" }.joined(separator: "\n")
         let cluster = try parse("nodes: [{id: a, host: h, port: 1}]\ntopics:\n" + topics)
         #expect(cluster.topics.count == 5_000)
     }
 
-    @Test func `a good file with bytes changed at random never traps`() {
+    @Test func `random mutations of a valid file never trap`() {
         let good = Array(
             """
             cluster: demo
@@ -80,7 +80,7 @@ struct HostileYAMLTests {
         }
     }
 
-    @Test func `every beginning of a good file is read or refused`() {
+    @Test func `every prefix of a valid file is parsed or refused`() {
         let good = Data("nodes:\n  - { id: n1, host: \"h\", port: 9101 }\ntopics: [{name: t}]".utf8)
         for length in 0...good.count {
             _ = try? ClusterConfiguration.parse(good.prefix(length), path: "c.yaml")

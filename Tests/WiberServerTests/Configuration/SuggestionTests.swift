@@ -18,7 +18,7 @@ struct SuggestionTests {
         #expect(Suggestion.distance(right, left) == distance)
     }
 
-    @Test func `a near word is suggested, for a far one all are named`() {
+    @Test func `a similar name is suggested, and otherwise all names are listed`() {
         let known = ["cluster", "nodes"]
         #expect(Suggestion.text(for: "node", among: known) == ". Did you mean 'nodes'?")
         #expect(Suggestion.text(for: "CLUSTER", among: known) == ". Did you mean 'cluster'?")

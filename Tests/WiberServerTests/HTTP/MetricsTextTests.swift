@@ -9,7 +9,7 @@ struct MetricsTextTests {
         Metric(name: name, help: "Help.", kind: .gauge, labels: labels, value: value)
     }
 
-    @Test func `all lines of a name stand together below one head`() {
+    @Test func `the samples of a metric are grouped under one header`() {
         let text = MetricsText.render([
             metric("a", [("topic", "x")], 1), metric("b", [], 2), metric("a", [("topic", "y")], 3),
         ])
@@ -36,7 +36,7 @@ struct MetricsTextTests {
         #expect(text.contains("b NaN\n") && text.contains("c +Inf\n") && text.contains("d 1e+18\n"))
     }
 
-    @Test func `the series of a histogram share one head`() {
+    @Test func `the series of a histogram share one header`() {
         let series = [("_bucket", [("le", "+Inf")]), ("_sum", []), ("_count", [])]
         let metrics = series.map { suffix, labels in
             var metric = Metric(
@@ -61,7 +61,7 @@ struct MetricsTextTests {
         )
     }
 
-    @Test func `the process tells of itself`() {
+    @Test func `process metrics have plausible values`() {
         let metrics = ProcessMetrics.current
         let values = Dictionary(uniqueKeysWithValues: metrics.map { ($0.name, $0.value) })
         #expect((values["process_resident_memory_bytes"] ?? 0) > 1e6)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import WiberServer
 
-@Suite("A client of HTTP that stops reading")
+@Suite("An HTTP client that stops reading")
 struct SlowReaderTests {
     private func channel() throws -> EmbeddedChannel {
         let channel = EmbeddedChannel(handler: SlowReaderHandler(patience: .seconds(60)))
@@ -17,7 +17,7 @@ struct SlowReaderTests {
         channel.pipeline.fireChannelWritabilityChanged()
     }
 
-    @Test func `it loses its connection after a while`() throws {
+    @Test func `the connection is closed after the timeout`() throws {
         let channel = try channel()
         set(channel, isWritable: false)
         channel.embeddedEventLoop.advanceTime(by: .seconds(59))
@@ -26,7 +26,7 @@ struct SlowReaderTests {
         #expect(!channel.isActive)
     }
 
-    @Test func `it keeps it if it reads on, however slowly`() throws {
+    @Test func `the connection stays open while the client reads slowly`() throws {
         let channel = try channel()
         for _ in 0..<10 {
             set(channel, isWritable: false)

@@ -4,7 +4,7 @@ import WiberNode
 
 @testable import WiberServer
 
-@Suite("What a cluster's launcher tells")
+@Suite("The launcher's status lines")
 struct ClusterWatchTests {
     private func state(meta term: UInt64, leads: Bool, topics: String = "") -> NodeState {
         NodeState(
@@ -19,7 +19,7 @@ struct ClusterWatchTests {
         )
     }
 
-    @Test func `a node is told of when its role or term changes, and when it falls silent`() {
+    @Test func `a node is reported when its role or term changes, or it stops responding`() {
         var watch = ClusterWatch(nodes: ClusterConfiguration.local(nodes: 2).nodes)
         #expect(watch.changes(to: [:]) == [], "nodes that start are no news")
         let one = state(meta: 1, leads: true)
@@ -38,7 +38,7 @@ struct ClusterWatchTests {
         #expect(watch.changes(to: ["n2": after]) == [])
     }
 
-    @Test func `a topic's leader is told once a term, and an old one not at all`() {
+    @Test func `a topic's leader is reported once per term, and a stale leader never`() {
         var watch = ClusterWatch(nodes: ClusterConfiguration.local(nodes: 2).nodes)
         func leading(_ term: Int) -> NodeState {
             state(
@@ -65,10 +65,10 @@ struct ClusterWatchTests {
     }
 }
 
-@Suite("Starting nodes again")
+@Suite("Restarting nodes")
 struct RestartPolicyTests {
     @Test
-    func `a node that ends soon after every start is given up, after longer and longer pauses`() {
+    func `a node that keeps exiting is restarted with backoff, and then abandoned`() {
         var policy = RestartPolicy()
         let pauses = (0..<5).map { _ in policy.pause(for: "n1", after: .seconds(1)) }
         #expect(
@@ -79,7 +79,7 @@ struct RestartPolicyTests {
         #expect(policy.pause(for: "n2", after: .zero) == .zero, "another node is another matter")
     }
 
-    @Test func `a node that lived for a while is started at once, and counted anew`() {
+    @Test func `a long uptime resets the backoff`() {
         var policy = RestartPolicy()
         for _ in 0..<100 {
             #expect(policy.pause(for: "n1", after: .zero) == .zero)
@@ -88,9 +88,9 @@ struct RestartPolicyTests {
     }
 }
 
-@Suite("Before and while nodes run")
+@Suite("The launcher's helpers")
 struct LauncherPartsTests {
-    @Test func `a port in use is named, with its node and its use`() throws {
+    @Test func `a port in use is reported with its node and purpose`() throws {
         let (socket, port) = try FakeServer.listen()
         let (other, free) = try FakeServer.listen()
         close(other)
@@ -109,7 +109,7 @@ struct LauncherPartsTests {
         #expect(throws: Never.self) { try PortCheck.check([node]) }
     }
 
-    @Test func `pieces of a pipe become whole lines`() {
+    @Test func `pipe output is split into complete lines`() {
         let splitter = LineSplitter()
         #expect(splitter.lines(in: Array("one\ntw".utf8)) == ["one"])
         #expect(splitter.lines(in: Array("o\n\nthree".utf8)) == ["two", ""])
@@ -119,7 +119,7 @@ struct LauncherPartsTests {
         #expect(splitter.lines(in: long).count == 1, "memory stays bounded")
     }
 
-    @Test func `the thread that starts children runs jobs in turn and passes errors on`()
+    @Test func `the spawn thread runs jobs in order and propagates errors`()
         async throws
     {
         let thread = SpawnThread()

@@ -9,7 +9,7 @@ struct LogLineTests {
         LogLine(time: Timestamp(0), level: "info", message: message, facts: facts)
     }
 
-    @Test func `text is for people: facts with spaces are quoted`() {
+    @Test func `the text format quotes values that contain spaces`() {
         let line = line("lane ended", [("node", "n2"), ("why", "it said \"no\""), ("empty", "")])
         #expect(
             line.rendered(as: .text)
@@ -26,7 +26,7 @@ struct LogLineTests {
     }
 
     @Test(arguments: LogFormat.allCases)
-    func `whatever a fact holds, it stays one line`(format: LogFormat) {
+    func `no field value can break the line`(format: LogFormat) {
         let evil = "a\nb\rc\u{2028}d\u{1B}[31m\u{7F}\u{85}e\"\\"
         let text = line(evil, [("why", evil)]).rendered(as: format)
         let isOneLine = text.unicodeScalars.allSatisfy {
@@ -36,7 +36,7 @@ struct LogLineTests {
         #expect(text.contains(#"a\nb\rc\u2028d\u001b[31m\u007f\u0085e\"\\"#))
     }
 
-    @Test func `a fact cannot pass for the time or the level`() {
+    @Test func `a field cannot replace the time or the level`() {
         let text = line("m", [("level", "error"), ("time", "never")]).rendered(as: .json)
         #expect(text.contains(#""level":"info""#))
         #expect(text.contains(#""level_":"error""#) && text.contains(#""time_":"never""#))

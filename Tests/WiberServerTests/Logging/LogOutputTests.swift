@@ -5,9 +5,9 @@ import Testing
 
 @testable import WiberServer
 
-@Suite("Where log lines go")
+@Suite("Log outputs")
 struct LogOutputTests {
-    /// Takes lines only once it is let.
+    /// A writer that blocks until the test releases it.
     private final class SlowWriter: Sendable {
         let mayWrite = DispatchSemaphore(value: 0)
         let isCalled = DispatchSemaphore(value: 0)
@@ -26,12 +26,12 @@ struct LogOutputTests {
         }
     }
 
-    @Test func `a writer that hangs stops nobody, and what is dropped is counted and told`() {
+    @Test func `a hung writer does not block logging, and dropped lines are reported`() {
         let writer = SlowWriter()
         let output = LogOutput(label: "test") { writer.write($0) }
         let line = String(repeating: "x", count: 999)
         output.add(line)
-        writer.isCalled.wait()  // From here on nothing is taken.
+        writer.isCalled.wait()  // The writer is now blocked.
         for _ in 1..<5_000 { output.add(line) }
         let dropped = output.droppedLines
         #expect(dropped > 2_000 && dropped < 4_500)
@@ -52,7 +52,7 @@ struct LogOutputTests {
         #expect(writer.lines == (0..<10_000).map { "\($0)" })
     }
 
-    @Test func `a file is rotated by size, and few are kept`() throws {
+    @Test func `files are rotated by size, and old ones are deleted`() throws {
         let folder = try TestFolder()
         let path = folder.path + "/console.log"
         var file = try LogFile(path: path, sizeMax: 100)
@@ -67,7 +67,7 @@ struct LogOutputTests {
         #expect(all.contains("line 199\n") && !all.contains("line 100\n"))
     }
 
-    @Test func `a file goes on where it ended`() throws {
+    @Test func `an existing file is appended to`() throws {
         let folder = try TestFolder()
         let path = folder.path + "/console.log"
         for number in 1...3 {
@@ -77,7 +77,7 @@ struct LogOutputTests {
         #expect(try String(contentsOfFile: path, encoding: .utf8) == "start 1\nstart 2\nstart 3\n")
     }
 
-    @Test func `a directory that cannot be written is named`() throws {
+    @Test func `the error for an unwritable file has its path`() throws {
         let error = #expect(throws: LogFileError.self) {
             _ = try LogFile(path: "/proc/none/console.log")
         }

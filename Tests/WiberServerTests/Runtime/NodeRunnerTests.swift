@@ -6,7 +6,7 @@ import WiberNode
 
 @Suite("A node from start to stop", .serialized, .timeLimit(.minutes(1)))
 struct NodeRunnerTests {
-    @Test func `a node serves lines and HTTP, and leaves its files in order`() async throws {
+    @Test func `a node serves the text protocol and HTTP, and stops cleanly`() async throws {
         let folder = try TestFolder()
         let node = try await RunningTest(in: folder)
         let client = try node.client()
@@ -41,7 +41,7 @@ struct NodeRunnerTests {
     }
 
     @Test(arguments: ["/x", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00%ff"])
-    func `what is not there is a 404 in JSON that says what is`(path: String) async throws {
+    func `an unknown path gets a JSON 404 that lists valid paths`(path: String) async throws {
         let node = try await RunningTest(in: try TestFolder())
         let answer = try node.get(path)
         #expect(answer.status == 404)
@@ -62,7 +62,7 @@ struct NodeRunnerTests {
         )
         let start = ContinuousClock.now
         try await node.stop()
-        // Clients who read get ten seconds for their last replies.
+        // Only clients with pending replies may delay the stop, by up to ten seconds.
         #expect(ContinuousClock.now - start < .seconds(8))
         #expect(throws: ClientError.self) { try client.line() }
         withExtendedLifetime((silent, half, peer)) {}
@@ -79,7 +79,7 @@ struct NodeRunnerTests {
         try await node.stop()
     }
 
-    @Test func `an HTTP port in use is named, and everything is given back`() async throws {
+    @Test func `an HTTP port in use is reported, and the directory is released`() async throws {
         let first = try await RunningTest(in: try TestFolder())
         let folder = try TestFolder()
         var runner = RunningTest.runner(in: folder)

@@ -46,7 +46,7 @@ struct RunningTest {
         self.ports = ports
     }
 
-    /// Stops the node, and waits until it has.
+    /// Stops the node, and waits until it has stopped.
     func stop() async throws {
         stops.yield(.now)
         try await running.value

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A new directory that goes with its owner.
+/// A temporary directory that is removed when this object is released.
 final class TestFolder: Sendable {
     let path: String
 

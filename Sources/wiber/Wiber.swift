@@ -61,7 +61,7 @@ struct Wiber: AsyncParsableCommand {
             }
             await main(try Invocation.arguments(from: typed, root: Wiber.self))
         } catch {
-            Terminal.complain("wiber: \(error)")
+            Terminal.printError("wiber: \(error)")
             exit(withError: ExitCode.validationFailure)
         }
     }

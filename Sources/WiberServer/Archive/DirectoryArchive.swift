@@ -24,8 +24,8 @@ final class DirectoryArchive: ArchiveStore {
             return try FileManager.default.contentsOfDirectory(atPath: path(folder))
         } catch {
             // Only a missing folder counts as empty. Any other failure is an error.
-            var facts = stat()
-            guard stat(path(folder), &facts) != 0, errno == ENOENT else {
+            var status = stat()
+            guard stat(path(folder), &status) != 0, errno == ENOENT else {
                 throw .failed(what: "list \(path(folder))", reason: error.localizedDescription)
             }
             try checkRoot()
@@ -83,18 +83,18 @@ final class DirectoryArchive: ArchiveStore {
     ///
     /// The root is never created, because a later mount there would hide its contents.
     private func checkRoot() throws(ArchiveError) {
-        var facts = stat()
-        guard stat(root, &facts) == 0 else {
+        var status = stat()
+        guard stat(root, &status) == 0 else {
             throw .failed(what: "find \(root)", reason: String(cString: strerror(errno)))
         }
-        guard facts.st_mode & S_IFMT == S_IFDIR else {
+        guard status.st_mode & S_IFMT == S_IFDIR else {
             throw .failed(what: "use \(root)", reason: "not a directory")
         }
     }
 
     /// Creates a folder durably and removes its abandoned temporary files.
     private func prepare(_ folder: String) throws {
-        guard folders.withLock({ !$0.contains(folder) }) || !isThere(path(folder)) else { return }
+        guard folders.withLock({ !$0.contains(folder) }) || !exists(path(folder)) else { return }
         var made = root
         for part in folder.split(separator: "/") {
             let parent = made
@@ -108,9 +108,9 @@ final class DirectoryArchive: ArchiveStore {
         folders.withLock { _ = $0.insert(folder) }
     }
 
-    private func isThere(_ path: String) -> Bool {
-        var facts = stat()
-        return stat(path, &facts) == 0
+    private func exists(_ path: String) -> Bool {
+        var status = stat()
+        return stat(path, &status) == 0
     }
 
     private func removeLeftovers(_ folder: String) {
@@ -119,9 +119,9 @@ final class DirectoryArchive: ArchiveStore {
         }
         let now = Int(time(nil))
         for name in names where name.hasSuffix(Self.temporarySuffix) {
-            var facts = stat()
+            var status = stat()
             let path = folder + "/" + name
-            guard stat(path, &facts) == 0, now - facts.st_mtim.tv_sec > Self.leftoverAge else {
+            guard stat(path, &status) == 0, now - status.st_mtim.tv_sec > Self.leftoverAge else {
                 continue
             }
             unlink(path)

@@ -45,7 +45,7 @@ public struct BackupRun {
         for topic in topics {
             let stream = try HTTPStream.get("/api/topics/\(topic.inURL)/backup", client.httpAddress)
             guard stream.status == 200 else {
-                let text = try Self.words(stream.text())
+                let text = try Self.errorMessage(stream.text())
                 guard areOptional, try !Self.allTopics(client).contains(topic) else {
                     throw ClientError.refused("Cannot back up topic \(topic). " + text)
                 }
@@ -87,7 +87,7 @@ public struct BackupRun {
         observer(progress)
     }
 
-    private static func words(_ json: String) -> String {
+    private static func errorMessage(_ json: String) -> String {
         let object = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [String: Any]
         return object?["error"] as? String ?? String(json.prefix(200))
     }

@@ -4,14 +4,14 @@ public import WiberBackup
 
 /// A backup to read: a directory, a single file, or standard input.
 public struct BackupSource {
-    private enum Place {
+    private enum Location {
         case folder(String)
         /// A regular file, or a named pipe, which can be read only once.
         case file(isRegular: Bool)
         case stream(Int32)
     }
 
-    private let place: Place
+    private let location: Location
     /// The name to use in error messages.
     public let path: String
 
@@ -24,19 +24,19 @@ public struct BackupSource {
         let kind = stat(path, &status) == 0 ? status.st_mode & S_IFMT : 0
         let url = URL(filePath: path)
         if path == "-" {
-            place = .stream(STDIN_FILENO)
+            location = .stream(STDIN_FILENO)
         } else if kind == S_IFDIR {
-            place = .folder(path)
+            location = .folder(path)
         } else if url.lastPathComponent == BackupFile.contents {
-            place = .folder(url.deletingLastPathComponent().relativePath)
+            location = .folder(url.deletingLastPathComponent().relativePath)
         } else {
-            place = .file(isRegular: kind == S_IFREG)
+            location = .file(isRegular: kind == S_IFREG)
         }
     }
 
     /// Whether the backup can be read more than once.
     public var isRereadable: Bool {
-        switch place {
+        switch location {
         case .folder: true
         case .file(let isRegular): isRegular
         case .stream: false
@@ -53,7 +53,7 @@ public struct BackupSource {
         _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
     ) throws {
         do {
-            switch place {
+            switch location {
             case .folder(let folder): try visitFolder(folder, topic, visit)
             case .file: try visitFile(visit)
             case .stream(let descriptor):
@@ -93,8 +93,8 @@ public struct BackupSource {
         _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
     ) throws {
         let contents = try contents(of: folder)
-        for (place, entry) in contents.topics.enumerated() where topic ?? entry.name == entry.name {
-            let path = folder + "/" + BackupFile.name(of: entry.name, place: place)
+        for (index, entry) in contents.topics.enumerated() where topic ?? entry.name == entry.name {
+            let path = folder + "/" + BackupFile.name(of: entry.name, place: index)
             do {
                 var check = BackupCheck()
                 try Self.open(path) { try Self.visit($0, path, &check, visit) }

@@ -4,12 +4,12 @@ import WiberBackup
 
 /// The destination of a backup: a directory with one file per topic, or a single stream.
 public final class BackupTarget {
-    private enum Place {
+    private enum Location {
         case folder(String)
         case stream(Int32)
     }
 
-    private let place: Place
+    private let location: Location
     private var file: OutputFile?
     private var count = 0
 
@@ -35,14 +35,14 @@ public final class BackupTarget {
                 reason: "The directory is not empty. Choose a new or empty directory."
             )
         }
-        place = .folder(folder)
+        location = .folder(folder)
     }
 
     /// Writes to an open file or pipe, which the caller must close.
-    public init(stream descriptor: Int32) { place = .stream(descriptor) }
+    public init(stream descriptor: Int32) { location = .stream(descriptor) }
 
     func begin(_ topic: String) throws {
-        guard case .folder(let folder) = place else { return }
+        guard case .folder(let folder) = location else { return }
         file = try OutputFile(
             BackupFile.name(of: topic, place: count),
             in: folder,
@@ -52,7 +52,7 @@ public final class BackupTarget {
     }
 
     func write(_ bytes: ArraySlice<UInt8>) throws {
-        switch place {
+        switch location {
         case .folder: try file?.write(bytes)
         case .stream(let descriptor):
             try OutputFile.write(bytes, to: descriptor, path: "standard output")
@@ -67,7 +67,7 @@ public final class BackupTarget {
 
     /// Completes the backup by writing its table of contents.
     func finish(_ contents: ContentsBlock) throws {
-        switch place {
+        switch location {
         case .stream: try write(contents.encoded[...])
         case .folder(let folder):
             let file = try OutputFile(

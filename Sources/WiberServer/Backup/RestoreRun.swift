@@ -24,7 +24,7 @@ public struct RestoreRun {
     }
 
     /// How long a request is retried while the cluster is unreachable or busy, in seconds.
-    private static let patience = 60.0
+    private static let retrySeconds = 60.0
 
     private let servers: String
     private let changes: Changes
@@ -36,7 +36,7 @@ public struct RestoreRun {
     private var restored: UInt64 = 0
     private var done: [(topic: String, totals: BackupTotals)] = []
     /// The topics that were skipped because they were already restored from this backup.
-    public private(set) var before: [String] = []
+    public private(set) var alreadyRestored: [String] = []
     /// One error message for each topic that the cluster refused to create.
     public private(set) var refused: [String] = []
 
@@ -57,7 +57,7 @@ public struct RestoreRun {
         try source.forEachBlock(of: changes.topic) { item, bytes in
             try take(item, bytes)
         }
-        guard !done.isEmpty || !before.isEmpty || !refused.isEmpty else {
+        guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty else {
             let what = changes.topic.map { "topic \($0)" } ?? "any topics"
             throw ClientError.file(
                 path: source.path,
@@ -91,11 +91,11 @@ public struct RestoreRun {
         progress = BackupProgress(topic: name)
         progress.add(.topic(topic))
         guard let name = target else { return }
-        if let there = try status(of: name), there.backup == topic.backup.description,
-            !there.isRestoring
+        if let existing = try status(of: name), existing.backup == topic.backup.description,
+            !existing.isRestoring
         {
             target = nil
-            return before.append(name)
+            return alreadyRestored.append(name)
         }
         do {
             try post("restore" + query, bytes, name)
@@ -122,13 +122,13 @@ public struct RestoreRun {
         if changes.keepsAll {
             // Retention deletes expired messages as soon as the restore ends, so set the hold
             // first.
-            try patiently { client in
+            try withRetries { client in
                 let path = "/api/topics/\(topic.inURL)"
                 _ = try client.post(path, json: #"{"keep_from":1}"#, method: "PATCH")
             }
         }
         do {
-            try patiently { client in
+            try withRetries { client in
                 _ = try client.post("/api/topics/\(topic.inURL)/restored", json: "{}")
             }
         } catch ClientError.refused(let text) {
@@ -142,7 +142,7 @@ public struct RestoreRun {
     /// A topic's status on one node; `nil` if the topic does not exist.
     private func status(of topic: String) throws -> Status? {
         var found: Status?
-        try patiently { client in
+        try withRetries { client in
             let json = try client.get("/api/topics/\(topic.inURL)")
             let object = try? JSONSerialization.jsonObject(with: Data(json.utf8))
             guard let fields = object as? [String: Any] else {
@@ -166,10 +166,10 @@ public struct RestoreRun {
     }
 
     private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) throws {
-        try patiently { client in
+        try withRetries { client in
             let path = "/api/topics/\(topic.inURL)/\(what)"
             let address = client.httpAddress
-            let answer = try HTTPGet.post(
+            let answer = try HTTPClient.post(
                 path,
                 bytes: Array(bytes),
                 host: address.host,
@@ -190,14 +190,14 @@ public struct RestoreRun {
     /// Retries `body` until a node answers.
     ///
     /// Every request of a restore is idempotent.
-    private func patiently(_ body: (LineClient) throws -> Void) throws {
+    private func withRetries(_ body: (LineClient) throws -> Void) throws {
         let start = ContinuousClock.now
         while true {
             do {
                 return try body(try LineClient(servers: servers))
             } catch let error as ClientError {
                 if case .refused = error { throw error }
-                guard (ContinuousClock.now - start) / .seconds(1) < Self.patience else {
+                guard (ContinuousClock.now - start) / .seconds(1) < Self.retrySeconds else {
                     throw error
                 }
                 Thread.sleep(forTimeInterval: 0.2)

@@ -16,19 +16,19 @@ extension Bench {
         let ready = Gate(services)
         let done = Gate(load.clients)
         let start = Mutex<ContinuousClock.Instant?>(nil)
-        let found = try Crew.run(
+        let found = try WorkerPool.run(
             services + load.clients,
             watch: { progress(tally.count) },
-            work: { place -> LatencyHistogram? in
+            work: { worker -> LatencyHistogram? in
                 do {
-                    if place < services {
+                    if worker < services {
                         try serve(load, ready, until: done)
                         return nil
                     }
                     guard ready.wait() else { return nil }
                     start.withLock { $0 = $0 ?? .now }
                     defer { done.arrive() }
-                    return try request(load, place - services, tally)
+                    return try request(load, worker - services, tally)
                 } catch {
                     ready.abandon()
                     done.abandon()
@@ -60,7 +60,7 @@ extension Bench {
     ) throws -> [BenchResult] {
         let tally = Tally()
         let start = ContinuousClock.now
-        _ = try Crew.run(
+        _ = try WorkerPool.run(
             load.clients,
             watch: { progress(tally.count) },
             work: { _ in
@@ -120,7 +120,7 @@ extension Bench {
 
     private static func request(
         _ load: BenchLoad,
-        _ place: Int,
+        _ worker: Int,
         _ tally: Tally
     ) throws -> LatencyHistogram {
         let session = try NATSSession(load.servers, name: "bench request")
@@ -131,17 +131,17 @@ extension Bench {
             Array("PUB \(load.subject) \(inbox) \(load.size)\r\n".utf8)
             + [UInt8](repeating: 120, count: load.size) + [13, 10]
         var latencies = LatencyHistogram()
-        for _ in 0..<load.share(place) {
+        for _ in 0..<load.share(worker) {
             let start = ContinuousClock.now
             var answers = 0
-            var nobody = false
+            var hasNoResponders = false
             try session.send(request)
             let take = { (answer: NATSDelivery) in
                 answers += 1
-                nobody = answer.status == 503
+                hasNoResponders = answer.status == 503
             }
             try session.receive(until: { answers > 0 }, each: take)
-            guard !nobody else {
+            guard !hasNoResponders else {
                 throw ClientError.refused(
                     "No responders (503) on \(load.subject). Run `wiber bench service` on"
                         + " that subject, or leave --services at 1."

@@ -16,13 +16,13 @@ extension Bench {
     ) throws -> [BenchResult] {
         let tally = Tally()
         let start = ContinuousClock.now
-        let found = try Crew.run(
+        let found = try WorkerPool.run(
             load.clients,
             watch: { progress(tally.count) },
-            work: { place in
+            work: { worker in
                 var run = StoreRun(
                     load,
-                    messages: load.share(place),
+                    messages: load.share(worker),
                     window: window,
                     subjects: subjects
                 )
@@ -75,21 +75,21 @@ struct StoreRun {
         let session = try NATSSession(load.servers, name: "bench topic")
         try session.send(Array("SUB \(inbox).* 1\r\n".utf8))
         try session.flush()
-        var heardAt = ContinuousClock.now
+        var lastReplyAt = ContinuousClock.now
         while answered < messages {
             try sendMore(on: session)
             let before = answered
             var failure: ClientError?
             // Block only if no more messages can be sent.
             let isFull = sent == messages || sent - answered >= window
-            let hasCome = try session.poll(milliseconds: isFull ? 1_000 : 0) { answer in
+            let hasInput = try session.poll(milliseconds: isFull ? 1_000 : 0) { answer in
                 failure = failure ?? take(answer)
             }
             if let failure { throw failure }
             tally.add(answered - before)
-            if hasCome {
-                heardAt = .now
-            } else if ContinuousClock.now - heardAt > .seconds(15) {
+            if hasInput {
+                lastReplyAt = .now
+            } else if ContinuousClock.now - lastReplyAt > .seconds(15) {
                 throw ClientError.timeout(address: "\(session.connection.address)", seconds: 15)
             }
         }
@@ -132,8 +132,8 @@ struct StoreRun {
     private static func has(_ text: StaticString, in bytes: UnsafeRawBufferPointer) -> Bool {
         let sought = UnsafeBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount)
         guard bytes.count >= sought.count else { return false }
-        return (0...bytes.count - sought.count).contains { place in
-            sought.indices.allSatisfy { bytes[place + $0] == sought[$0] }
+        return (0...bytes.count - sought.count).contains { start in
+            sought.indices.allSatisfy { bytes[start + $0] == sought[$0] }
         }
     }
 }

@@ -11,12 +11,12 @@ public enum Bench {
     ) throws -> [BenchResult] {
         let tally = Tally()
         let start = ContinuousClock.now
-        let ends = try Crew.run(
+        let ends = try WorkerPool.run(
             load.clients,
             watch: { progress(tally.count) },
-            work: { place in
+            work: { worker in
                 let session = try NATSSession(load.servers, name: "bench pub")
-                return try publish(load, load.share(place), on: session, tally)
+                return try publish(load, load.share(worker), on: session, tally)
             }
         )
         return [result("publishers", load, load.messages, start, ends)]
@@ -33,11 +33,11 @@ public enum Bench {
     ) throws -> [BenchResult] {
         let tally = Tally()
         let gate = Gate(load.clients)
-        let times = try Crew.run(
+        let times = try WorkerPool.run(
             load.clients,
             watch: { progress(tally.count) },
             work: { _ in
-                try receive(load, gate, tally, patience: nil)
+                try receive(load, gate, tally, timeoutSeconds: nil)
             }
         )
         guard let start = times.map(\.first).min() else { return [] }
@@ -56,18 +56,18 @@ public enum Bench {
         let tally = Tally()
         let gate = Gate(subscribers)
         let started = Mutex<ContinuousClock.Instant?>(nil)
-        let all = try Crew.run(
+        let all = try WorkerPool.run(
             subscribers + load.clients,
             watch: { progress(tally.count) },
-            work: { place -> ContinuousClock.Instant? in
+            work: { worker -> ContinuousClock.Instant? in
                 do {
-                    if place < subscribers {
-                        return try receive(load, gate, tally, patience: 15).last
+                    if worker < subscribers {
+                        return try receive(load, gate, tally, timeoutSeconds: 15).last
                     }
                     let session = try NATSSession(load.servers, name: "bench pub")
                     guard gate.wait() else { return nil }
                     started.withLock { $0 = $0 ?? .now }
-                    return try publish(load, load.share(place - subscribers), on: session, Tally())
+                    return try publish(load, load.share(worker - subscribers), on: session, Tally())
                 } catch {
                     gate.abandon()
                     throw error
@@ -77,9 +77,9 @@ public enum Bench {
         let start = started.withLock { $0 } ?? .now
         let received = all.prefix(subscribers).compactMap { $0 }
         let published = all.dropFirst(subscribers).compactMap { $0 }
-        var heard = result("subscribers", load, load.messages * subscribers, start, received)
-        heard.clients = subscribers
-        return [result("publishers", load, load.messages, start, published), heard]
+        var subscriberResult = result("subscribers", load, load.messages * subscribers, start, received)
+        subscriberResult.clients = subscribers
+        return [result("publishers", load, load.messages, start, published), subscriberResult]
     }
 
     private static func result(
@@ -126,7 +126,7 @@ public enum Bench {
         _ load: BenchLoad,
         _ gate: Gate,
         _ tally: Tally,
-        patience: Int?
+        timeoutSeconds: Int?
     ) throws -> (first: ContinuousClock.Instant, last: ContinuousClock.Instant) {
         let session = try NATSSession(load.servers, name: "bench sub")
         try session.send(Array("SUB \(load.subject) 1\r\n".utf8))
@@ -134,21 +134,21 @@ public enum Bench {
         // Messages may arrive together with the PONG.
         try session.flush { _ in received += 1 }
         gate.arrive()
-        var told = 0
+        var reported = 0
         var first: ContinuousClock.Instant? = received > 0 ? .now : nil
-        var heardAt = ContinuousClock.now
+        var lastReceivedAt = ContinuousClock.now
         while received < load.messages {
             if try session.poll(milliseconds: 1_000, each: { _ in received += 1 }) {
-                heardAt = .now
-                if first == nil, received > 0 { first = heardAt }
-                tally.add(received - told)
-                told = received
-            } else if let patience, ContinuousClock.now - heardAt > .seconds(patience) {
+                lastReceivedAt = .now
+                if first == nil, received > 0 { first = lastReceivedAt }
+                tally.add(received - reported)
+                reported = received
+            } else if let timeoutSeconds, ContinuousClock.now - lastReceivedAt > .seconds(timeoutSeconds) {
                 throw ClientError.refused(
                     "Received only \(received) of \(load.messages) messages."
                 )
             }
         }
-        return (first ?? heardAt, heardAt)
+        return (first ?? lastReceivedAt, lastReceivedAt)
     }
 }

@@ -37,7 +37,7 @@ public struct BenchLoad: Sendable {
         return (Array(repeatElement(one, count: count).joined()), count)
     }
 
-    func share(_ place: Int) -> Int { Crew.share(of: messages, place, among: clients) }
+    func share(_ worker: Int) -> Int { WorkerPool.share(of: messages, worker, among: clients) }
 }
 
 /// The combined result of all clients with one role.

@@ -85,7 +85,7 @@ final class NATSSession {
     }
 
     private func read() throws {
-        if end == buffer.count { makeRoom() }
+        if end == buffer.count { makeSpace() }
         let count = buffer.withUnsafeMutableBytes {
             recv(connection.socket, $0.baseAddress?.advanced(by: end), $0.count - end, 0)
         }
@@ -94,7 +94,7 @@ final class NATSSession {
         end += count
     }
 
-    private func makeRoom() {
+    private func makeSpace() {
         if start > 0 {
             buffer.withUnsafeMutableBytes { bytes in
                 guard let base = bytes.baseAddress else { return }
@@ -127,8 +127,8 @@ final class NATSSession {
                     case .pong: pongs += 1
                     case .ok: break
                     case .info: hasInfo = true
-                    case .error(let words):
-                        failure = .refused("-ERR '\(String(decoding: words, as: UTF8.self))'")
+                    case .error(let reason):
+                        failure = .refused("-ERR '\(String(decoding: reason, as: UTF8.self))'")
                     }
                 }
             }

@@ -18,20 +18,20 @@ public struct BenchmarkRun {
     /// - Throws: ``ClientError``, also at the first refusal.
     public mutating func run(progress: (Int) -> Void) throws -> Double {
         let start = ContinuousClock.now
-        var heardAt = start
+        var lastReplyAt = start
         while pipeline.stored < messages {
             while pipeline.sent < messages, !pipeline.isFull, pipeline.batchLength < 64 << 10 {
                 pipeline.add(request)
             }
             try pipeline.flush()
             if try pipeline.takeReady() > 0 {
-                heardAt = .now
+                lastReplyAt = .now
                 progress(pipeline.stored)
             } else if pipeline.isFull || pipeline.sent == messages {
                 pipeline.wait()
-                if ContinuousClock.now - heardAt > BulkPublisher.patience {
+                if ContinuousClock.now - lastReplyAt > BulkPublisher.replyTimeout {
                     let address = "\(pipeline.line.connection.address)"
-                    let seconds = Int(BulkPublisher.patience / .seconds(1))
+                    let seconds = Int(BulkPublisher.replyTimeout / .seconds(1))
                     throw ClientError.timeout(address: address, seconds: seconds)
                 }
             }

@@ -5,7 +5,7 @@ public struct BulkPublisher {
     /// The longest line, in bytes: the payload limit.
     static let lineLengthMax = 1 << 20
     /// How long to wait for an outstanding reply.
-    static let patience = Duration.seconds(Connection.replyWait)
+    static let replyTimeout = Duration.seconds(Connection.replyWait)
 
     private let topic: String
     private let input: Int32
@@ -44,23 +44,23 @@ public struct BulkPublisher {
     public mutating func run(
         progress: (Int) -> Void = { _ in }
     ) throws -> (stored: Int, lastSequence: UInt64) {
-        var heardAt = ContinuousClock.now
+        var lastReplyAt = ContinuousClock.now
         do {
             while !isAtEnd || pipeline.waiting > 0 {
                 let wantsInput = !isAtEnd && !pipeline.isFull
                 if wantsInput { try addLines() }
                 try pipeline.flush()
                 if try pipeline.takeReady() > 0 || pipeline.waiting == 0 {
-                    heardAt = .now
+                    lastReplyAt = .now
                     progress(pipeline.stored)
-                } else if ContinuousClock.now - heardAt > Self.patience {
+                } else if ContinuousClock.now - lastReplyAt > Self.replyTimeout {
                     throw ClientError.timeout(
                         address: "\(pipeline.line.connection.address)",
-                        seconds: Int(Self.patience / .seconds(1))
+                        seconds: Int(Self.replyTimeout / .seconds(1))
                     )
                 }
                 if pipeline.refused > 0 { isAtEnd = true }
-                if !isAtEnd, !pipeline.isFull, hasWholeLine { continue }
+                if !isAtEnd, !pipeline.isFull, hasCompleteLine { continue }
                 guard !isAtEnd || pipeline.waiting > 0 else { break }
                 if pipeline.waiting == 0 { try pipeline.line.connection.checkOpen() }
                 pipeline.wait(or: isAtEnd || pipeline.isFull ? -1 : input)
@@ -71,7 +71,7 @@ public struct BulkPublisher {
         }
         if let refusal = pipeline.firstRefusal {
             throw partly(
-                "Message \(refusal.place) was refused: \(ClientError.refused(refusal.line))"
+                "Message \(refusal.number) was refused: \(ClientError.refused(refusal.line))"
             )
         }
         if let inputError {
@@ -90,7 +90,7 @@ public struct BulkPublisher {
         )
     }
 
-    private var hasWholeLine: Bool { buffer[offset...].contains(UInt8(ascii: "\n")) }
+    private var hasCompleteLine: Bool { buffer[offset...].contains(UInt8(ascii: "\n")) }
 
     /// Adds the complete lines in the buffer, until the window is full.
     private mutating func addLines() throws {

@@ -38,8 +38,8 @@ public final class Connection {
         }
         defer { freeaddrinfo(first) }
         var reason = "The host has no address"
-        for place in sequence(first: first, next: { $0.pointee.ai_next }) {
-            switch Self.connect(place.pointee, timeout) {
+        for candidate in sequence(first: first, next: { $0.pointee.ai_next }) {
+            switch Self.connect(candidate.pointee, timeout) {
             case .success(let socket):
                 self.socket = socket
                 return
@@ -57,16 +57,16 @@ public final class Connection {
         init(_ code: Int32) { text = String(cString: strerror(code)) }
     }
 
-    private static func connect(_ place: addrinfo, _ timeout: Int) -> Result<Int32, Failure> {
+    private static func connect(_ info: addrinfo, _ timeout: Int) -> Result<Int32, Failure> {
         let socket = Glibc.socket(
-            place.ai_family,
+            info.ai_family,
             Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
                 | Int32(SOCK_NONBLOCK.rawValue),
             0
         )
         guard socket >= 0 else { return .failure(Failure(errno)) }
         var code: Int32 = 0
-        if Glibc.connect(socket, place.ai_addr, place.ai_addrlen) != 0 {
+        if Glibc.connect(socket, info.ai_addr, info.ai_addrlen) != 0 {
             code = errno
             if code == EINPROGRESS { code = outcome(socket, Int32(clamping: timeout * 1_000)) }
         }

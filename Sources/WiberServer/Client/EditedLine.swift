@@ -98,7 +98,7 @@ public struct EditedLine: Equatable, Sendable {
         case .cutWord: cut(from: wordStart, to: cursor)
         case .character(let character):
             let length = text.count
-            text.insert(character, at: place(cursor))
+            text.insert(character, at: stringIndex(cursor))
             cursor += text.count - length  // A combining accent adds no character.
         case .enter, .tab, .up, .down, .interrupt, .redraw: break
         }
@@ -114,18 +114,18 @@ public struct EditedLine: Equatable, Sendable {
 
     private var wordStart: Int {
         let before = Array(text.prefix(cursor))
-        var place = before.count
-        while place > 0, before[place - 1] == " " { place -= 1 }
-        while place > 0, before[place - 1] != " " { place -= 1 }
-        return place
+        var position = before.count
+        while position > 0, before[position - 1] == " " { position -= 1 }
+        while position > 0, before[position - 1] != " " { position -= 1 }
+        return position
     }
 
     private mutating func cut(from start: Int, to end: Int) {
-        text.removeSubrange(place(start)..<place(end))
+        text.removeSubrange(stringIndex(start)..<stringIndex(end))
         cursor = start
     }
 
-    private func place(_ offset: Int) -> String.Index {
+    private func stringIndex(_ offset: Int) -> String.Index {
         text.index(text.startIndex, offsetBy: offset, limitedBy: text.endIndex) ?? text.endIndex
     }
 }

@@ -36,7 +36,7 @@ final class HTTPStream {
     private init(_ path: String, _ address: ServerAddress) throws {
         connection = try Connection(address)
         connection.timeout = 60
-        let request = HTTPGet.start("GET", path, address.host) + "\r\n"
+        let request = HTTPClient.start("GET", path, address.host) + "\r\n"
         try connection.send(Array(request.utf8))
         let lines = try head()
         status = lines.first?.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0

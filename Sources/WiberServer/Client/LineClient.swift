@@ -127,7 +127,7 @@ public final class LineClient {
         method: String = "POST"
     ) throws -> String {
         let answer = try overHTTP { address in
-            try HTTPGet.send(method, path, json: json, host: address.host, port: address.port)
+            try HTTPClient.send(method, path, json: json, host: address.host, port: address.port)
         }
         let body = String(decoding: answer.body, as: UTF8.self)
         guard answer.status != 200 else { return body }
@@ -174,7 +174,7 @@ public final class LineClient {
     /// Sends `GET path`, and returns the response body regardless of the status.
     public func get(_ path: String) throws -> String {
         let answer = try overHTTP {
-            try HTTPGet.get(path, host: $0.host, port: $0.port, timeout: Connection.replyWait)
+            try HTTPClient.get(path, host: $0.host, port: $0.port, timeout: Connection.replyWait)
         }
         return String(decoding: answer.body, as: UTF8.self)
     }

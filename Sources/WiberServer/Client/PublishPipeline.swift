@@ -11,7 +11,7 @@ public struct PublishPipeline {
     /// The number of publishes that the server has refused.
     public private(set) var refused = 0
     /// The number (from 1) and the `ERR` line of the first refused publish.
-    public private(set) var firstRefusal: (place: Int, line: String)?
+    public private(set) var firstRefusal: (number: Int, line: String)?
     /// The sequence in the newest reply.
     public private(set) var lastSequence: UInt64 = 0
     /// The time from each publish's flush to its reply.

@@ -77,11 +77,11 @@ public struct ClusterConfiguration: Sendable {
 
     /// Overrides the address that a node listens on.
     public mutating func listen(on address: String, node name: String) {
-        guard let place = nodes.firstIndex(where: { $0.name == name }) else { return }
-        nodes[place].listen = address
+        guard let index = nodes.firstIndex(where: { $0.name == name }) else { return }
+        nodes[index].listen = address
         // The node that runs without a file has no `host` of its own.
-        if nodes[place].rpcPort == nil, !["0.0.0.0", "::"].contains(address) {
-            nodes[place].host = address
+        if nodes[index].rpcPort == nil, !["0.0.0.0", "::"].contains(address) {
+            nodes[index].host = address
         }
     }
 
@@ -149,13 +149,13 @@ public struct ClusterConfiguration: Sendable {
         } catch let error as ConfigurationError {
             throw error
         } catch {
-            let (mark, problem) = Self.place(of: error)
+            let (mark, problem) = Self.position(of: error)
             throw failure(mark?.line ?? 1, mark?.column ?? 1, problem)
         }
         return root
     }
 
-    private static func place(of error: any Error) -> (mark: Mark?, problem: String) {
+    private static func position(of error: any Error) -> (mark: Mark?, problem: String) {
         func text(_ problem: String) -> String {
             "Invalid YAML (\(problem)). Check the indentation, quotes and brackets."
         }

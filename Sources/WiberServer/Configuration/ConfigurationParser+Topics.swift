@@ -57,7 +57,7 @@ extension ConfigurationParser {
         topic.allowsRollup = reader.flag(fields["rollup"], "rollup") ?? false
         topic.allowsTimeToLive = reader.flag(fields["message_ttl"], "message_ttl") ?? false
         topic.timeToLiveDefault = fields["default_ttl"].flatMap { Self.timeToLive(&reader, $0) }
-        topic.keepFrom = fields["keep_from"].flatMap { Self.floor(&reader, $0) }
+        topic.keepFrom = fields["keep_from"].flatMap { Self.keepFromSequence(&reader, $0) }
         topic.placement = parsePlacement(fields["placement"]) ?? topic.placement
         topic.quota = parseQuota(fields["quota"]) ?? topic.quota
         topic.compression = parseCompression(fields["compression"]) ?? topic.compression
@@ -133,7 +133,7 @@ extension ConfigurationParser {
         changes.allowsRollup = reader.flag(fields["rollup"], "rollup")
         changes.allowsTimeToLive = reader.flag(fields["message_ttl"], "message_ttl")
         changes.timeToLiveDefault = limit(fields["default_ttl"], Self.timeToLive)
-        changes.keepFrom = limit(fields["keep_from"], Self.floor)
+        changes.keepFrom = limit(fields["keep_from"], Self.keepFromSequence)
         changes.compression = parseCompression(fields["compression"])
         changes.isArchived = reader.flag(fields["archive"], "archive")
         parseLimitChanges(fields, &changes)
@@ -146,12 +146,12 @@ extension ConfigurationParser {
 
     /// Parses the TTL of messages that do not set their own, in nanoseconds.
     private static func timeToLive(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
-        guard let life = reader.duration(node, "default_ttl") else { return nil }
-        guard life >= 1_000_000_000 else {
+        guard let duration = reader.duration(node, "default_ttl") else { return nil }
+        guard duration >= 1_000_000_000 else {
             reader.error(node, "`default_ttl` must be at least 1s.")
             return nil
         }
-        return life
+        return duration
     }
 
     private mutating func parseCompression(_ node: Node?) -> TopicConfiguration.Compression? {
@@ -163,7 +163,7 @@ extension ConfigurationParser {
     }
 
     /// Parses `keep_from`, the first sequence that retention must not delete.
-    private static func floor(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
+    private static func keepFromSequence(_ reader: inout ConfigurationReader, _ node: Node) -> UInt64? {
         reader.integer(node, "keep_from", in: 1...Int.max / 2).map { UInt64($0) }
     }
 
@@ -236,13 +236,13 @@ extension ConfigurationParser {
     }
 
     static func isValidPattern(_ subject: String) -> Bool {
-        let words = subject.split(separator: ".", omittingEmptySubsequences: false)
-        guard subject.utf8.count <= 255, !words.isEmpty else { return false }
-        return words.enumerated().allSatisfy { place, word in
-            if word == ">" { return place == words.count - 1 }
-            if word == "*" { return true }
-            return !word.isEmpty
-                && word.utf8.allSatisfy { $0 > 32 && $0 < 127 && $0 != 42 && $0 != 62 }
+        let tokens = subject.split(separator: ".", omittingEmptySubsequences: false)
+        guard subject.utf8.count <= 255, !tokens.isEmpty else { return false }
+        return tokens.enumerated().allSatisfy { index, token in
+            if token == ">" { return index == tokens.count - 1 }
+            if token == "*" { return true }
+            return !token.isEmpty
+                && token.utf8.allSatisfy { $0 > 32 && $0 < 127 && $0 != 42 && $0 != 62 }
         }
     }
 }

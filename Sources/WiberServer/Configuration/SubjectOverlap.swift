@@ -1,7 +1,7 @@
 /// Finds subject patterns of different topics that match a common subject.
 struct SubjectOverlap {
     private struct Pattern {
-        var words: [Substring]
+        var tokens: [Substring]
         var text: String
         var topic: String
     }
@@ -15,12 +15,12 @@ struct SubjectOverlap {
     ///
     /// - Returns: a pattern of another topic that overlaps it.
     mutating func add(_ text: String, of topic: String) -> (text: String, topic: String)? {
-        let pattern = Pattern(words: text.split(separator: "."), text: text, topic: topic)
-        guard let first = pattern.words.first else { return nil }
+        let pattern = Pattern(tokens: text.split(separator: "."), text: text, topic: topic)
+        guard let first = pattern.tokens.first else { return nil }
         let isWild = first == "*" || first == ">"
         let near = isWild ? patterns.values.flatMap { $0 } : patterns[first] ?? []
         let taken = (near + wild).first {
-            $0.topic != topic && Self.overlap($0.words, pattern.words)
+            $0.topic != topic && Self.overlap($0.tokens, pattern.tokens)
         }
         if isWild { wild.append(pattern) } else { patterns[first, default: []].append(pattern) }
         return taken.map { ($0.text, $0.topic) }
@@ -32,10 +32,10 @@ struct SubjectOverlap {
     }
 
     private static func overlap(_ left: [Substring], _ right: [Substring]) -> Bool {
-        for place in 0..<max(left.count, right.count) {
-            guard place < left.count, place < right.count else { return false }
-            if left[place] == ">" || right[place] == ">" { return true }
-            guard left[place] == "*" || right[place] == "*" || left[place] == right[place] else {
+        for index in 0..<max(left.count, right.count) {
+            guard index < left.count, index < right.count else { return false }
+            if left[index] == ">" || right[index] == ">" { return true }
+            guard left[index] == "*" || right[index] == "*" || left[index] == right[index] else {
                 return false
             }
         }

@@ -13,12 +13,12 @@ public enum Suggestion {
         let (left, right) = (Array(left.prefix(64)), Array(right.prefix(64)))
         var before: [Int] = []
         var above = Array(0...right.count)
-        for (place, letter) in left.enumerated() {
-            var row = [place + 1]
+        for (index, letter) in left.enumerated() {
+            var row = [index + 1]
             for (column, other) in right.enumerated() {
                 var best = above[column] + (letter == other ? 0 : 1)
                 best = min(best, above[column + 1] + 1, row[column] + 1)
-                if place > 0, column > 0, letter == right[column - 1], other == left[place - 1] {
+                if index > 0, column > 0, letter == right[column - 1], other == left[index - 1] {
                     best = min(best, before[column - 1] + 1)
                 }
                 row.append(best)

@@ -19,7 +19,7 @@ enum YAMLGuard {
     static func refusal(of text: String) -> ConfigurationProblem? {
         var open = 0
         var aliases = 0
-        for (place, line) in text.utf8.split(separator: 10, omittingEmptySubsequences: false)
+        for (index, line) in text.utf8.split(separator: 10, omittingEmptySubsequences: false)
             .enumerated()
         {
             let shape = Shape(line, open: open)
@@ -29,14 +29,14 @@ enum YAMLGuard {
                 || shape.indentation > indentationMax
             {
                 return ConfigurationProblem(
-                    line: place + 1,
+                    line: index + 1,
                     column: 1,
                     text: "The YAML is nested too deeply. Check the brackets and the indentation."
                 )
             }
             if aliases > aliasesMax {
                 return ConfigurationProblem(
-                    line: place + 1,
+                    line: index + 1,
                     column: 1,
                     text: "The YAML has more than \(aliasesMax) aliases (*name). Write the"
                         + " values out instead."

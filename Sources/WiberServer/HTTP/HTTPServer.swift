@@ -34,7 +34,7 @@ final class HTTPServer: Sendable {
                 configuration: .init(
                     additionalChannelHandlers: [
                         HTTPConnections.Handler(connections),
-                        SlowReaderHandler(patience: Self.idleTimeout),
+                        SlowReaderHandler(timeout: Self.idleTimeout),
                     ],
                     idleTimeout: Self.idleTimeout
                 )

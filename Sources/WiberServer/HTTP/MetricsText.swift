@@ -13,8 +13,8 @@ enum MetricsText {
         }
         var text = ""
         for name in order {
-            for (place, metric) in (lines[name] ?? []).enumerated() {
-                if place == 0 {
+            for (index, metric) in (lines[name] ?? []).enumerated() {
+                if index == 0 {
                     text += "# HELP \(name) \(escaped(metric.help))\n"
                     text += "# TYPE \(name) \(metric.kind.rawValue)\n"
                 }

@@ -58,11 +58,11 @@ struct NodeRoutes: Sendable {
         }
         router.get("/api/logs") { request, _ in log.response(to: request) }
         router.get("/api/cluster") { request, _ in
-            if let doubt = try await doubt(request) { return doubt }
+            if let confirmationFailure = try await confirmationFailure(request) { return confirmationFailure }
             return Response.json(try await host.inspect { $0.clusterJSON() })
         }
         router.get("/api/topics") { request, _ in
-            if let doubt = try await doubt(request) { return doubt }
+            if let confirmationFailure = try await confirmationFailure(request) { return confirmationFailure }
             return try await topics(request)
         }
         router.get("/api/topics/:name") { _, context in
@@ -102,7 +102,7 @@ struct NodeRoutes: Sendable {
     }
 
     /// The error response if `all=true` is set and the meta leader does not confirm the metadata.
-    private func doubt(_ request: Request) async throws -> Response? {
+    private func confirmationFailure(_ request: Request) async throws -> Response? {
         guard request.uri.queryParameters["all"] == "true" else { return nil }
         let outcome = try await host.administer(.confirmState)
         return outcome == .done ? nil : AdminRoutes.response(outcome)
@@ -145,8 +145,8 @@ extension Response {
         to node: NodeAddress,
         timeout: Int
     ) throws -> Response {
-        let request = HTTPGet.head(method.rawValue, target, node.host, body, type: type) + body
-        let answer = try HTTPGet.exchange(
+        let request = HTTPClient.head(method.rawValue, target, node.host, body, type: type) + body
+        let answer = try HTTPClient.exchange(
             request,
             host: node.host,
             port: node.httpPort,

@@ -6,18 +6,18 @@ import NIOCore
 final class SlowReaderHandler: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = Never
 
-    private let patience: TimeAmount
+    private let timeout: TimeAmount
     private var limit: Scheduled<Void>?
 
     /// `timeout` is how long the channel may stay unwritable.
-    init(patience: TimeAmount) { self.patience = patience }
+    init(timeout: TimeAmount) { self.timeout = timeout }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
         limit?.cancel()
         limit = nil
         if !context.channel.isWritable {
             let channel = context.channel
-            limit = context.eventLoop.scheduleTask(in: patience) { channel.close(promise: nil) }
+            limit = context.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
         }
         context.fireChannelWritabilityChanged()
     }

@@ -10,7 +10,7 @@ import WiberNode
 /// Runs every node of a cluster as a child process, and reports their state changes.
 public final class ClusterLauncher: Sendable {
     /// How long an orderly stop may take before the nodes are killed.
-    static let patience = Duration.seconds(20)
+    static let stopTimeout = Duration.seconds(20)
 
     /// The console's port, unless another is given or this one is in use.
     public static let consolePort = 13_100
@@ -26,9 +26,9 @@ public final class ClusterLauncher: Sendable {
         case maintenance(signal: Int32)
         case ended(node: String, status: Int32, wasSignal: Bool)
         case startAgain(node: String)
-        case startAsked(node: String)
-        case news([String])
-        case tooSlow
+        case startRequested(node: String)
+        case changes([String])
+        case stopTimedOut
     }
 
     private let configuration: ClusterConfiguration
@@ -88,7 +88,7 @@ public final class ClusterLauncher: Sendable {
         let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint, .sighup, .sigusr1])
         let tasks = [
             Task { await forward(signals) },
-            Task { await look() },
+            Task { await poll() },
         ]
         defer { for task in tasks { task.cancel() } }
         for node in configuration.nodes { try await start(node.name) }
@@ -166,20 +166,20 @@ public final class ClusterLauncher: Sendable {
                 if isStopping { kill() } else { stop() }
                 isStopping = true
                 starting.removeAll()
-            case .tooSlow: kill()
-            case .news(let lines): if !isStopping { for line in lines { say(line) } }
+            case .stopTimedOut: kill()
+            case .changes(let lines): if !isStopping { for line in lines { say(line) } }
             case .startAgain(let node):
                 if starting.remove(node) != nil { await startAgain(node) }
-            case .startAsked(let node):
+            case .startRequested(let node):
                 starting.remove(node)
                 if !isStopping, children.withLock({ $0[node] == nil }) { await startAgain(node) }
             case .ended(let node, let status, let wasSignal):
-                let life = remove(node)
+                let uptime = remove(node)
                 guard !isStopping else { break }
                 report(node, status, wasSignal)
                 if wasSignal || status == 0 { failed.remove(node) } else { failed.insert(node) }
                 if restarts, !stoppedOnPurpose.withLock({ $0.contains(node) }),
-                    schedule(node, policy.pause(for: node, after: life))
+                    schedule(node, policy.pause(for: node, after: uptime))
                 {
                     starting.insert(node)
                 }
@@ -255,8 +255,8 @@ public final class ClusterLauncher: Sendable {
         say("Stopping the cluster. Press Ctrl-C again to kill the nodes immediately.")
         signal(SIGTERM)
         Task {
-            try? await Task.sleep(for: Self.patience)
-            events.continuation.yield(.tooSlow)
+            try? await Task.sleep(for: Self.stopTimeout)
+            events.continuation.yield(.stopTimedOut)
         }
     }
 
@@ -307,14 +307,14 @@ public final class ClusterLauncher: Sendable {
             guard await hasEnded(node, process) else {
                 return "Node \(node) did not stop in time. Kill it, then try again."
             }
-            if action != .stop { events.continuation.yield(.startAsked(node: node)) }
+            if action != .stop { events.continuation.yield(.startRequested(node: node)) }
         }
         return nil
     }
 
     /// Waits until a node's process is gone, and its end has been reported.
     private func hasEnded(_ node: String, _ process: RunningProcess?) async -> Bool {
-        let deadline = ContinuousClock.now + Self.patience
+        let deadline = ContinuousClock.now + Self.stopTimeout
         while .now < deadline {
             let child = children.withLock { $0[node]?.process.processIdentifier }
             let isReported = child == nil || process != nil && child != process?.id
@@ -329,12 +329,12 @@ public final class ClusterLauncher: Sendable {
     /// Reports changes until the task is cancelled.
     ///
     /// A large or idle cluster is polled less often.
-    private func look() async {
+    private func poll() async {
         var watch = ClusterWatch(nodes: configuration.nodes)
         while !Task.isCancelled {
             let start = ContinuousClock.now
-            let lines = watch.look()
-            if !lines.isEmpty { events.continuation.yield(.news(lines)) }
+            let lines = watch.poll()
+            if !lines.isEmpty { events.continuation.yield(.changes(lines)) }
             let rest = Duration.milliseconds(lines.isEmpty ? 1_000 : 400)
             let pause = max(rest, (ContinuousClock.now - start) * 10)
             try? await Task.sleep(for: min(pause, .seconds(5)))

@@ -19,11 +19,11 @@ struct ClusterWatch {
     /// Polls all nodes.
     ///
     /// - Returns: one line for each change.
-    mutating func look() -> [String] {
+    mutating func poll() -> [String] {
         var states: [String: NodeState] = [:]
         for node in nodes {
             guard
-                let answer = try? HTTPGet.get(
+                let answer = try? HTTPClient.get(
                     "/metrics",
                     host: node.host,
                     port: node.httpPort,

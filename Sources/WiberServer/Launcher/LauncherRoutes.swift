@@ -109,8 +109,8 @@ final class LauncherRoutes: Sendable {
             return .unreachable(node)
         }
         let first = preferred.withLock { $0 }
-        let awake = configuration.nodes.filter { !paused.contains($0.name) }
-        let nodes = awake.filter { $0.name == first } + awake.filter { $0.name != first }
+        let running = configuration.nodes.filter { !paused.contains($0.name) }
+        let nodes = running.filter { $0.name == first } + running.filter { $0.name != first }
         return await calls.respond {
             for node in nodes {
                 do {

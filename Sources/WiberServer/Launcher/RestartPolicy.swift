@@ -8,8 +8,8 @@ struct RestartPolicy {
     private var quickEnds: [String: Int] = [:]
 
     /// The delay before restarting a node that ran for `uptime`; `nil` if it must stay down.
-    mutating func pause(for node: String, after life: Duration) -> Duration? {
-        guard life < Self.quick else {
+    mutating func pause(for node: String, after uptime: Duration) -> Duration? {
+        guard uptime < Self.quick else {
             quickEnds[node] = 0
             return .zero
         }

@@ -37,7 +37,7 @@ public final class TemporaryCluster: Sendable {
         }
     }
 
-    private static let patience = Duration.seconds(30)
+    private static let waitTimeout = Duration.seconds(30)
 
     /// The nodes, sorted by name.
     public let nodes: [Node]
@@ -49,12 +49,12 @@ public final class TemporaryCluster: Sendable {
 
     private init(environments: [[String: String]]) throws {
         let ports = try PortCheck.free(environments.count * 3)
-        nodes = environments.enumerated().map { place, environment in
+        nodes = environments.enumerated().map { index, environment in
             Node(
-                name: "n\(place + 1)",
-                port: ports[place * 3],
-                rpcPort: ports[place * 3 + 1],
-                httpPort: ports[place * 3 + 2],
+                name: "n\(index + 1)",
+                port: ports[index * 3],
+                rpcPort: ports[index * 3 + 1],
+                httpPort: ports[index * 3 + 2],
                 environment: environment
             )
         }
@@ -105,7 +105,7 @@ public final class TemporaryCluster: Sendable {
     /// - Throws: ``Failure`` if time is up or a node has exited.
     @discardableResult
     public func wait<Value>(for awaited: String, _ probe: () throws -> Value?) throws -> Value {
-        let end = ContinuousClock.now + Self.patience
+        let end = ContinuousClock.now + Self.waitTimeout
         var cause: String?
         while ContinuousClock.now < end {
             try checkProcesses()
@@ -192,7 +192,7 @@ public final class TemporaryCluster: Sendable {
     private func waitUntilReady(_ nodes: [Node]) throws {
         for node in nodes {
             try wait(for: "\(node.name) to become ready") { () throws -> Int? in
-                let answer = try HTTPGet.get("/healthz", host: "127.0.0.1", port: node.httpPort)
+                let answer = try HTTPClient.get("/healthz", host: "127.0.0.1", port: node.httpPort)
                 return answer.status == 200 ? answer.status : nil
             }
         }

@@ -16,7 +16,7 @@ struct LogLine {
     var level: String
     var message: String
     /// The key-value pairs, in display order.
-    var facts: [(key: String, value: String)]
+    var fields: [(key: String, value: String)]
 
     func rendered(as format: LogFormat) -> String {
         switch format {
@@ -27,19 +27,19 @@ struct LogLine {
 
     private var text: String {
         var line = "\(time.rfc3339) \(level) \(Self.flattened(message))"
-        for fact in facts { line += " \(fact.key)=\(Self.quotedIfNeeded(fact.value))" }
+        for field in fields { line += " \(field.key)=\(Self.quotedIfNeeded(field.value))" }
         return line
     }
 
     private var json: String {
-        var fields = [("time", time.rfc3339), ("level", level), ("message", message)]
+        var all = [("time", time.rfc3339), ("level", level), ("message", message)]
         // Rename a field whose key is taken, so that it cannot replace `time`, `level` or
         // `message`.
-        for fact in facts {
-            let isTaken = fields.contains { $0.0 == fact.key }
-            fields.append((isTaken ? fact.key + "_" : fact.key, fact.value))
+        for field in fields {
+            let isTaken = all.contains { $0.0 == field.key }
+            all.append((isTaken ? field.key + "_" : field.key, field.value))
         }
-        let members = fields.map { Self.quoted($0.0) + ":" + Self.quoted($0.1) }
+        let members = all.map { Self.quoted($0.0) + ":" + Self.quoted($0.1) }
         return "{" + members.joined(separator: ",") + "}"
     }
 

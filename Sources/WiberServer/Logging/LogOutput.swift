@@ -15,7 +15,7 @@ final class LogOutput: Sendable {
         var pending: [UInt8] = []
         var isWriting = false
         var dropped: UInt64 = 0
-        var droppedUntold: UInt64 = 0
+        var unreportedDrops: UInt64 = 0
     }
 
     private let state = Mutex(State())
@@ -46,15 +46,15 @@ final class LogOutput: Sendable {
     func add(_ line: String) -> Bool {
         let (mustStart, isFirstDropped) = state.withLock { state in
             let fits = state.pending.count + line.utf8.count < Self.pendingBytesMax
-            if fits, state.droppedUntold == 0 {
+            if fits, state.unreportedDrops == 0 {
                 state.pending.append(contentsOf: line.utf8)
                 state.pending.append(UInt8(ascii: "\n"))
             } else {
                 state.dropped += 1
-                state.droppedUntold += 1
+                state.unreportedDrops += 1
             }
             defer { state.isWriting = true }
-            return (!state.isWriting, state.droppedUntold == 1)
+            return (!state.isWriting, state.unreportedDrops == 1)
         }
         if mustStart { queue.async { self.writePending() } }
         return isFirstDropped
@@ -74,11 +74,11 @@ final class LogOutput: Sendable {
         while true {
             let bytes = state.withLock { state in
                 var bytes = state.pending
-                if state.droppedUntold > 0 {
-                    bytes += Array((notice(state.droppedUntold) + "\n").utf8)
+                if state.unreportedDrops > 0 {
+                    bytes += Array((notice(state.unreportedDrops) + "\n").utf8)
                 }
                 state.pending = []
-                state.droppedUntold = 0
+                state.unreportedDrops = 0
                 if bytes.isEmpty { state.isWriting = false }
                 return bytes
             }

@@ -34,11 +34,11 @@ final class LogSink: Sendable {
 
     private static func warning(
         _ message: String,
-        _ facts: [(key: String, value: String)],
+        _ fields: [(key: String, value: String)],
         _ format: LogFormat
     ) -> String {
         let now = Timestamp(wiber_wall_nanoseconds())
-        let line = LogLine(time: now, level: "warning", message: message, facts: facts)
+        let line = LogLine(time: now, level: "warning", message: message, fields: fields)
         return line.rendered(as: format)
     }
 

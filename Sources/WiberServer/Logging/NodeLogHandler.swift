@@ -22,13 +22,13 @@ struct NodeLogHandler: LogHandler {
     }
 
     func log(event: LogEvent) {
-        let facts = metadata.merging(event.metadata ?? [:]) { _, new in new }
+        let fields = metadata.merging(event.metadata ?? [:]) { _, new in new }
             .sorted { $0.key < $1.key }
         let line = LogLine(
             time: Timestamp(wiber_wall_nanoseconds()),
             level: "\(event.level)",
             message: "\(event.message)",
-            facts: facts.map { ($0.key, "\($0.value)") }
+            fields: fields.map { ($0.key, "\($0.value)") }
         )
         sink.write(line.rendered(as: format))
     }

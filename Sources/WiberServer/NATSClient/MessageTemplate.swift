@@ -25,9 +25,9 @@ public struct MessageTemplate: Sendable {
             let end = rest[start.upperBound...].firstRange(of: "}}")
         {
             parts.append(.text(String(rest[..<start.lowerBound])))
-            let place = rest[start.upperBound..<end.lowerBound]
+            let placeholder = rest[start.upperBound..<end.lowerBound]
             parts.append(
-                Self.part(place) ?? .text(String(rest[start.lowerBound..<end.upperBound]))
+                Self.part(placeholder) ?? .text(String(rest[start.lowerBound..<end.upperBound]))
             )
             rest = rest[end.upperBound...]
         }

@@ -15,7 +15,7 @@ package final class SeedPool: Sendable {
     /// The largest batch of seeds for one worker.
     ///
     /// Batches shrink towards the end, so that all workers finish together.
-    private static let portionMax: UInt64 = 50
+    private static let batchMax: UInt64 = 50
 
     private let end: UInt64
     private let scenario: Scenario
@@ -46,29 +46,29 @@ package final class SeedPool: Sendable {
     /// - Throws: ``WorkerError`` if a worker cannot be started or read.
     package func run() throws -> [SeedOutcome] {
         DispatchQueue.concurrentPerform(iterations: jobs) { _ in
-            while let portion = takePortion() { run(portion) }
+            while let batch = takeBatch() { run(batch) }
         }
         let (outcomes, failure) = state.withLock { ($0.outcomes, $0.failure) }
         if let failure { throw WorkerError(reason: failure) }
         return outcomes.sorted { $0.seed < $1.seed }
     }
 
-    private func takePortion() -> Range<UInt64>? {
+    private func takeBatch() -> Range<UInt64>? {
         state.withLock { state in
             guard state.next < end, state.failure == nil else { return nil }
             let first = state.next
             let share = (end - first) / UInt64(4 * jobs)
-            state.next = first + max(1, min(Self.portionMax, share))
+            state.next = first + max(1, min(Self.batchMax, share))
             return first..<state.next
         }
     }
 
     /// Runs a batch of seeds, and starts a new worker after each crash.
-    private func run(_ portion: Range<UInt64>) {
-        var next = portion.lowerBound
-        while next < portion.upperBound {
+    private func run(_ batch: Range<UInt64>) {
+        var next = batch.lowerBound
+        while next < batch.upperBound {
             do {
-                next = try runWorker(next..<portion.upperBound)
+                next = try runWorker(next..<batch.upperBound)
             } catch {
                 return state.withLock { $0.failure = "\(error)" }
             }
@@ -97,8 +97,8 @@ package final class SeedPool: Sendable {
         let next = try read(output.fileHandleForReading, from: seeds.lowerBound)
         process.waitUntilExit()
         guard process.terminationStatus != 0, next < seeds.upperBound else { return next }
-        let words = try String(contentsOf: errors, encoding: .utf8)
-        let last = words.split(separator: "\n").first { $0.contains("Fatal error") }
+        let errorText = try String(contentsOf: errors, encoding: .utf8)
+        let last = errorText.split(separator: "\n").first { $0.contains("Fatal error") }
         note(
             Self.trap(
                 next,
@@ -128,11 +128,11 @@ package final class SeedPool: Sendable {
         }
     }
 
-    private static func trap(_ seed: UInt64, _ words: String) -> SeedOutcome {
+    private static func trap(_ seed: UInt64, _ errorText: String) -> SeedOutcome {
         SeedOutcome(
             seed: seed,
             traceHash: "",
-            violations: ["trap: \(words)"],
+            violations: ["trap: \(errorText)"],
             simulated: 0,
             operations: 0,
             acknowledged: 0,

@@ -25,7 +25,7 @@ struct BackupCommand: ParsableCommand {
               wiber backup --verify monday.wbk
             """
     )
-    @Argument(help: "The topics to back up.") var topics: [Word] = []
+    @Argument(help: "The topics to back up.") var topics: [ProtocolToken] = []
     @Flag(help: "Back up all topics.") var all = false
     @Option(help: "A new or empty directory, or - for standard output.") var to: String?
     @Option(help: "Verify this backup: a directory, a file, or - for standard input.") var verify:
@@ -59,8 +59,8 @@ struct BackupCommand: ParsableCommand {
         }
     }
 
-    private func backUp(to place: String) throws {
-        let isStream = place == "-"
+    private func backUp(to destination: String) throws {
+        let isStream = destination == "-"
         guard !isStream || isatty(STDOUT_FILENO) == 0 else {
             throw ClientError.refused(
                 "Cannot write a backup to a terminal. Redirect it to a file or a command."
@@ -70,16 +70,16 @@ struct BackupCommand: ParsableCommand {
         let names = all ? try BackupRun.allTopics(line) : topics.map(\.text)
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target =
-            isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: place)
+            isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupRun(client: line, target: target) { report.show($0) }
         let saved = try run.run(names, areOptional: all)
         for name in run.deleted {
-            Terminal.complain("Skipped topic \(name), which was deleted during the backup.")
+            Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
-        let summary = report.summary("Backed up", saved, to: isStream ? nil : place)
+        let summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
         if isStream {
-            Terminal.complain(summary.text)
+            Terminal.printError(summary.text)
         } else {
             say(summary)
         }

@@ -21,7 +21,7 @@ struct BackupReport {
         let messages =
             "\(Units.count(progress.messages.done)) of \(Units.count(progress.messages.all))"
         let bytes = "\(Units.bytes(progress.bytes.done)) of \(Units.bytes(progress.bytes.all))"
-        Terminal.complain(
+        Terminal.printError(
             "\(verb) \(progress.topic): \(messages) messages, \(bytes) (\(progress.percentage)%)"
         )
     }
@@ -44,7 +44,7 @@ struct BackupReport {
     func summary(
         _ what: String,
         _ topics: [(topic: String, totals: BackupTotals)],
-        to place: String?
+        to destination: String?
     ) -> Summary {
         let messages = topics.reduce(0) { $0 + $1.totals.messages }
         let bytes = topics.reduce(0) { $0 + $1.totals.bytes }
@@ -55,9 +55,9 @@ struct BackupReport {
         }
         let rate = Units.rate(Double(messages) / max(seconds, 0.001))
         let size = "\(Units.count(messages, "message")), \(Units.bytes(bytes))"
-        let destination = place.map { " to \($0)" } ?? ""
+        let suffix = destination.map { " to \($0)" } ?? ""
         lines.append(
-            "\(what) \(Units.count(topics.count, "topic")) (\(size))\(destination)"
+            "\(what) \(Units.count(topics.count, "topic")) (\(size))\(suffix)"
                 + " in \(String(format: "%.1f", seconds))s, \(rate) messages/s."
         )
         let list = topics.map { entry -> [String: Any] in
@@ -69,7 +69,7 @@ struct BackupReport {
         var fields: [String: Any] = [
             "topics": list, "messages": messages, "bytes": bytes, "seconds": seconds,
         ]
-        if let place { fields["to"] = place }
+        if let destination { fields["to"] = destination }
         return Summary(text: lines.joined(separator: "\n"), fields: fields)
     }
 }

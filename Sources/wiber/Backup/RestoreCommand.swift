@@ -28,8 +28,8 @@ struct RestoreCommand: ParsableCommand {
             """
     )
     @Argument(help: "The backup: a directory, a file, or - for standard input.") var source: String
-    @Option(help: "Restore only this topic.") var topic: Word?
-    @Option(name: .customLong("as"), help: "Restore the topic under this name.") var name: Word?
+    @Option(help: "Restore only this topic.") var topic: ProtocolToken?
+    @Option(name: .customLong("as"), help: "Restore the topic under this name.") var name: ProtocolToken?
     @Option(help: "Capture this subject instead of the saved ones. Can be repeated.")
     var subject: [String] = []
     @Flag(help: "Capture no subjects.") var noSubjects = false
@@ -64,8 +64,8 @@ struct RestoreCommand: ParsableCommand {
             var report = BackupReport(doing: "Restoring")
             var run = RestoreRun(servers: client.server, changes: changes) { report.show($0) }
             let restored = try run.run(backup)
-            for topic in run.before {
-                Terminal.complain(
+            for topic in run.alreadyRestored {
+                Terminal.printError(
                     "Skipped topic \(topic), which was already restored from this backup."
                 )
             }

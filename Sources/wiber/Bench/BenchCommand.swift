@@ -28,7 +28,7 @@ enum BenchOutput: String, ExpressibleByArgument, CaseIterable {
 
 /// The options that all NATS benchmarks share.
 struct BenchOptions: ParsableArguments {
-    @Argument(help: "The subject.") var subject: Word
+    @Argument(help: "The subject.") var subject: ProtocolToken
     @Option(name: [.customLong("messages"), .customLong("msgs")], help: "Number of messages.")
     var messages = 100_000
     @Option(help: "Payload size in bytes.") var size = 128

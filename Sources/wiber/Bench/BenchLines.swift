@@ -19,7 +19,7 @@ extension BenchCommand {
                   wiber bench lines load --messages 1000 --window 1
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Option(help: "Number of messages.") var messages = 100_000
         @Option(help: "Payload size in bytes.") var size = 128
         @Option(help: "Maximum number of unacknowledged messages.") var window = 5_000

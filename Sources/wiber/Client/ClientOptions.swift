@@ -48,7 +48,7 @@ struct ClientOptions: ParsableArguments {
             try body()
         } catch let error as ClientError {
             switch output {
-            case .text: Terminal.complain("wiber: \(error)")
+            case .text: Terminal.printError("wiber: \(error)")
             case .json:
                 var fields = ["error": "\(error)"]
                 fields["code"] = error.code

@@ -39,7 +39,7 @@ struct LineEditor {
         tcsetattr(STDIN_FILENO, TCSANOW, &raw)
         defer { tcsetattr(STDIN_FILENO, TCSANOW, &saved) }
         var line = EditedLine()
-        var place = history.count
+        var historyIndex = history.count
         draw(line)
         while true {
             guard let key = try nextKey(whileIdle, line) else { return nil }
@@ -53,12 +53,12 @@ struct LineEditor {
                 return nil
             case .interrupt: line = EditedLine()
             case .tab: complete(&line)
-            case .up where place > 0:
-                place -= 1
-                line = EditedLine(text: history[place])
-            case .down where place < history.count:
-                place += 1
-                line = EditedLine(text: place < history.count ? history[place] : "")
+            case .up where historyIndex > 0:
+                historyIndex -= 1
+                line = EditedLine(text: history[historyIndex])
+            case .down where historyIndex < history.count:
+                historyIndex += 1
+                line = EditedLine(text: historyIndex < history.count ? history[historyIndex] : "")
             case .redraw: write("\u{1B}[H\u{1B}[2J")
             case .up, .down: break
             case .left, .right, .home, .last, .backspace, .delete, .end, .cutLine, .cutRest,
@@ -73,12 +73,12 @@ struct LineEditor {
     {
         while true {
             var polls = [pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)]
-            let hasNews = connection.hasLine || connection.canRead(within: 0)
-            if Glibc.poll(&polls, 1, hasNews ? 0 : 100) > 0 {
+            let hasServerData = connection.hasLine || connection.canRead(within: 0)
+            if Glibc.poll(&polls, 1, hasServerData ? 0 : 100) > 0 {
                 var byte: UInt8 = 0
                 guard Glibc.read(STDIN_FILENO, &byte, 1) == 1 else { return nil }
                 if let key = keys.key(byte) { return key }
-            } else if hasNews {
+            } else if hasServerData {
                 write("\r\u{1B}[K")
                 try whileIdle()
                 draw(line)

@@ -21,7 +21,7 @@ struct Shell: ParsableCommand {
     func run() throws {
         try client.guarded {
             let line = try LineClient(servers: client.server)
-            Terminal.complain(
+            Terminal.printError(
                 "Connected to \(line.infoFields["server_name"] ?? "") at \(line.connection.address)."
                     + " Type HELP for the commands, or exit to leave."
             )
@@ -31,7 +31,7 @@ struct Shell: ParsableCommand {
                 waitsOn: line.connection
             )
             var isRefused = false
-            while let input = try editor.read(whileIdle: { try showNews(line) }) {
+            while let input = try editor.read(whileIdle: { try showPendingLines(line) }) {
                 let request = input.trimmingCharacters(in: .whitespaces)
                 guard !request.isEmpty else { continue }
                 try line.send(request.lowercased() == "exit" ? "QUIT" : request)
@@ -59,7 +59,7 @@ struct Shell: ParsableCommand {
     }
 
     /// Prints the subscription lines that have arrived.
-    private func showNews(_ line: LineClient) throws {
+    private func showPendingLines(_ line: LineClient) throws {
         while line.connection.hasLine || line.connection.canRead(within: 0) {
             let text = try line.connection.line()
             if let message = MessageLine(text) { show(message) } else { Terminal.say(text) }

@@ -64,7 +64,7 @@ struct Stats: ParsableCommand {
               wiber stats notifications --json
             """
     )
-    @Argument(help: "The topic. (default: all topics)") var topic: Word?
+    @Argument(help: "The topic. (default: all topics)") var topic: ProtocolToken?
     @OptionGroup var client: ClientOptions
 
     func run() throws {

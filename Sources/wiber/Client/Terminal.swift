@@ -12,7 +12,7 @@ enum Terminal {
 
     static var isInteractive: Bool { isatty(STDERR_FILENO) == 1 }
 
-    static func complain(_ text: String) {
+    static func printError(_ text: String) {
         try? FileHandle.standardError.write(contentsOf: Data((text + "\n").utf8))
     }
 
@@ -44,7 +44,7 @@ enum Terminal {
         do {
             try FileHandle.standardOutput.write(contentsOf: Data((text + "\n").utf8))
         } catch {
-            complain("wiber: Cannot write to standard output. The output is incomplete.")
+            printError("wiber: Cannot write to standard output. The output is incomplete.")
             exit(1)
         }
     }

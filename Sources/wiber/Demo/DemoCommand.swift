@@ -25,7 +25,7 @@ struct DemoCommand: AsyncParsableCommand {
         do {
             try await TemporaryCluster.run(environments: environments, settings: settings, body)
         } catch {
-            Terminal.complain("wiber: \(error)")
+            Terminal.printError("wiber: \(error)")
             if case TemporaryCluster.Failure.interrupted = error { throw ExitCode(130) }
             throw ExitCode(1)
         }

@@ -39,8 +39,8 @@ struct FailoverDemo: AsyncParsableCommand {
             A message is acknowledged when two of the three nodes have it on disk.
             """
         )
-        for (place, order) in orders.prefix(3).enumerated() {
-            try demo.publish(order, to: "orders", expecting: place + 1)
+        for (index, order) in orders.prefix(3).enumerated() {
+            try demo.publish(order, to: "orders", expecting: index + 1)
         }
         try demo.wiber("topic", "ls")
     }

@@ -53,7 +53,7 @@ struct GuideCommand: AsyncParsableCommand {
                 Terminal.say("Open http://127.0.0.1:\(port)/#/guides (press Ctrl-C to stop)")
             }
         } catch {
-            Terminal.complain("wiber: \(error)")
+            Terminal.printError("wiber: \(error)")
             throw ExitCode(1)
         }
     }

@@ -29,7 +29,7 @@ struct History: ParsableCommand {
 struct HistoryOptions: ParsableArguments {
     private static let defaultLimit = 100
 
-    @Argument(help: "A topic, or a subject that a topic captures.") var topic: Word
+    @Argument(help: "A topic, or a subject that a topic captures.") var topic: ProtocolToken
     @Option(help: ArgumentHelp("Show at most this many messages. (default: 100)", valueName: "n"))
     var limit: Int?
     @Flag(help: "Show all messages, or all from --from or --since on.") var all = false
@@ -99,12 +99,12 @@ private struct HistoryOutput {
         let shown = Plural.of(count, "message")
         switch more {
         case .older?:
-            Terminal.complain(
+            Terminal.printError(
                 "Showing the newest \(shown). Use --all or --limit to see older ones."
             )
         case .newer(let next)?:
-            Terminal.complain("Showing \(shown). Continue with --from \(next), or use --all.")
-        case nil: if count == 0 { Terminal.complain("No matching messages in topic \(topic).") }
+            Terminal.printError("Showing \(shown). Continue with --from \(next), or use --all.")
+        case nil: if count == 0 { Terminal.printError("No matching messages in topic \(topic).") }
         }
     }
 

@@ -53,7 +53,7 @@ enum MessagePrinter {
         do {
             try FileHandle.standardOutput.write(contentsOf: Data(bytes))
         } catch {
-            Terminal.complain("wiber: Cannot write to standard output. The output is incomplete.")
+            Terminal.printError("wiber: Cannot write to standard output. The output is incomplete.")
             exit(1)
         }
     }

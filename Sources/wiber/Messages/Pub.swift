@@ -25,7 +25,7 @@ struct Pub: ParsableCommand {
             """,
         aliases: ["publish"]
     )
-    @Argument(help: "A topic, or a subject without wildcards.") var topic: Word
+    @Argument(help: "A topic, or a subject without wildcards.") var topic: ProtocolToken
     @Argument(help: "The message body. It may be empty.") var payload: String?
     @Option(
         help: ArgumentHelp(
@@ -36,7 +36,7 @@ struct Pub: ParsableCommand {
     )
     var file: String?
     @Option(help: "Set a message ID. A repeat within the deduplication window is not stored again.")
-    var id: Word?
+    var id: ProtocolToken?
     @Option(
         help: ArgumentHelp(
             "Set when the event happened: an RFC 3339 time, nanoseconds since 1970, or `now`.",
@@ -49,7 +49,7 @@ struct Pub: ParsableCommand {
     @Flag(help: "Send like a core NATS client: create no topic and wait for no acknowledgement.")
     var core = false
     @Option(help: ArgumentHelp("Set a reply subject. Requires --core.", valueName: "subject"))
-    var reply: Word?
+    var reply: ProtocolToken?
     @Option(
         help: ArgumentHelp("Limit the unacknowledged lines of standard input.", valueName: "n")
     )
@@ -221,7 +221,7 @@ struct Pub: ParsableCommand {
 
     private func promptForLines() {
         guard isatty(STDIN_FILENO) == 1 else { return }
-        Terminal.complain("Type one message per line. Press Ctrl-D to finish.")
+        Terminal.printError("Type one message per line. Press Ctrl-D to finish.")
     }
 
     /// Reports a lost connection as an unknown outcome, because the message may have been stored.

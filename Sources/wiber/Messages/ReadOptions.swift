@@ -45,7 +45,7 @@ struct ReadOptions: ParsableArguments {
     }
 
     /// Whether to show a message of `topic`, which the user chose by a name or by a subject.
-    func selection(_ argument: Word, in topic: String) -> (StoredMessage) -> Bool {
+    func selection(_ argument: ProtocolToken, in topic: String) -> (StoredMessage) -> Bool {
         let implied = argument.text == topic ? nil : SubjectFilter(argument.text)
         let filters = [implied, subject].compactMap(\.self)
         return { message in filters.allSatisfy { $0.matches(message.subject) } }
@@ -75,7 +75,7 @@ struct ReadOptions: ParsableArguments {
 
 extension ClientError {
     /// No topic has the name, or captures the subject, that the user gave.
-    static func noTopic(_ argument: Word) -> ClientError {
+    static func noTopic(_ argument: ProtocolToken) -> ClientError {
         let problem =
             argument.isSubject
             ? "No topic captures the subject '\(argument)'." : "Topic '\(argument)' does not exist."

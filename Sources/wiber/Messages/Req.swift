@@ -15,7 +15,7 @@ struct Req: ParsableCommand {
             """,
         aliases: ["request"]
     )
-    @Argument(help: "The subject to send the request to.") var subject: Word
+    @Argument(help: "The subject to send the request to.") var subject: ProtocolToken
     @Argument(help: "The request body. It may be empty.") var payload: String?
     @Option(help: ArgumentHelp("Send this many requests, one after the other.", valueName: "n"))
     var count = 1
@@ -73,10 +73,10 @@ struct Reply: ParsableCommand {
               wiber reply orders.price "9.99" -H Currency:EUR --count 10
             """
     )
-    @Argument(help: "The subject to listen on. Wildcards are allowed.") var subject: Word
+    @Argument(help: "The subject to listen on. Wildcards are allowed.") var subject: ProtocolToken
     @Argument(help: "The reply body. Empty by default.") var payload: String?
     @Flag(help: "Reply with the request's payload and headers.") var echo = false
-    @Option(help: ArgumentHelp("Join this queue group.", valueName: "name")) var queue: Word?
+    @Option(help: ArgumentHelp("Join this queue group.", valueName: "name")) var queue: ProtocolToken?
     @Option(help: ArgumentHelp("Exit after this many requests.", valueName: "n")) var count: Int?
     @OptionGroup var message: MessageOptions
     @OptionGroup var client: ClientOptions
@@ -92,7 +92,7 @@ struct Reply: ParsableCommand {
         try client.guarded {
             let server = try NATSCommandClient(servers: client.server, name: "wiber reply")
             try server.subscribe(subject.text, queue: queue?.text ?? "wiber-reply")
-            Terminal.complain("Replying to requests on \(subject).")
+            Terminal.printError("Replying to requests on \(subject).")
             let body = Array((payload ?? "").utf8)
             var number = 0
             while number < count ?? .max, let request = try server.next() {

@@ -31,14 +31,14 @@ struct Sub: ParsableCommand {
         aliases: ["subscribe"]
     )
 
-    @Argument(help: "A topic, or a subject. Subjects may contain wildcards.") var topic: Word
+    @Argument(help: "A topic, or a subject. Subjects may contain wildcards.") var topic: ProtocolToken
     @Option(help: ArgumentHelp("Exit after this many messages.", valueName: "n")) var count: Int?
     @Flag(help: "Start at the oldest stored message.") var all = false
     @Flag(help: "Treat a name without dots as a subject, and show live messages.") var core = false
     @Option(
         help: ArgumentHelp("Share the messages with this queue group.", valueName: "name")
     )
-    var queue: Word?
+    var queue: ProtocolToken?
     @OptionGroup var ordering: OrderOptions
     @OptionGroup var read: ReadOptions
 
@@ -86,7 +86,7 @@ struct Sub: ParsableCommand {
         if let found, start == nil {
             start = try read.start(in: HistoryReader(line, topic: found, where: selection))
         }
-        let greeting =
+        let notice =
             found == nil
             ? "Waiting for topic \(name), which does not exist yet. "
                 + "To listen to the subject '\(name)' without a topic, add --core."
@@ -100,7 +100,7 @@ struct Sub: ParsableCommand {
             start: position,
             order: ordering.clause,
             count: count ?? .max,
-            greeting: read.printer == .text ? greeting : nil
+            notice: read.printer == .text ? notice : nil
         ) { message in
             guard selection(message) else { return false }
             read.printer.print(message, of: name)
@@ -111,7 +111,7 @@ struct Sub: ParsableCommand {
     private func listen() throws {
         let server = try NATSCommandClient(servers: read.client.server, name: "wiber sub")
         try server.subscribe(topic.text, queue: queue?.text)
-        if read.printer == .text { Terminal.complain("Listening for live messages on \(topic).") }
+        if read.printer == .text { Terminal.printError("Listening for live messages on \(topic).") }
         var number = 0
         while number < count ?? .max, let message = try server.next() {
             guard read.subject?.matches(message.subject) ?? true else { continue }

@@ -12,7 +12,7 @@ struct TopicSubscription {
     }
 
     /// How long the subscription tries to reconnect.
-    private static let patience = Duration.seconds(30)
+    private static let reconnectTimeout = Duration.seconds(30)
 
     private let topic: String
     private let servers: String
@@ -22,13 +22,13 @@ struct TopicSubscription {
     /// Where an ordered subscription resumes, because its sequences do not ascend.
     private var cursor: ReorderCursor?
     private var left: Int
-    private var greeting: String?
+    private var notice: String?
     /// When the subscription was lost; `nil` while it is active.
     private var lostAt: ContinuousClock.Instant?
 
     /// `show` returns whether a message counts toward `count`.
     ///
-    /// `greeting` is printed once the first node has confirmed the subscription. `order` is the
+    /// `notice` is printed once the first node has confirmed the subscription. `order` is the
     /// `ORDER` clause of `SUB`, or `nil` for sequence order.
     init(
         topic: String,
@@ -36,7 +36,7 @@ struct TopicSubscription {
         start: Start,
         order: String?,
         count: Int,
-        greeting: String?,
+        notice: String?,
         show: @escaping (StoredMessage) -> Bool
     ) {
         self.topic = topic
@@ -44,7 +44,7 @@ struct TopicSubscription {
         self.start = start
         self.order = order
         self.left = count
-        self.greeting = greeting
+        self.notice = notice
         self.show = show
     }
 
@@ -56,7 +56,7 @@ struct TopicSubscription {
                 return try receive(from: line)
             } catch let error as ClientError {
                 guard isTransient(error) else { throw error }
-                if lostAt == nil { Terminal.complain("wiber: \(error) Reconnecting.") }
+                if lostAt == nil { Terminal.printError("wiber: \(error) Reconnecting.") }
                 lostAt = lostAt ?? .now
                 line = try reconnect(after: error)
             }
@@ -71,9 +71,9 @@ struct TopicSubscription {
 
     private mutating func receive(from line: LineClient) throws {
         _ = try line.request(nextRequest())
-        if lostAt != nil { Terminal.complain("Reconnected to \(line.connection.address).") }
-        if let greeting { Terminal.complain(greeting) }
-        (lostAt, greeting) = (nil, nil)
+        if lostAt != nil { Terminal.printError("Reconnected to \(line.connection.address).") }
+        if let notice { Terminal.printError(notice) }
+        (lostAt, notice) = (nil, nil)
         line.connection.timeout = 0
         while left > 0 {
             let text = try line.connection.line()
@@ -109,7 +109,7 @@ struct TopicSubscription {
 
     private func reconnect(after cause: ClientError) throws -> LineClient {
         var failure = cause
-        while let lostAt, ContinuousClock.now - lostAt < Self.patience {
+        while let lostAt, ContinuousClock.now - lostAt < Self.reconnectTimeout {
             Thread.sleep(forTimeInterval: 0.3)
             do {
                 return try LineClient(servers: servers)

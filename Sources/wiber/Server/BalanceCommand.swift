@@ -47,7 +47,7 @@ extension ClusterCommand {
                 "The \(leadersOnly ? "leaders" : "replicas and leaders") are spread evenly."
             )
             guard let short = reply["topics_missing_replicas"] as? Int else { return }
-            Terminal.complain(
+            Terminal.printError(
                 "Warning: too few nodes are available for the replicas of"
                     + " \(Plural.of(short, "topic")). Start, add or undrain nodes, then run the"
                     + " command again."

@@ -61,16 +61,16 @@ struct ClusterCommand: AsyncParsableCommand {
                 }
                 cluster = try readConfiguration(config)
                 path = config
-                let there = nodes(in: data ?? cluster.dataDirectory)
-                if !there.isSubset(of: cluster.nodes.map(\.name)) {
-                    Terminal.complain(
-                        "Warning: " + difference(cluster, there, in: data ?? cluster.dataDirectory)
+                let existing = nodes(in: data ?? cluster.dataDirectory)
+                if !existing.isSubset(of: cluster.nodes.map(\.name)) {
+                    Terminal.printError(
+                        "Warning: " + difference(cluster, existing, in: data ?? cluster.dataDirectory)
                     )
                 }
             } else {
                 (cluster, path) = try ownConfiguration()
             }
-            for warning in cluster.warnings { Terminal.complain(warning) }
+            for warning in cluster.warnings { Terminal.printError(warning) }
             let launcher = ClusterLauncher(
                 configuration: cluster,
                 configurationPath: path,
@@ -88,7 +88,7 @@ struct ClusterCommand: AsyncParsableCommand {
             } catch let code as ExitCode {
                 throw code
             } catch {
-                Terminal.complain("wiber: \(error)")
+                Terminal.printError("wiber: \(error)")
                 throw ExitCode(1)
             }
         }
@@ -114,9 +114,9 @@ struct ClusterCommand: AsyncParsableCommand {
                 try refuseLoneNode(of: found, in: folder)
                 if nodes == nil || nodes == found.nodes.count { return (found, path) }
             }
-            let there = self.nodes(in: folder)
-            guard there.isEmpty || there == Set(new.nodes.map(\.name)) else {
-                throw ValidationError(difference(new, there, in: folder))
+            let existing = self.nodes(in: folder)
+            guard existing.isEmpty || existing == Set(new.nodes.map(\.name)) else {
+                throw ValidationError(difference(new, existing, in: folder))
             }
             return (new, try write(new, into: folder))
         }
@@ -133,10 +133,10 @@ struct ClusterCommand: AsyncParsableCommand {
 
         private func difference(
             _ cluster: ClusterConfiguration,
-            _ there: Set<String>,
+            _ existing: Set<String>,
             in folder: String
         ) -> String {
-            let found = there.sorted().joined(separator: ", ")
+            let found = existing.sorted().joined(separator: ", ")
             let requested = cluster.nodes.map(\.name).joined(separator: ", ")
             return """
                 \(folder) contains the data of \(found), but the requested nodes are \

@@ -55,7 +55,7 @@ struct ConfigCommand: ParsableCommand {
                 }
             } catch {
                 switch output {
-                case .text: Terminal.complain("\(error)")
+                case .text: Terminal.printError("\(error)")
                 case .json:
                     let problems = error.problems.map {
                         ["line": $0.line, "column": $0.column, "text": $0.text] as [String: Any]

@@ -17,7 +17,7 @@ extension ClusterCommand {
                   wiber cluster drain n2 --undo
                 """
         )
-        @Argument(help: "The node.") var node: Word
+        @Argument(help: "The node.") var node: ProtocolToken
         @Flag(help: "Allow replicas and leaders on the node again.") var undo = false
         @Flag(inversion: .prefixedNo, help: "Wait until nothing more can move.") var wait = true
         @OptionGroup var client: ClientOptions
@@ -42,12 +42,12 @@ extension ClusterCommand {
             }
         }
 
-        private func say(_ text: String, _ facts: [String: Any]) {
+        private func say(_ text: String, _ details: [String: Any]) {
             switch client.output {
             case .text: Terminal.say(text)
             case .json:
                 let fields: [String: Any] = ["node": node.text, "text": text]
-                Terminal.printJSON(fields.merging(facts) { first, _ in first })
+                Terminal.printJSON(fields.merging(details) { first, _ in first })
             }
         }
 
@@ -57,7 +57,7 @@ extension ClusterCommand {
             var leastLacking = Int.max
             var unchanged = 0
             while true {
-                let rest = try Rest(of: node.text, line)
+                let rest = try Remaining(of: node.text, line)
                 let text = "Node \(node) \(rest)."
                 if text != last {
                     if client.output == .text { Terminal.say(text) }
@@ -77,7 +77,7 @@ extension ClusterCommand {
                     )
                 }
                 if unchanged == 60 {
-                    Terminal.complain(
+                    Terminal.printError(
                         "No progress for 30s. Run `wiber cluster status` to check for a node that"
                             + " is down. The drain continues if you interrupt this command."
                     )
@@ -87,7 +87,7 @@ extension ClusterCommand {
         }
 
         /// The remaining work of a drain, as the cluster reports it.
-        private struct Rest: CustomStringConvertible {
+        private struct Remaining: CustomStringConvertible {
             let holds: Int
             let leads: Int
             /// The number of topics that are moving away from the node.

@@ -43,7 +43,7 @@ extension ClusterCommand {
                   wiber serve --node n4 --config cluster.yaml --join
                 """
         )
-        @Argument(help: "The new node's ID.") var node: Word
+        @Argument(help: "The new node's ID.") var node: ProtocolToken
         @OptionGroup var address: NodeOptions
         @OptionGroup var client: ClientOptions
 
@@ -88,7 +88,7 @@ extension ClusterCommand {
                   wiber cluster remove-node n4 --yes --no-wait
                 """
         )
-        @Argument(help: "The node.") var node: Word
+        @Argument(help: "The node.") var node: ProtocolToken
         @Flag(inversion: .prefixedNo, help: "Wait until the node has left.") var wait = true
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
@@ -124,8 +124,8 @@ extension ClusterCommand {
                   wiber cluster replace-node n2 --by n4 --host 10.0.0.4 --port 4222
                 """
         )
-        @Argument(help: "The node to replace.") var node: Word
-        @Option(help: "The new node's ID. (default: the old node's ID)") var by: Word?
+        @Argument(help: "The node to replace.") var node: ProtocolToken
+        @Option(help: "The new node's ID. (default: the old node's ID)") var by: ProtocolToken?
         @OptionGroup var address: NodeOptions
         @Flag(inversion: .prefixedNo, help: "Wait until the old node has left.") var wait = true
         @OptionGroup var confirmation: Confirmation
@@ -162,7 +162,7 @@ extension ClusterCommand {
 /// Reports the progress of a node's removal.
 struct NodeProgress {
     let client: ClientOptions
-    let node: Word
+    let node: ProtocolToken
 
     func run(_ line: LineClient, waits: Bool) throws {
         var last = ""
@@ -178,7 +178,7 @@ struct NodeProgress {
             unchanged = text == last ? unchanged + 1 : 0
             last = text
             if unchanged == 20 {
-                Terminal.complain(
+                Terminal.printError(
                     "No progress for 10s. Run `wiber cluster status` to check for a node that is"
                         + " down or not started. The change continues in the background."
                 )

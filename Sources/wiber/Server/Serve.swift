@@ -91,7 +91,7 @@ struct Serve: AsyncParsableCommand {
             try await runner.run()
         } catch {
             ExitDeadline.set(seconds: 2)
-            Terminal.complain("wiber: \(error)")
+            Terminal.printError("wiber: \(error)")
             throw ExitCode(1)
         }
     }
@@ -169,7 +169,7 @@ func readConfiguration(_ path: String) throws -> ClusterConfiguration {
     do {
         return try ClusterConfiguration.read(path)
     } catch {
-        Terminal.complain("\(error)")
+        Terminal.printError("\(error)")
         throw ExitCode(1)
     }
 }

@@ -15,8 +15,8 @@ extension ClusterCommand {
                   wiber cluster transfer notifications n2
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
-        @Argument(help: "The node that becomes the leader.") var node: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Argument(help: "The node that becomes the leader.") var node: ProtocolToken
         @OptionGroup var client: ClientOptions
 
         func run() throws {

@@ -39,7 +39,7 @@ struct ClusterOverview {
     /// Prints only the topics, with a warning if the list may be out of date.
     func printTopics() {
         TopicTable.print(topics)
-        if !hasQuorum { Terminal.complain("Warning: this list may be out of date. \(verdict)") }
+        if !hasQuorum { Terminal.printError("Warning: this list may be out of date. \(verdict)") }
     }
 
     func print() {
@@ -79,13 +79,13 @@ struct ClusterOverview {
         let down = nodes.count { !$0.isUp }
         let leaderless = topics.count { $0.leader == nil }
         let behind = topics.count { $0.health == .underReplicated }
-        var facts = ["\(nodes.count - down) of \(Units.count(nodes.count, "node")) up"]
-        if leaderless > 0 { facts.append("\(Units.count(leaderless, "topic")) without a leader") }
-        if behind > 0 { facts.append("\(Units.count(behind, "topic")) under-replicated") }
-        if leaderless + behind == 0, !topics.isEmpty { facts.append("all topics fully replicated") }
+        var details = ["\(nodes.count - down) of \(Units.count(nodes.count, "node")) up"]
+        if leaderless > 0 { details.append("\(Units.count(leaderless, "topic")) without a leader") }
+        if behind > 0 { details.append("\(Units.count(behind, "topic")) under-replicated") }
+        if leaderless + behind == 0, !topics.isEmpty { details.append("all topics fully replicated") }
         let outliers = nodes.count { $0.isUp && $0.clock == "outlier" }
-        if outliers > 0 { facts.append("\(Units.count(outliers, "node")) with a wrong clock") }
+        if outliers > 0 { details.append("\(Units.count(outliers, "node")) with a wrong clock") }
         let word = down + leaderless + behind + outliers == 0 ? "Healthy" : "Degraded"
-        return "\(word): \(facts.joined(separator: ", "))."
+        return "\(word): \(details.joined(separator: ", "))."
     }
 }

@@ -43,11 +43,11 @@ extension DataCommand {
             guard !salvage.topics.isEmpty else {
                 throw output.failure("\(path) has no replica to export.\n\(report.text)")
             }
-            let place = to == "-" ? "" : " to \(to)"
+            let destination = to == "-" ? "" : " to \(to)"
             let text =
-                "\(report.text)\nExported \(Units.count(salvage.topics.count, "topic"))\(place)."
+                "\(report.text)\nExported \(Units.count(salvage.topics.count, "topic"))\(destination)."
                 + (salvage.isIntact ? "" : " The backup lacks the damaged data listed above.")
-            guard to != "-" else { return Terminal.complain(text) }
+            guard to != "-" else { return Terminal.printError(text) }
             switch output {
             case .text: Terminal.say(text)
             case .json: Terminal.printJSON(report.fields.merging(["to": to]) { $1 })
@@ -63,13 +63,13 @@ extension DataCommand {
             }
             let source = URL(filePath: path).resolvingSymlinksInPath().path
             let target = URL(filePath: to)
-            let places = [target, target.deletingLastPathComponent()]
-            guard places.contains(where: { Self.isInside($0, source) }) else { return }
+            let candidates = [target, target.deletingLastPathComponent()]
+            guard candidates.contains(where: { Self.isInside($0, source) }) else { return }
             throw output.failure("\(to) is inside the data directory. Choose another --to.")
         }
 
-        private static func isInside(_ place: URL, _ directory: String) -> Bool {
-            (place.resolvingSymlinksInPath().path + "/").hasPrefix(directory + "/")
+        private static func isInside(_ url: URL, _ directory: String) -> Bool {
+            (url.resolvingSymlinksInPath().path + "/").hasPrefix(directory + "/")
         }
     }
 }

@@ -100,7 +100,7 @@ extension DataCommand {
         }
 
         /// `salvage` is `nil` if this run only finished an interrupted recovery.
-        private func say(_ salvage: NodeSalvage?, _ advice: String, _ facts: [String: Any]) {
+        private func say(_ salvage: NodeSalvage?, _ advice: String, _ details: [String: Any]) {
             let report = salvage.map { SalvageReport(salvage: $0) }
             switch output {
             case .text:
@@ -110,7 +110,7 @@ extension DataCommand {
                 }
                 Terminal.say((lines + [advice]).joined(separator: "\n"))
             case .json:
-                var fields = facts.merging(report?.fields ?? [:]) { $1 }
+                var fields = details.merging(report?.fields ?? [:]) { $1 }
                 fields["warning"] = Self.warning
                 Terminal.printJSON(fields)
             }

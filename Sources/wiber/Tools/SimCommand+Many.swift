@@ -41,7 +41,7 @@ extension SimCommand {
             let start = ContinuousClock.now
             let bar = Mutex(ProgressBar(what: "seeds", goal: Int(count)))
             let isText = output == .text
-            let words = scenario.words
+            let replayArguments = scenario.replayArguments
             let pool = SeedPool(
                 first: from,
                 count: count,
@@ -52,7 +52,7 @@ extension SimCommand {
                     if isText, let violation = outcome.violations.first {
                         bar.finish()
                         Terminal.say("seed \(outcome.seed) VIOLATED \(violation.prefix(600))")
-                        Terminal.say("  replay: wiber sim run --seed \(outcome.seed)\(words)")
+                        Terminal.say("  replay: wiber sim run --seed \(outcome.seed)\(replayArguments)")
                     }
                     bar.show(done)
                 }

@@ -21,7 +21,7 @@ struct SimCommand: ParsableCommand {
     )
 
     /// The options that select a seed and the faults to skip.
-    struct Story: ParsableArguments {
+    struct SeedOptions: ParsableArguments {
         @Option(help: "The seed.") var seed: UInt64
         @Option(help: "The set of faults to inject.") var scenario: Scenario = .swarm
         @Option(help: "Skip the faults with these numbers, separated by commas.")
@@ -60,7 +60,7 @@ struct SimCommand: ParsableCommand {
                   wiber sim run --seed 42 --trace trace.ndjson
                 """
         )
-        @OptionGroup var story: Story
+        @OptionGroup var seedOptions: SeedOptions
         @Option(help: "Write the trace to this file, or to standard output with -.")
         var trace: String?
         @OptionGroup var outputOptions: OutputOptions
@@ -70,8 +70,8 @@ struct SimCommand: ParsableCommand {
         func run() throws {
             let file = try traceFile()
             let report = Simulation.run(
-                seed: story.seed,
-                story.options,
+                seed: seedOptions.seed,
+                seedOptions.options,
                 trace: file.map { file in
                     TraceRecorder { line in file.write(Data((line + "\n").utf8)) }
                 } ?? TraceRecorder()
@@ -79,7 +79,7 @@ struct SimCommand: ParsableCommand {
             let outcome = SeedRun.outcome(report)
             switch output {
             // If the trace goes to standard output, the report goes to standard error.
-            case .text: SimText.show(report, trace == "-" ? Terminal.complain : Terminal.say)
+            case .text: SimText.show(report, trace == "-" ? Terminal.printError : Terminal.say)
             case .json:
                 var fields: [String: Any] = [
                     "seed": outcome.seed, "trace_hash": outcome.traceHash,
@@ -131,13 +131,13 @@ struct SimCommand: ParsableCommand {
                     runs += 1
                     bar.show(runs)
                 }
-                return try StoryProcess.run(seed, options)
+                return try SeedProcess.run(seed, options)
             }
             bar.finish()
             guard let found else { return Terminal.say("Seed \(seed) does not fail.") }
             let faults = Simulation.faults(seed: seed, found.options)
             for fault in faults { SimText.show(fault) }
-            let words = StoryProcess.arguments(seed, found.options).joined(separator: " ")
+            let words = SeedProcess.arguments(seed, found.options).joined(separator: " ")
             Terminal.say(
                 "VIOLATED \(found.failure.check), with \(faults.count) of \(planned) faults, after"
                     + " \(found.runs) runs; replay: wiber \(words)"
@@ -164,7 +164,7 @@ struct SimCommand: ParsableCommand {
 
 extension Scenario: ExpressibleByArgument {
     /// The arguments that a replay needs besides the seed.
-    var words: String { self == .swarm ? "" : " --scenario \(rawValue)" }
+    var replayArguments: String { self == .swarm ? "" : " --scenario \(rawValue)" }
 }
 
 /// Prints a simulation's report as text.

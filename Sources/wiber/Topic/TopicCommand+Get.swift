@@ -18,14 +18,14 @@ extension TopicCommand {
                   wiber topic get orders --since 2026-11-23T08:00:00Z
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Argument(help: "The message's sequence.") var sequence: UInt64?
         @Option(
             name: [.long, .customLong("last-for")],
             help: "Read the newest message with this subject (no wildcards)."
         )
-        var last: Word?
-        @Option(help: "Read the first message with this subject (no wildcards).") var next: Word?
+        var last: ProtocolToken?
+        @Option(help: "Read the first message with this subject (no wildcards).") var next: ProtocolToken?
         @Option(help: "With --next, start the search at this sequence.") var from: UInt64?
         @Option(help: "Read the first message at or after this time, such as 2026-11-23T08:00:00Z.")
         var since: String?

@@ -28,7 +28,7 @@ extension TopicCommand {
                 """,
             aliases: ["state"]
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @OptionGroup var client: ClientOptions
 
         func run() throws { try client.describe(topic) }
@@ -61,7 +61,7 @@ extension ClientOptions {
     }
 
     /// Prints the summary of one topic.
-    func describe(_ topic: Word) throws {
+    func describe(_ topic: ProtocolToken) throws {
         try guarded {
             let line = try LineClient(servers: server)
             guard let found = try line.findTopic(topic.text) else {

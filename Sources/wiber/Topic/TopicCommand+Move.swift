@@ -16,7 +16,7 @@ extension TopicCommand {
                   wiber topic move orders n4 n5 n6 --no-wait
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Argument(help: "All nodes that should have a replica after the move.") var nodes: [String]
         @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
         @OptionGroup var client: ClientOptions
@@ -43,7 +43,7 @@ extension TopicCommand {
                   wiber topic replicas orders 5
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Argument(help: "Number of replicas. An odd number is best.") var count: Int
         @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
         @OptionGroup var client: ClientOptions
@@ -63,7 +63,7 @@ extension TopicCommand {
 /// Starts a move and reports its progress.
 struct MoveProgress {
     let client: ClientOptions
-    let topic: Word
+    let topic: ProtocolToken
 
     func run(_ path: String, _ body: [String: Any], waits: Bool) throws {
         let line = try LineClient(servers: client.server)
@@ -79,7 +79,7 @@ struct MoveProgress {
             if text != last, client.output == .text { Terminal.say(text) }
             unchanged = text == last ? unchanged + 1 : 0
             if unchanged == 20 {
-                Terminal.complain(
+                Terminal.printError(
                     "No progress for 10s. Run `wiber cluster status` to check for a node that is"
                         + " down. The move continues in the background. A new move replaces it."
                 )

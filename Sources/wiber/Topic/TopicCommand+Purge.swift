@@ -17,7 +17,7 @@ extension TopicCommand {
                   wiber topic purge orders --subject 'orders.eu.*' --yes
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Option(help: "Delete only the messages before this sequence.") var before: UInt64?
         @Option(help: "Keep this many of the newest messages.") var keep: UInt64?
         @Option(
@@ -71,7 +71,7 @@ extension TopicCommand {
                 """,
             aliases: ["remove"]
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Argument(help: "The message's sequence.") var sequence: UInt64
         @Flag(help: "Also erase the message's bytes from the disk of every replica.") var erase =
             false

@@ -15,7 +15,7 @@ extension TopicCommand {
                   wiber topic removed orders --from 120000 --json
                 """
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @Option(help: "Start at this sequence.") var from: UInt64 = 1
         @OptionGroup var client: ClientOptions
 

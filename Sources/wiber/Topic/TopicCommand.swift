@@ -43,7 +43,7 @@ struct TopicCommand: ParsableCommand {
                 """,
             aliases: ["create", "new"]
         )
-        @Argument(help: "The topic's name: 1 to 255 letters, digits, `_` or `-`.") var topic: Word
+        @Argument(help: "The topic's name: 1 to 255 letters, digits, `_` or `-`.") var topic: ProtocolToken
         @Option(help: "Number of replicas. (default: 3, or 1 with fewer than three nodes)")
         var replicas: Int?
         @Option(help: "Detect duplicate messages by: id, content or none. (default: id)")
@@ -84,7 +84,7 @@ struct TopicCommand: ParsableCommand {
                 """,
             aliases: ["update"]
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @OptionGroup var limits: TopicLimits
         @Flag(
             name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
@@ -123,7 +123,7 @@ struct TopicCommand: ParsableCommand {
                 """,
             aliases: ["delete", "del"]
         )
-        @Argument(help: "The topic.") var topic: Word
+        @Argument(help: "The topic.") var topic: ProtocolToken
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
@@ -139,7 +139,7 @@ struct TopicCommand: ParsableCommand {
     }
 }
 
-extension Word {
+extension ProtocolToken {
     /// The token, percent-encoded for a URL's path.
     var inPath: String { text.inURL }
 }

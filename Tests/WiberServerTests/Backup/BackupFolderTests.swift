@@ -32,7 +32,7 @@ struct BackupFolderTests {
     /// Writes a backup.
     ///
     /// An incomplete one lacks its last topic's file and its table of contents.
-    private func write(_ names: [String], to path: String, isWhole: Bool) throws {
+    private func write(_ names: [String], to path: String, isComplete: Bool) throws {
         let target = try BackupTarget(folder: path)
         var check = BackupCheck()
         for name in names {
@@ -41,9 +41,9 @@ struct BackupFolderTests {
                 _ = try check.take(try Block.decode(block[...]))
                 try target.write(block[...])
             }
-            if isWhole || name != names.last { try target.end() }
+            if isComplete || name != names.last { try target.end() }
         }
-        if isWhole { try target.finish(ContentsBlock(topics: check.topics)) }
+        if isComplete { try target.finish(ContentsBlock(topics: check.topics)) }
     }
 
     private func read(_ path: String) throws -> [String] {
@@ -57,7 +57,7 @@ struct BackupFolderTests {
     @Test func `topics are read back in order, regardless of their names`() throws {
         try folder { path in
             let names = ["b", "B", "a_1-", String(repeating: "X", count: 255)]
-            try write(names, to: path, isWhole: true)
+            try write(names, to: path, isComplete: true)
             #expect(try read(path) == names)
             let files = try FileManager.default.contentsOfDirectory(atPath: path)
             #expect(files.count == 5)
@@ -67,7 +67,7 @@ struct BackupFolderTests {
 
     @Test func `an interrupted backup can be neither read nor overwritten`() throws {
         try folder { path in
-            try write(["a", "b"], to: path, isWhole: false)
+            try write(["a", "b"], to: path, isComplete: false)
             let files = try FileManager.default.contentsOfDirectory(atPath: path).sorted()
             #expect(files == ["topic-a.wbk", "topic-b.wbk.partial"])
             #expect(throws: ClientError.self) { try read(path) }
@@ -76,12 +76,12 @@ struct BackupFolderTests {
     }
 
     @Test func `missing, truncated and swapped files are detected`() throws {
-        for harm in 0..<4 {
+        for damage in 0..<4 {
             try folder { path in
-                try write(["a", "b"], to: path, isWhole: true)
+                try write(["a", "b"], to: path, isComplete: true)
                 let (one, other) = (path + "/topic-a.wbk", path + "/topic-b.wbk")
                 let files = FileManager.default
-                switch harm {
+                switch damage {
                 case 0: try files.removeItem(atPath: one)
                 case 1:
                     try files.removeItem(atPath: one)
@@ -93,7 +93,7 @@ struct BackupFolderTests {
                     let contents = URL(filePath: path + "/contents.wbk")
                     try (Data(contentsOf: contents) + [0]).write(to: contents)
                 }
-                #expect(throws: ClientError.self, "harm \(harm)") { try read(path) }
+                #expect(throws: ClientError.self, "harm \(damage)") { try read(path) }
             }
         }
     }

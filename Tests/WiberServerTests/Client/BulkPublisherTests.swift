@@ -28,7 +28,7 @@ struct BulkPublisherTests {
 
     @Test(arguments: [1, 2, 7, 100_000])
     func `each line becomes a message, with any window`(window: Int) throws {
-        let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
+        let server = try FakeServer { _, number in .lines(["OK \(number)"]) }
         let lines = (1...20_000).map { "line \($0)" }
         let result = try publish(lines.joined(separator: "\n"), to: server, window: window)
         #expect(result.stored == 20_000)
@@ -37,14 +37,14 @@ struct BulkPublisherTests {
     }
 
     @Test func `empty lines and carriage returns are dropped`() throws {
-        let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
+        let server = try FakeServer { _, number in .lines(["OK \(number)"]) }
         let result = try publish("a\r\n\r\n\n  b\nc", to: server)
         #expect(result.stored == 3)
         #expect(server.lines == ["PUB t a", "PUB t   b", "PUB t c"])
     }
 
     @Test func `empty input publishes nothing`() throws {
-        let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
+        let server = try FakeServer { _, number in .lines(["OK \(number)"]) }
         #expect(try publish("", to: server).stored == 0)
         #expect(server.lines.isEmpty)
     }
@@ -52,11 +52,11 @@ struct BulkPublisherTests {
     @Test func `a line is sent before the next one arrives`() throws {
         let pipe = Pipe()
         // The second line is written by the server's answer to the first.
-        let server = try FakeServer { _, place in
-            let more = place == 1 ? "second\n" : ""
+        let server = try FakeServer { _, number in
+            let more = number == 1 ? "second\n" : ""
             try? pipe.fileHandleForWriting.write(contentsOf: Data(more.utf8))
-            if place == 2 { try? pipe.fileHandleForWriting.close() }
-            return .lines(["OK \(place)"])
+            if number == 2 { try? pipe.fileHandleForWriting.close() }
+            return .lines(["OK \(number)"])
         }
         try pipe.fileHandleForWriting.write(contentsOf: Data("first\n".utf8))
         let client = try LineClient(servers: server.address)
@@ -70,8 +70,8 @@ struct BulkPublisherTests {
     }
 
     @Test func `a refusal stops publishing, and reports its line and the stored count`() throws {
-        let server = try FakeServer { _, place in
-            .lines([place == 3 ? "ERR NO_LEADER wait" : "OK \(place)"])
+        let server = try FakeServer { _, number in
+            .lines([number == 3 ? "ERR NO_LEADER wait" : "OK \(number)"])
         }
         let lines = (1...1_000).map(String.init).joined(separator: "\n")
         let error = #expect(throws: ClientError.self) { try publish(lines, to: server, window: 5) }
@@ -85,8 +85,8 @@ struct BulkPublisherTests {
     }
 
     @Test func `a lost connection leaves the outcome of messages unknown`() throws {
-        let server = try FakeServer { _, place in
-            place < 3 ? .lines(["OK \(place)"]) : .close([])
+        let server = try FakeServer { _, number in
+            number < 3 ? .lines(["OK \(number)"]) : .close([])
         }
         let error = #expect(throws: ClientError.self) {
             try publish("1\n2\n3\n4\n", to: server, window: 1)
@@ -100,7 +100,7 @@ struct BulkPublisherTests {
     }
 
     @Test func `a line over the limit is not sent`() throws {
-        let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
+        let server = try FakeServer { _, number in .lines(["OK \(number)"]) }
         let long = String(repeating: "x", count: BulkPublisher.lineLengthMax + 100_000)
         let error = #expect(throws: ClientError.self) { try publish("a\n" + long, to: server) }
         #expect(error?.description.contains("longer than 1 MiB") == true)
@@ -109,7 +109,7 @@ struct BulkPublisherTests {
     }
 
     @Test func `a benchmark run records every acknowledgement and its latency`() throws {
-        let server = try FakeServer { _, place in .lines(["OK \(place)"]) }
+        let server = try FakeServer { _, number in .lines(["OK \(number)"]) }
         let client = try LineClient(servers: server.address)
         let request = Array("PUB t x\r\n".utf8)
         var run = BenchmarkRun(client, request: request, messages: 5_000, window: 100)

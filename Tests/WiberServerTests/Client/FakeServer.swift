@@ -66,15 +66,15 @@ final class FakeServer: Sendable {
         guard Self.send(socket, [greeting]) else { return }
         let splitter = LineSplitter()
         var chunk = [UInt8](repeating: 0, count: 16 << 10)
-        var place = 0
+        var number = 0
         while true {
             let count = recv(socket, &chunk, chunk.count, 0)
             guard count > 0 else { return }
             for line in splitter.lines(in: chunk[..<count]) {
                 let line = line.hasSuffix("\r") ? String(line.dropLast()) : line
-                place += 1
+                number += 1
                 received.withLock { $0.append(line) }
-                switch answer(line, place) {
+                switch answer(line, number) {
                 case .lines(let lines): guard Self.send(socket, lines) else { return }
                 case .close(let lines):
                     _ = Self.send(socket, lines)

@@ -17,8 +17,8 @@ struct LatencyHistogramTests {
         values.sort()
         for share in [0.001, 0.5, 0.9, 0.99, 0.999, 1] {
             let exact = values[max(1, Int((share * 10_000).rounded(.up))) - 1]
-            let told = histogram.percentile(share)
-            #expect(told >= exact && Double(told) <= Double(exact) * 1.002, "\(share)")
+            let reported = histogram.percentile(share)
+            #expect(reported >= exact && Double(reported) <= Double(exact) * 1.002, "\(share)")
         }
         #expect(histogram.longest == values.last)
         #expect(histogram.count == 10_000)

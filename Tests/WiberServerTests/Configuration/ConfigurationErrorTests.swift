@@ -6,7 +6,7 @@ import Testing
 @Suite("Errors in a configuration")
 struct ConfigurationErrorTests {
     /// The error lines for an invalid file.
-    private func complaints(_ yaml: String) -> [String] {
+    private func errorLines(_ yaml: String) -> [String] {
         do {
             _ = try parse(yaml)
             return []
@@ -16,7 +16,7 @@ struct ConfigurationErrorTests {
     }
 
     @Test func `all errors are listed in file order, with their positions`() {
-        let lines = complaints(
+        let lines = errorLines(
             """
             clusterr: demo
             nodes:
@@ -101,7 +101,7 @@ struct ConfigurationErrorTests {
         ("nodes: *nowhere", "Invalid YAML"),
     ])
     func `errors in the list of nodes are reported`(yaml: String, text: String) {
-        let lines = complaints(yaml)
+        let lines = errorLines(yaml)
         #expect(lines.contains { $0.contains(text) }, "\(lines)")
         #expect(lines.allSatisfy { $0.hasPrefix("c.yaml:") }, "\(lines)")
     }
@@ -148,20 +148,20 @@ struct ConfigurationErrorTests {
         ),
     ])
     func `errors in other settings are reported`(yaml: String, text: String) {
-        let lines = complaints("nodes: [{id: a, host: h, port: 1}]\n" + yaml)
+        let lines = errorLines("nodes: [{id: a, host: h, port: 1}]\n" + yaml)
         #expect(lines.count == 1, "\(lines)")
         #expect(lines.contains { $0.hasPrefix("c.yaml:2:") && $0.contains(text) }, "\(lines)")
     }
 
     @Test func `control characters of the file do not reach the terminal`() {
-        let lines = complaints("\"a\\e[31m\\r\": 1\nnodes: [{id: a, host: h, port: 1}]")
+        let lines = errorLines("\"a\\e[31m\\r\": 1\nnodes: [{id: a, host: h, port: 1}]")
         #expect(lines.count == 1)
         #expect(lines.allSatisfy { $0.utf8.allSatisfy { $0 >= 32 } })
     }
 
     @Test func `the number of errors shown is limited, and the rest are counted`() {
         let keys = (0..<5_000).map { "key\($0): 1" }.joined(separator: "\n")
-        let lines = complaints("nodes: [{id: a, host: h, port: 1}]\n" + keys)
+        let lines = errorLines("nodes: [{id: a, host: h, port: 1}]\n" + keys)
         #expect(lines.count == ConfigurationReader.errorsMax + 1)
         #expect(lines.last?.contains("4000 more not shown") == true)
     }

@@ -73,8 +73,8 @@ struct HostileYAMLTests {
         for _ in 0..<3_000 {
             var changed = good
             for _ in 0..<Int.random(in: 1...4, using: &random) {
-                let place = Int.random(in: changed.indices, using: &random)
-                changed[place] = bytes.randomElement(using: &random) ?? 0
+                let index = Int.random(in: changed.indices, using: &random)
+                changed[index] = bytes.randomElement(using: &random) ?? 0
             }
             _ = try? ClusterConfiguration.parse(Data(changed), path: "c.yaml")
         }

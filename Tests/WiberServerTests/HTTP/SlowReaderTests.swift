@@ -7,7 +7,7 @@ import Testing
 @Suite("An HTTP client that stops reading")
 struct SlowReaderTests {
     private func channel() throws -> EmbeddedChannel {
-        let channel = EmbeddedChannel(handler: SlowReaderHandler(patience: .seconds(60)))
+        let channel = EmbeddedChannel(handler: SlowReaderHandler(timeout: .seconds(60)))
         try channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 1)).wait()
         return channel
     }

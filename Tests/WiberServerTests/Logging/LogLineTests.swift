@@ -5,8 +5,8 @@ import WiberBase
 
 @Suite("Log lines")
 struct LogLineTests {
-    private func line(_ message: String, _ facts: [(key: String, value: String)] = []) -> LogLine {
-        LogLine(time: Timestamp(0), level: "info", message: message, facts: facts)
+    private func line(_ message: String, _ fields: [(key: String, value: String)] = []) -> LogLine {
+        LogLine(time: Timestamp(0), level: "info", message: message, fields: fields)
     }
 
     @Test func `the text format quotes values that contain spaces`() {

@@ -61,7 +61,7 @@ struct RunningTest {
 
     /// The status and the body of an HTTP answer.
     func get(_ path: String) throws -> (status: Int, body: String) {
-        let answer = try HTTPGet.get(path, host: "127.0.0.1", port: ports.http, timeout: 10)
+        let answer = try HTTPClient.get(path, host: "127.0.0.1", port: ports.http, timeout: 10)
         return (answer.status, String(decoding: answer.body, as: UTF8.self))
     }
 }

@@ -4,7 +4,7 @@ import WiberBase
 /// An argument that is sent as one protocol token, such as a topic, subject or message ID.
 ///
 /// It has 1 to 1,024 bytes, and no spaces or control characters.
-struct Word: ExpressibleByArgument, CustomStringConvertible {
+struct ProtocolToken: ExpressibleByArgument, CustomStringConvertible {
     let text: String
 
     var description: String { text }

@@ -2,7 +2,7 @@ import Foundation
 package import WiberSim
 
 /// Runs one seed in a child process, so that a trap in the code under test counts as a failure.
-package enum StoryProcess {
+package enum SeedProcess {
     /// Runs the seed and returns its failure; `nil` if it passes.
     ///
     /// - Throws: ``WorkerError`` if the process cannot be started.
@@ -40,13 +40,13 @@ package enum StoryProcess {
 
     /// The arguments of the `wiber` command that replays this run.
     package static func arguments(_ seed: UInt64, _ options: SimulationOptions) -> [String] {
-        var words = ["sim", "run", "--seed", "\(seed)"]
-        if options.scenario != .swarm { words += ["--scenario", options.scenario.rawValue] }
+        var command = ["sim", "run", "--seed", "\(seed)"]
+        if options.scenario != .swarm { command += ["--scenario", options.scenario.rawValue] }
         if options.faultsUntil < .max {
-            words += ["--faults-until", "\(Double(options.faultsUntil) / 1e9)"]
+            command += ["--faults-until", "\(Double(options.faultsUntil) / 1e9)"]
         }
-        if options.variation > 0 { words += ["--variation", "\(options.variation)"] }
+        if options.variation > 0 { command += ["--variation", "\(options.variation)"] }
         let without = options.without.sorted().map(String.init).joined(separator: ",")
-        return without.isEmpty ? words : words + ["--without", without]
+        return without.isEmpty ? command : command + ["--without", without]
     }
 }

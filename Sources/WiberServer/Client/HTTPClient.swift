@@ -1,5 +1,5 @@
 /// One HTTP request, for the commands that use a node's API.
-public enum HTTPGet {
+public enum HTTPClient {
     /// Sends a request with a JSON body, and returns the status and the response body.
     public static func send(
         _ method: String,

@@ -2,7 +2,7 @@ import Foundation
 import Synchronization
 
 /// Runs benchmark clients in parallel, one per thread.
-enum Crew {
+enum WorkerPool {
     /// Runs `work` on `count` threads, and calls `watch` every 100 ms until all have finished.
     ///
     /// - Throws: the error of the first worker that failed, by index, after all have finished.
@@ -13,11 +13,11 @@ enum Crew {
     ) throws -> [Result] {
         let results = Mutex<[Int: Swift.Result<Result, any Error>]>([:])
         let group = DispatchGroup()
-        for place in 0..<count {
+        for worker in 0..<count {
             group.enter()
             Thread.detachNewThread {
-                let result = Swift.Result { try work(place) }
-                results.withLock { $0[place] = result }
+                let result = Swift.Result { try work(worker) }
+                results.withLock { $0[worker] = result }
                 group.leave()
             }
         }
@@ -28,8 +28,8 @@ enum Crew {
     }
 
     /// The number of messages for one of `count` workers.
-    static func share(of messages: Int, _ place: Int, among count: Int) -> Int {
-        messages / count + (place < messages % count ? 1 : 0)
+    static func share(of messages: Int, _ worker: Int, among count: Int) -> Int {
+        messages / count + (worker < messages % count ? 1 : 0)
     }
 }
 

@@ -1,6 +1,6 @@
 import Foundation
 
-/// What `/api/cluster` and `/api/topics` say of a cluster, as far as an upgrade needs it.
+/// The parts of `/api/cluster` and `/api/topics` that the upgrade check needs.
 struct ClusterReport: Decodable {
     struct Node: Decodable {
         var id: String

@@ -1,22 +1,21 @@
 public import WiberBase
 
-/// Whether the nodes of a running cluster can be started with this binary, one after another, and
-/// what that means.
+/// Checks whether a running cluster can switch to this binary in a rolling restart.
 public struct UpgradeCheck: Sendable {
-    /// What is in the way, each with what to do.
+    /// The problems that block the switch, each with its remedy.
     public private(set) var problems: [String] = []
-    /// What is worth knowing before.
+    /// Consequences of the switch that the operator should know.
     public private(set) var notes: [String] = []
-    /// The cluster, in words.
+    /// A one-line description of the cluster.
     public private(set) var summary = ""
 
     private let levels: LevelRange
     private let wire: WireVersions
     private let software: String
 
-    /// Judges what a node says of its cluster.
+    /// Checks the JSON of `/api/cluster` and `/api/topics`.
     ///
-    /// - Throws: ``ClientError/unexpected(_:)`` if it says something else than a node does.
+    /// - Throws: ``ClientError/unexpected(_:)`` if either document cannot be decoded.
     public init(
         cluster: String,
         topics: String,
@@ -32,14 +31,14 @@ public struct UpgradeCheck: Sendable {
         summary =
             "Cluster \(report.cluster): \(Plural.of(report.nodes.count, "node")), feature level"
             + " \(report.level)"
-        judge(report)
-        judge(list)
+        check(report)
+        check(list)
     }
 
-    /// Whether nothing is in the way.
+    /// Whether there are no problems.
     public var isReady: Bool { problems.isEmpty }
 
-    private mutating func judge(_ report: ClusterReport) {
+    private mutating func check(_ report: ClusterReport) {
         for node in report.nodes where node.state != "alive" {
             problems.append(
                 "Node \(node.id) is \(node.state). Start it before you stop another node."
@@ -59,7 +58,7 @@ public struct UpgradeCheck: Sendable {
                     + " a node is stopped."
             )
         }
-        judge(report.level, report)
+        check(report.level, report)
         for node in report.nodes {
             guard let low = node.wireMin.flatMap({ UInt8(exactly: $0) }),
                 let high = node.wireMax.flatMap({ UInt8(exactly: $0) }), low <= high
@@ -70,7 +69,7 @@ public struct UpgradeCheck: Sendable {
         }
     }
 
-    private mutating func judge(_ level: Int, _ report: ClusterReport) {
+    private mutating func check(_ level: Int, _ report: ClusterReport) {
         let range = Int(levels.min.rawValue)...Int(levels.max.rawValue)
         guard range.contains(level) else {
             return problems.append(
@@ -101,7 +100,7 @@ public struct UpgradeCheck: Sendable {
         }
     }
 
-    private mutating func judge(_ topics: [ClusterReport.Topic]) {
+    private mutating func check(_ topics: [ClusterReport.Topic]) {
         for topic in topics {
             if topic.leader == nil {
                 problems.append("Topic \(topic.name) has no leader. See `wiber cluster status`.")

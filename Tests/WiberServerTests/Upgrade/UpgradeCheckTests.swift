@@ -3,7 +3,7 @@ import WiberBase
 
 @testable import WiberServer
 
-@Suite("Whether a cluster can go over to this binary")
+@Suite("The upgrade check")
 struct UpgradeCheckTests {
     private func node(
         _ id: String,
@@ -37,7 +37,7 @@ struct UpgradeCheckTests {
 
     private var three: [String] { ["n1", "n2", "n3"].map { node($0) } }
 
-    @Test func `a cluster that is well can, and is told what cannot be undone`() throws {
+    @Test func `a healthy cluster is ready, with a note about the irreversible level change`() throws {
         let check = try check(cluster(three), topic())
         #expect(check.problems == [])
         #expect(check.isReady)
@@ -58,7 +58,7 @@ struct UpgradeCheckTests {
         ("has no leader", 3),
         ("is moving", 4), ("news is not up to date on n2", 5),
     ])
-    func `what is not well is named`(words: String, number: Int) throws {
+    func `each problem is reported`(words: String, number: Int) throws {
         var nodes = three
         if number == 0 { nodes[1] = node("n2", "dead") }
         if number == 1 { nodes[1] = node("n2", leaving: true) }
@@ -74,7 +74,7 @@ struct UpgradeCheckTests {
         #expect(check.problems[0].contains(words), "\(check.problems)")
     }
 
-    @Test func `a level that this binary does not know is in the way, in both directions`() throws {
+    @Test func `an unsupported feature level blocks upgrades and downgrades`() throws {
         let level = LevelRange.testing.max.rawValue + 1
         let above = try check(cluster(three, level: #""feature_level":\#(level),"#))
         #expect(above.problems.first?.contains("The level cannot be lowered") == true)
@@ -96,7 +96,7 @@ struct UpgradeCheckTests {
         #expect(older.notes.first?.contains("This is a downgrade") == true)
     }
 
-    @Test func `nodes that speak no version that this binary does are in the way`() throws {
+    @Test func `a node without a common protocol version blocks the upgrade`() throws {
         let wire = #""wire_version_min":6,"wire_version_max":7"#
         let check = try check(cluster([node("n1"), node("n2", wire: wire), node("n3")]))
         #expect(check.problems.count == 1, "\(check.problems)")
@@ -108,7 +108,7 @@ struct UpgradeCheckTests {
         #expect(try self.check(cluster([node("n1", wire: odd)])).problems == [])
     }
 
-    @Test func `something else than a node's answer is refused`() {
+    @Test func `a malformed response is refused`() {
         for text in ["", "[]", "{}", #"{"cluster":1}"#, "<html>"] {
             #expect(throws: ClientError.self) { try check(text) }
         }

@@ -114,9 +114,34 @@ let package = Package(
         ),
         .target(name: "CConsole", cSettings: [.unsafeFlags(["-std=c23", "-Wall", "-Werror"])]),
         .target(
+            name: "WiberConfig",
+            dependencies: [
+                "WiberBase", "WiberNode", "WiberTime", "WiberWire",
+                .product(name: "Yams", package: "Yams"),
+            ],
+            swiftSettings: settings
+        ),
+        .target(
+            name: "WiberAdminClient",
+            dependencies: [
+                "WiberBackup", "WiberBase", "WiberConfig", "WiberSubject", "WiberTopic",
+                "WiberWire",
+            ],
+            swiftSettings: settings
+        ),
+        .target(
+            name: "WiberBench",
+            dependencies: [
+                "WiberAdminClient", "WiberWire",
+                .product(name: "Histogram", package: "hdrhistogram-swift"),
+            ],
+            swiftSettings: settings
+        ),
+        .target(name: "WiberSimRunner", dependencies: ["WiberSim"], swiftSettings: settings),
+        .target(
             name: "WiberConsole",
             dependencies: [
-                "CConsole", "CWiber", "WiberBase", "WiberSim", "WiberWire",
+                "CConsole", "CWiber", "WiberConfig", "WiberSim", "WiberWire",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -124,33 +149,45 @@ let package = Package(
             swiftSettings: settings
         ),
         .target(
-            name: "WiberServer",
+            name: "WiberHTTP",
             dependencies: [
-                "CWiber", "WiberBase", "WiberBackup", "WiberConsole", "WiberLog", "WiberNIO",
-                "WiberNode",
-                "WiberSim", "WiberSubject", "WiberTime", "WiberWire",
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
+                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
+                "WiberConsole", "WiberNIO", "WiberNode", "WiberWire",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-                .product(name: "Yams", package: "Yams"),
             ],
             swiftSettings: settings
         ),
-        .executableTarget(
-            name: "wiber",
+        .target(
+            name: "WiberServer",
             dependencies: [
-                "CWiber", "WiberBackup", "WiberBase", "WiberLog", "WiberNIO", "WiberServer",
-                "WiberConsole", "WiberSim", "WiberTime",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
+                "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode",
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
             ],
             swiftSettings: settings
         ),
+        .target(
+            name: "WiberCLI",
+            dependencies: [
+                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench",
+                "WiberConfig", "WiberConsole", "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode",
+                "WiberServer", "WiberSim", "WiberSimRunner", "WiberTime", "WiberWire",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "Hummingbird", package: "hummingbird"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+            ],
+            swiftSettings: settings
+        ),
+        .executableTarget(name: "wiber", dependencies: ["WiberCLI"], swiftSettings: settings),
         .executableTarget(
             name: "mutants",
             dependencies: ["WiberBase", "WiberModelCheck", "WiberSim"],
@@ -210,14 +247,26 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ]
         ),
+        tests("WiberConfigTests", ["WiberBase", "WiberConfig", "WiberNode", "WiberTime"]),
         tests(
-            "WiberServerTests",
+            "WiberAdminClientTests",
+            ["WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench"]
+        ),
+        tests(
+            "WiberHTTPTests",
             [
-                "WiberBackup", "WiberBase", "WiberConsole", "WiberNIO", "WiberNode", "WiberServer",
-                "WiberTime",
+                "WiberAdminClient", "WiberHTTP", "WiberNode",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
             ]
+        ),
+        tests(
+            "WiberServerTests",
+            ["WiberAdminClient", "WiberBase", "WiberNIO", "WiberNode", "WiberServer"]
+        ),
+        tests(
+            "WiberCLITests",
+            ["WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode"]
         ),
         tests("WiberWireTests", ["WiberBase", "WiberTime", "WiberWire"]),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),

@@ -1,16 +1,16 @@
 import CConsole
 
 /// The console's files, which `./dev` builds and the binary embeds.
-public enum ConsoleAssets {
+package enum ConsoleAssets {
     /// `console.js`; `nil` if the binary was built without the bundle.
-    public static let script = bytes(of: wiber_console_script())
+    package static let script = bytes(of: wiber_console_script())
     /// `console.css`; `nil` if the binary was built without the bundle.
-    public static let style = bytes(of: wiber_console_style())
+    package static let style = bytes(of: wiber_console_style())
 
     /// The HTML page that loads the bundle, or build instructions if there is no bundle.
     ///
     /// `extraScript` is the name of a file that is loaded before the bundle.
-    public static func page(extraScript: String? = nil) -> String {
+    package static func page(extraScript: String? = nil) -> String {
         guard script != nil else { return document(head: "", body: missingBundle) }
         let scripts = [extraScript, "console.js"].compactMap { name in
             name.map { #"<script src="\#($0)"></script>"# }

@@ -1,22 +1,13 @@
 import HTTPTypes
-public import Hummingbird
+package import Hummingbird
 import NIOCore
+package import WiberConfig
 import WiberWire
 
-/// The console's access level, from the setting `http.console`.
-public enum ConsoleAccess: String, CaseIterable, Sendable {
-    /// The console can read and change everything.
-    case enabled
-    /// Requests from a browser cannot change anything.
-    case readOnly = "read_only"
-    /// The console and the guides are not served.
-    case disabled
-}
-
 /// Serves the console's page, its bundle and the guides.
-public struct ConsoleRoutes: Sendable {
+package struct ConsoleRoutes: Sendable {
     /// The kind of process that serves the console, which decides the pages that it shows.
-    public enum Mode: String, Sendable {
+    package enum Mode: String, Sendable {
         /// A node.
         case node
         /// `wiber cluster up`, which can also start and stop nodes.
@@ -32,14 +23,14 @@ public struct ConsoleRoutes: Sendable {
     /// Creates the routes.
     ///
     /// `version` is the release that the console shows.
-    public init(mode: Mode, access: ConsoleAccess, version: String) {
+    package init(mode: Mode, access: ConsoleAccess, version: String) {
         self.mode = mode
         self.access = access
         self.version = version
     }
 
     /// Adds the routes, unless the console is disabled.
-    public func add(to router: Router<BasicRequestContext>) {
+    package func add(to router: Router<BasicRequestContext>) {
         guard access != .disabled else { return }
         add("/", Array(ConsoleAssets.page().utf8), as: "text/html", to: router)
         add("/console.js", ConsoleAssets.script, as: "text/javascript", to: router)

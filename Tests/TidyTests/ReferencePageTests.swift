@@ -11,7 +11,8 @@ struct ReferencePageTests {
     }
 
     @Test func `every HTTP route is documented`() throws {
-        let files = try Project.swiftFiles(under: "Sources/WiberServer")
+        let files = try ["Sources/WiberHTTP", "Sources/WiberCLI"]
+            .flatMap { try Project.swiftFiles(under: $0) }
             .filter { $0.text.contains("Router") }
         let paths = Self.captures(of: #/"(/[a-z][a-z_/:]*)"/#, in: files).map { path in
             // The router writes a parameter as `:name`, and the page as `{name}`.

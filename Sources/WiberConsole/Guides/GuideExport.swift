@@ -1,18 +1,18 @@
-public import Foundation
+package import Foundation
 import WiberSim
 
 /// Writes the stories as static pages, which work without a server.
-public enum GuideExport {
+package enum GuideExport {
     /// Why the pages were not written.
-    public struct Failure: Error, CustomStringConvertible {
+    package struct Failure: Error, CustomStringConvertible {
         /// An error message with the cause and the remedy.
-        public let description: String
+        package let description: String
     }
 
     /// Runs every story, and writes `index.html` and the three files that it loads.
     ///
     /// Creates the directory if necessary, and replaces files of the same names.
-    public static func write(to directory: URL) throws(Failure) {
+    package static func write(to directory: URL) throws(Failure) {
         guard let script = ConsoleAssets.script, let style = ConsoleAssets.style else {
             throw Failure(
                 description: "Cannot export the guides: this binary was built without the console."

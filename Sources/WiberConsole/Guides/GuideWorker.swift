@@ -7,7 +7,7 @@ import WiberWire
 /// It reads one request per line from standard input, and answers each with one line of JSON. The
 /// first line is `story <guide>` or `sandbox <guide> <name>`, and later lines are sandbox commands.
 /// It exits when its input ends, which includes the death of its parent.
-public enum GuideWorker {
+package enum GuideWorker {
     /// The arguments that make the `wiber` executable call ``run()``.
     static let arguments = ["guide", "--worker"]
 
@@ -15,7 +15,7 @@ public enum GuideWorker {
     private static let memoryBytesMax: rlim_t = 512 << 20
 
     /// Limits this process, and answers requests until the input ends.
-    public static func run() {
+    package static func run() {
         limitResources()
         let words = readLine()?.split(separator: " ").map(String.init) ?? []
         guard words.count >= 2, let guide = Guide(rawValue: words[1]) else { return }

@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Synchronization
+import WiberAdminClient
 import WiberNode
 
 /// An archive in a directory, such as a network file system that all nodes mount.

@@ -1,7 +1,7 @@
 import WiberBase
 
 /// The format of log lines.
-public enum LogFormat: String, Sendable, CaseIterable {
+package enum LogFormat: String, Sendable, CaseIterable {
     /// For people: `TIME level message key=value …`.
     case text
     /// One JSON object per line, with `time`, `level` and `message` before the other fields.

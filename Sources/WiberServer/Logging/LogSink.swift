@@ -2,6 +2,7 @@ import CWiber
 import Glibc
 import Synchronization
 import WiberBase
+import WiberHTTP
 
 /// Writes a node's log lines to standard error and to `console.log`.
 ///

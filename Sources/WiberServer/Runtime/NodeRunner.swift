@@ -3,34 +3,35 @@ import Glibc
 import Logging
 import UnixSignals
 import WiberBase
+package import WiberConfig
 import WiberLog
 import WiberNIO
-public import WiberNode
+package import WiberNode
 
 /// Runs one node until it is asked to stop.
-public struct NodeRunner: Sendable {
+package struct NodeRunner: Sendable {
     /// The cluster's settings and this node's identity.
-    public var configuration: NodeConfiguration
+    package var configuration: NodeConfiguration
     /// The directory of this node's files.
-    public var directory: String
+    package var directory: String
     /// The directory of the archive that all nodes share.
-    public var archive: String?
+    package var archive: String?
     /// The format of log lines.
-    public var logFormat: LogFormat
+    package var logFormat: LogFormat
     /// Whether each connection is logged.
-    public var isVerbose: Bool
+    package var isVerbose: Bool
     /// The configuration file, which the first log line names; `nil` if there is none.
-    public var configurationPath: String?
+    package var configurationPath: String?
     /// Warnings about the configuration file, which are logged after the first line.
-    public var warnings: [String]
+    package var warnings: [String]
     /// A deliberate error of the wall clock, for demos and tests.
-    public var clockOffset: ClockOffset?
+    package var clockOffset: ClockOffset?
     /// The allowed host names and the console's access level.
-    public var http: HTTPSettings
+    package var http: HTTPSettings
     /// The limits on clients, until SIGHUP reloads them.
-    public var limits = ClientLimits()
+    package var limits = ClientLimits()
     /// The settings of the configuration file that a reload compares.
-    public var startupSettings: [String: Int] = [:]
+    package var startupSettings: [String: Int] = [:]
 
     /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -38,7 +39,7 @@ public struct NodeRunner: Sendable {
     private static let exitSeconds = 15
 
     /// Creates a runner without starting the node.
-    public init(
+    package init(
         configuration: NodeConfiguration,
         directory: String,
         archive: String? = nil,
@@ -65,7 +66,7 @@ public struct NodeRunner: Sendable {
     /// SIGHUP reloads the limits, and SIGUSR1 reopens the log file.
     ///
     /// - Throws: an error whose description is one line that says what to do.
-    public func run() async throws {
+    package func run() async throws {
         // A closed terminal or pipe must not kill the node.
         signal(SIGPIPE, SIG_IGN)
         let stops = AsyncStream<StopRequest>.makeStream()

@@ -1,4 +1,5 @@
 import Logging
+import WiberConfig
 import WiberNIO
 import WiberNode
 

@@ -1,5 +1,8 @@
 import Hummingbird
 import Logging
+import WiberAdminClient
+import WiberConfig
+import WiberHTTP
 import WiberNIO
 import WiberNode
 

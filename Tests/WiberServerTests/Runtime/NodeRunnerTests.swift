@@ -1,4 +1,5 @@
 import Testing
+import WiberAdminClient
 import WiberNIO
 import WiberNode
 

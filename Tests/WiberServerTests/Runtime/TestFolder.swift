@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import WiberServer
+
 /// A temporary directory that is removed when this object is released.
 final class TestFolder: Sendable {
     let path: String

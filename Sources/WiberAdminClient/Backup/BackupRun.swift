@@ -1,0 +1,117 @@
+import Foundation
+package import WiberBackup
+
+/// Reads topics from a node, verifies each block, and writes the backup.
+package struct BackupRun {
+    private let client: LineClient
+    private let target: BackupTarget
+    private let observer: BackupObserver
+    private var check = BackupCheck()
+    /// The optional topics that were deleted before the backup reached them.
+    package private(set) var deleted: [String] = []
+
+    /// Creates a backup that writes to `target`.
+    package init(
+        client: LineClient,
+        target: BackupTarget,
+        observer: @escaping BackupObserver
+    ) {
+        self.client = client
+        self.target = target
+        self.observer = observer
+    }
+
+    /// The names of all topics, except those that are lost or being restored.
+    ///
+    /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
+    package static func allTopics(_ client: LineClient) throws -> [String] {
+        let json = try client.readAll("/api/topics")
+        let list = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [[String: Any]]
+        guard let list else { throw ClientError.unexpected(json) }
+        return list.filter { $0["restoring"] == nil && $0["lost"] == nil }
+            .compactMap { $0["name"] as? String }
+    }
+
+    /// Backs up the topics in order.
+    ///
+    /// If `areOptional` is true, a topic that has been deleted in the meantime is skipped.
+    ///
+    /// - Returns: the totals of each topic.
+    /// - Throws: ``ClientError``. The output is then an incomplete backup.
+    package mutating func run(
+        _ topics: [String],
+        areOptional: Bool = false
+    ) throws -> [(topic: String, totals: BackupTotals)] {
+        for topic in topics {
+            let stream = try HTTPStream.get("/api/topics/\(topic.inURL)/backup", client.httpAddress)
+            guard stream.status == 200 else {
+                let text = try Self.errorMessage(stream.text())
+                guard areOptional, try !Self.allTopics(client).contains(topic) else {
+                    throw ClientError.refused("Cannot back up topic \(topic). " + text)
+                }
+                deleted.append(topic)
+                continue
+            }
+            try target.begin(topic)
+            try read(topic, from: stream)
+            try target.end()
+        }
+        try target.finish(ContentsBlock(topics: check.topics))
+        return check.topics.map { (topic: $0.name, totals: $0.totals) }
+    }
+
+    private mutating func read(_ topic: String, from stream: HTTPStream) throws {
+        var splitter = BlockSplitter()
+        var progress = BackupProgress(topic: topic)
+        do {
+            while let piece = try stream.next() {
+                splitter.append(piece)
+                while let (block, bytes) = try splitter.next() {
+                    observe(try check.take(block), &progress)
+                    try target.write(bytes)
+                }
+            }
+            guard check.isBetweenTopics, !splitter.hasRest else {
+                throw ClientError.refused(
+                    "The backup of topic \(topic) is incomplete, because the node stopped or the"
+                        + " topic was deleted. Run the backup again, into a new directory."
+                )
+            }
+        } catch let error as BackupError {
+            throw ClientError.backup(path: "Topic \(topic), as received from the node", error)
+        }
+    }
+
+    private func observe(_ item: BackupItem, _ progress: inout BackupProgress) {
+        progress.add(item)
+        observer(progress)
+    }
+
+    private static func errorMessage(_ json: String) -> String {
+        let object = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [String: Any]
+        return object?["error"] as? String ?? String(json.prefix(200))
+    }
+}
+
+extension BackupProgress {
+    /// Adds one block's messages and bytes.
+    package mutating func add(_ item: BackupItem) {
+        switch item {
+        case .topic(let topic):
+            messages.all = topic.totals.messages
+            bytes.all = topic.totals.bytes
+        case .messages(let block):
+            messages.done += UInt64(block.messages.count)
+            bytes.done += block.byteCount
+        case .end, .contents: break
+        }
+    }
+}
+
+extension String {
+    /// The text, percent-encoded for use in a URL's path or query.
+    package var inURL: String {
+        let allowed = CharacterSet.alphanumerics.union(CharacterSet(charactersIn: "-_."))
+        return addingPercentEncoding(withAllowedCharacters: allowed) ?? ""
+    }
+}

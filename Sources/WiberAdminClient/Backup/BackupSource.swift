@@ -1,0 +1,168 @@
+import Foundation
+import Glibc
+package import WiberBackup
+
+/// A backup to read: a directory, a single file, or standard input.
+package struct BackupSource {
+    private enum Location {
+        case folder(String)
+        /// A regular file, or a named pipe, which can be read only once.
+        case file(isRegular: Bool)
+        case stream(Int32)
+    }
+
+    private let location: Location
+    /// The name to use in error messages.
+    package let path: String
+
+    /// The backup at `path`, or on standard input for `-`.
+    ///
+    /// The table of contents of a backup directory stands for the whole directory.
+    package init(_ path: String) {
+        self.path = path == "-" ? "standard input" : path
+        var status = stat()
+        let kind = stat(path, &status) == 0 ? status.st_mode & S_IFMT : 0
+        let url = URL(filePath: path)
+        if path == "-" {
+            location = .stream(STDIN_FILENO)
+        } else if kind == S_IFDIR {
+            location = .folder(path)
+        } else if url.lastPathComponent == BackupFile.contents {
+            location = .folder(url.deletingLastPathComponent().relativePath)
+        } else {
+            location = .file(isRegular: kind == S_IFREG)
+        }
+    }
+
+    /// Whether the backup can be read more than once.
+    package var isRereadable: Bool {
+        switch location {
+        case .folder: true
+        case .file(let isRegular): isRegular
+        case .stream: false
+        }
+    }
+
+    /// Verifies each block and passes it to `visit` in order, with its bytes.
+    ///
+    /// In a backup directory, `topic` limits reading to that topic's file.
+    ///
+    /// - Throws: ``ClientError`` if the backup is damaged or incomplete, or the error of `visit`.
+    package func forEachBlock(
+        of topic: String? = nil,
+        _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
+    ) throws {
+        do {
+            switch location {
+            case .folder(let folder): try visitFolder(folder, topic, visit)
+            case .file: try visitFile(visit)
+            case .stream(let descriptor):
+                var check = BackupCheck()
+                try Self.visit(descriptor, path, &check, visit)
+                guard check.isComplete else { throw BackupError.incomplete }
+            }
+        } catch let error as BackupError {
+            throw ClientError.backup(path: path, error)
+        }
+    }
+
+    /// Reads a saved stream, or the file of one topic from a backup directory.
+    private func visitFile(_ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void) throws {
+        var check = BackupCheck()
+        try Self.open(path) { try Self.visit($0, path, &check, visit) }
+        if check.isComplete { return }
+        guard check.isBetweenTopics, check.topics.count == 1 else { throw BackupError.incomplete }
+        // A topic's file has the same bytes as a stream that was interrupted after its first topic.
+        // Only the name tells them apart. A long name ends in `~` and the topic's position.
+        let name = URL(filePath: path).lastPathComponent
+        let expected = BackupFile.name(of: check.topics[0].name, place: 0)
+        guard name.prefix(while: { $0 != "~" }) == expected.prefix(while: { $0 != "~" }) else {
+            throw ClientError.file(
+                path: path,
+                reason: """
+                    The file ends after topic \(check.topics[0].name), so the backup may have been \
+                    interrupted. To use only this topic, rename the file to \(expected).
+                    """
+            )
+        }
+    }
+
+    private func visitFolder(
+        _ folder: String,
+        _ topic: String?,
+        _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
+    ) throws {
+        let contents = try contents(of: folder)
+        for (index, entry) in contents.topics.enumerated() where topic ?? entry.name == entry.name {
+            let path = folder + "/" + BackupFile.name(of: entry.name, place: index)
+            do {
+                var check = BackupCheck()
+                try Self.open(path) { try Self.visit($0, path, &check, visit) }
+                guard check.isBetweenTopics else { throw BackupError.incomplete }
+                guard check.topics == [entry] else { throw BackupError.otherTopics }
+            } catch let error as BackupError {
+                throw ClientError.backup(path: path, error)
+            }
+        }
+    }
+
+    private func contents(of folder: String) throws -> ContentsBlock {
+        let path = folder + "/" + BackupFile.contents
+        guard access(path, F_OK) == 0 else {
+            throw ClientError.file(
+                path: path,
+                reason:
+                    "The file is missing, so this is not a complete backup. Check the path,"
+                    + " or run the backup again."
+            )
+        }
+        var found: ContentsBlock?
+        try Self.open(path) { descriptor in
+            var splitter = BlockSplitter()
+            while let piece = try Self.read(descriptor, path) {
+                guard found == nil else { throw BackupError.tooMuch }
+                splitter.append(piece)
+                if let (block, _) = try splitter.next() { found = try ContentsBlock(block) }
+            }
+            guard found != nil else { throw BackupError.incomplete }
+            guard !splitter.hasRest else { throw BackupError.tooMuch }
+        }
+        guard let found else { throw BackupError.incomplete }
+        return found
+    }
+
+    private static func visit(
+        _ descriptor: Int32,
+        _ path: String,
+        _ check: inout BackupCheck,
+        _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
+    ) throws {
+        var splitter = BlockSplitter()
+        while let piece = try read(descriptor, path) {
+            splitter.append(piece)
+            while let (block, bytes) = try splitter.next() {
+                try visit(try check.take(block), bytes)
+            }
+        }
+        guard !splitter.hasRest else { throw BackupError.incomplete }
+    }
+
+    private static func open(_ path: String, _ body: (Int32) throws -> Void) throws {
+        let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw OutputFile.failure(path) }
+        defer { close(descriptor) }
+        try body(descriptor)
+    }
+
+    private static func read(_ descriptor: Int32, _ path: String) throws -> ArraySlice<UInt8>? {
+        var piece = [UInt8](repeating: 0, count: 256 << 10)
+        while true {
+            let count = piece.withUnsafeMutableBytes {
+                Glibc.read(descriptor, $0.baseAddress, $0.count)
+            }
+            if count < 0, errno == EINTR { continue }
+            guard count >= 0 else { throw OutputFile.failure(path) }
+            return count == 0 ? nil : piece[..<count]
+        }
+    }
+}

@@ -1,0 +1,207 @@
+import Foundation
+package import WiberBackup
+import WiberBase
+
+/// Restores topics from a backup.
+///
+/// Each topic is created, receives its messages block by block, and is then opened to clients.
+package struct RestoreRun {
+    /// Settings that override those in the backup.
+    package struct Changes {
+        /// The only topic to restore; `nil` restores all.
+        package var topic: String?
+        /// A new name for that topic.
+        package var name: String?
+        /// Replacement subjects; an empty list captures no subjects.
+        package var subjects: [String]?
+        /// A replacement replica count.
+        package var replicas: Int?
+        /// Whether retention deletes nothing after the restore, until `keep_from` is removed.
+        package var keepsAll = false
+
+        /// Creates a value that overrides nothing.
+        package init() {}
+    }
+
+    /// How long a request is retried while the cluster is unreachable or busy, in seconds.
+    private static let retrySeconds = 60.0
+
+    private let servers: String
+    private let changes: Changes
+    private let observer: BackupObserver
+    private var progress = BackupProgress(topic: "")
+    /// The name of the topic being restored; `nil` while a topic is skipped.
+    private var target: String?
+    /// The last sequence that the topic already has from an earlier attempt.
+    private var restored: UInt64 = 0
+    private var done: [(topic: String, totals: BackupTotals)] = []
+    /// The topics that were skipped because they were already restored from this backup.
+    package private(set) var alreadyRestored: [String] = []
+    /// One error message for each topic that the cluster refused to create.
+    package private(set) var refused: [String] = []
+
+    /// Creates a restore to `servers`, a comma-separated list of URLs.
+    package init(servers: String, changes: Changes, observer: @escaping BackupObserver) {
+        self.servers = servers
+        self.changes = changes
+        self.observer = observer
+    }
+
+    /// Restores the topics in `source`.
+    ///
+    /// - Returns: the new name and the totals of each restored topic.
+    /// - Throws: ``ClientError``. Running the restore again resumes it.
+    package mutating func run(
+        _ source: BackupSource
+    ) throws -> [(topic: String, totals: BackupTotals)] {
+        try source.forEachBlock(of: changes.topic) { item, bytes in
+            try take(item, bytes)
+        }
+        guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty else {
+            let what = changes.topic.map { "topic \($0)" } ?? "any topics"
+            throw ClientError.file(
+                path: source.path,
+                reason: "The backup does not contain \(what)."
+            )
+        }
+        return done
+    }
+
+    private mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) throws {
+        progress.add(item)
+        switch item {
+        case .topic(let topic): try begin(topic, bytes)
+        case .messages(let block):
+            guard let target else { return }
+            if block.last.rawValue > restored { try post("import", bytes, target) }
+            observer(progress)
+        case .end(_, let entry):
+            guard let target else { return }
+            try post("import", bytes, target)
+            try finish(target)
+            done.append((topic: target, totals: entry.totals))
+        case .contents: break
+        }
+    }
+
+    private mutating func begin(_ topic: TopicBlock, _ bytes: ArraySlice<UInt8>) throws {
+        let name = topic.configuration.name
+        let isWanted = changes.topic ?? name == name
+        target = isWanted ? changes.name ?? name : nil
+        progress = BackupProgress(topic: name)
+        progress.add(.topic(topic))
+        guard let name = target else { return }
+        if let existing = try status(of: name), existing.backup == topic.backup.description,
+            !existing.isRestoring
+        {
+            target = nil
+            return alreadyRestored.append(name)
+        }
+        do {
+            try post("restore" + query, bytes, name)
+        } catch ClientError.refused(let text) where changes.topic == nil {
+            // Usually another topic has this name. Continue with the remaining topics.
+            target = nil
+            return refused.append(text)
+        }
+        restored = try status(of: name)?.last ?? 0
+    }
+
+    private var query: String {
+        var fields: [String] = []
+        if let subjects = changes.subjects {
+            fields += subjects.isEmpty ? ["no_subjects=1"] : []
+            fields += subjects.map { "subject=" + $0.inURL }
+        }
+        if let replicas = changes.replicas { fields.append("replicas=\(replicas)") }
+        return fields.isEmpty ? "" : "?" + fields.joined(separator: "&")
+    }
+
+    /// Ends the restore and opens the topic to clients.
+    private func finish(_ topic: String) throws {
+        if changes.keepsAll {
+            // Retention deletes expired messages as soon as the restore ends, so set the hold
+            // first.
+            try withRetries { client in
+                let path = "/api/topics/\(topic.inURL)"
+                _ = try client.post(path, json: #"{"keep_from":1}"#, method: "PATCH")
+            }
+        }
+        do {
+            try withRetries { client in
+                _ = try client.post("/api/topics/\(topic.inURL)/restored", json: "{}")
+            }
+        } catch ClientError.refused(let text) {
+            // The refusal may answer a retry of a request whose reply was lost.
+            guard let status = try status(of: topic), !status.isRestoring else {
+                throw ClientError.refused(text)
+            }
+        }
+    }
+
+    /// A topic's status on one node; `nil` if the topic does not exist.
+    private func status(of topic: String) throws -> Status? {
+        var found: Status?
+        try withRetries { client in
+            let json = try client.get("/api/topics/\(topic.inURL)")
+            let object = try? JSONSerialization.jsonObject(with: Data(json.utf8))
+            guard let fields = object as? [String: Any] else {
+                throw ClientError.unexpected(json)
+            }
+            guard fields["name"] != nil else { return }
+            let last = (fields["last_sequence"] as? NSNumber)?.uint64Value ?? 0
+            found = Status(
+                last: last,
+                backup: fields["restored_from"] as? String,
+                isRestoring: fields["restoring"] != nil
+            )
+        }
+        return found
+    }
+
+    private struct Status {
+        var last: UInt64
+        var backup: String?
+        var isRestoring: Bool
+    }
+
+    private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) throws {
+        try withRetries { client in
+            let path = "/api/topics/\(topic.inURL)/\(what)"
+            let address = client.httpAddress
+            let answer = try HTTPClient.post(
+                path,
+                bytes: Array(bytes),
+                host: address.host,
+                port: address.port
+            )
+            guard answer.status != 200 else { return }
+            let object = try? JSONSerialization.jsonObject(with: Data(answer.body))
+            let text = (object as? [String: Any])?["error"] as? String
+            guard answer.status == 400 || answer.status == 404 else {
+                throw ClientError.unexpected(text ?? "HTTP \(answer.status)")
+            }
+            throw ClientError.refused(
+                "Cannot restore topic \(topic). " + (text ?? "HTTP \(answer.status)")
+            )
+        }
+    }
+
+    /// Retries `body` until a node answers.
+    ///
+    /// Every request of a restore is idempotent.
+    private func withRetries(_ body: (LineClient) throws -> Void) throws {
+        let start = ContinuousClock.now
+        while true {
+            do {
+                return try body(try LineClient(servers: servers))
+            } catch let error as ClientError {
+                if case .refused = error { throw error }
+                guard (ContinuousClock.now - start) / .seconds(1) < Self.retrySeconds else {
+                    throw error
+                }
+                Thread.sleep(forTimeInterval: 0.2)
+            }
+        }
+    }
+}

@@ -1,0 +1,75 @@
+import Foundation
+
+/// A record that tells client commands where the cluster of `wiber cluster up` listens.
+///
+/// The record is a file in `$XDG_STATE_HOME/wiber/clusters` (default `~/.local/state`). The
+/// launcher holds a lock on it, so the record of a killed launcher is recognized and ignored.
+package final class LocalCluster: Sendable {
+    private let path: String
+    private let descriptor: Int32
+
+    /// Records a cluster until this object is released.
+    ///
+    /// Fails if the directory is not writable. Clients then try the default ports.
+    package init?(servers: [ServerAddress], environment: [String: String]) {
+        guard let directory = Self.directory(environment) else { return nil }
+        try? FileManager.default.createDirectory(
+            atPath: directory,
+            withIntermediateDirectories: true
+        )
+        for record in Self.records(in: directory) where Self.isStale(record) { unlink(record) }
+        // The file is locked and complete before it gets the name that readers look for.
+        let name = UUID().uuidString
+        let draft = "\(directory)/.\(name)"
+        let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { return nil }
+        let text = Array(servers.map { "nats://\($0)" }.joined(separator: ",").utf8)
+        let path = "\(directory)/\(name)"
+        guard flock(descriptor, LOCK_EX) == 0, write(descriptor, text, text.count) == text.count,
+            rename(draft, path) == 0
+        else {
+            unlink(draft)
+            close(descriptor)
+            return nil
+        }
+        self.path = path
+        self.descriptor = descriptor
+    }
+
+    deinit {
+        unlink(path)
+        close(descriptor)
+    }
+
+    /// The server list of the running cluster that was started last, or `nil` if there is none.
+    static func servers(environment: [String: String]) -> String? {
+        guard let directory = directory(environment) else { return nil }
+        let newest = records(in: directory).filter { !isStale($0) }
+            .max { modified($0) < modified($1) }
+        return newest.flatMap { try? String(contentsOfFile: $0, encoding: .utf8) }
+    }
+
+    private static func directory(_ environment: [String: String]) -> String? {
+        let bases = [
+            environment["XDG_STATE_HOME"], environment["HOME"].map { $0 + "/.local/state" },
+        ]
+        return bases.compactMap(\.self).first { $0.hasPrefix("/") }.map { $0 + "/wiber/clusters" }
+    }
+
+    private static func records(in directory: String) -> [String] {
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
+        return names.filter { !$0.hasPrefix(".") }.map { "\(directory)/\($0)" }
+    }
+
+    private static func isStale(_ path: String) -> Bool {
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return true }
+        defer { close(descriptor) }
+        return flock(descriptor, LOCK_SH | LOCK_NB) == 0
+    }
+
+    private static func modified(_ path: String) -> Date {
+        let attributes = try? FileManager.default.attributesOfItem(atPath: path)
+        return attributes?[.modificationDate] as? Date ?? .distantPast
+    }
+}

@@ -1,0 +1,143 @@
+import Glibc
+import WiberConfig
+package import WiberWire
+
+/// A fast, single-threaded connection to any NATS server.
+///
+/// Messages are parsed in the receive buffer and are not copied.
+package final class NATSSession {
+    /// The initial size of the receive buffer, in bytes.
+    private static let chunkBytes = 256 << 10
+
+    package let connection: Connection
+    /// `buffer[start..<end]` holds the bytes that are received but not yet consumed.
+    private var buffer = [UInt8](repeating: 0, count: chunkBytes)
+    private var start = 0
+    private var end = 0
+    private var pongs = 0
+    private var hasInfo = false
+
+    /// Connects to the first server that answers, and completes the handshake.
+    ///
+    /// - Throws: ``ClientError``
+    package init(_ servers: [ServerAddress], name: String) throws {
+        connection = try Self.connect(servers)
+        try receive(until: { self.hasInfo }, each: { _ in })
+        let options =
+            #"{"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"#
+            + #""protocol":1,"lang":"wiber","version":"\#(Version.current)","name":"\#(name)"}"#
+        try send(Array("CONNECT \(options)\r\n".utf8))
+        try flush()
+    }
+
+    private static func connect(_ servers: [ServerAddress]) throws -> Connection {
+        var failure: any Error = ClientError.badAddress("")
+        for address in servers {
+            do {
+                let connection = try Connection(address)
+                // The server sends INFO first. A server at its connection limit then sends an
+                // error.
+                guard connection.canRead(within: 5_000) else {
+                    throw ClientError.timeout(address: "\(address)", seconds: 5)
+                }
+                try connection.checkOpen()
+                try connection.checkAccepted()
+                return connection
+            } catch {
+                failure = error
+            }
+        }
+        throw failure
+    }
+
+    package func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
+
+    /// Returns once the server has processed everything that was sent.
+    package func flush(each body: (NATSDelivery) throws -> Void = { _ in }) throws {
+        let before = pongs
+        try send(Array("PING\r\n".utf8))
+        try receive(until: { self.pongs > before }, each: body)
+    }
+
+    /// Passes messages to `body` until `isDone` is true, which is checked after each read.
+    package func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws
+    {
+        try consume(body)
+        while !isDone() {
+            guard connection.canRead(within: Int32(connection.timeout * 1_000)) else {
+                throw ClientError.timeout(
+                    address: "\(connection.address)",
+                    seconds: connection.timeout
+                )
+            }
+            try read()
+            try consume(body)
+        }
+    }
+
+    /// Waits up to `milliseconds` for input, processes it, and returns whether any arrived.
+    package func poll(
+        milliseconds: Int32,
+        each body: (NATSDelivery) throws -> Void = { _ in }
+    ) throws -> Bool {
+        guard connection.canRead(within: milliseconds) else { return false }
+        try read()
+        try consume(body)
+        return true
+    }
+
+    private func read() throws {
+        if end == buffer.count { makeSpace() }
+        let count = buffer.withUnsafeMutableBytes {
+            recv(connection.socket, $0.baseAddress?.advanced(by: end), $0.count - end, 0)
+        }
+        if count < 0, errno == EINTR { return }
+        guard count > 0 else { throw ClientError.closed(address: "\(connection.address)") }
+        end += count
+    }
+
+    private func makeSpace() {
+        if start > 0 {
+            buffer.withUnsafeMutableBytes { bytes in
+                guard let base = bytes.baseAddress else { return }
+                memmove(base, base + start, end - start)
+            }
+            end -= start
+            start = 0
+        } else {
+            // The message is longer than the buffer. The scanner bounds this growth.
+            buffer += [UInt8](repeating: 0, count: buffer.count)
+        }
+    }
+
+    private func consume(_ body: (NATSDelivery) throws -> Void) throws {
+        var consumed = start
+        var pings = 0
+        var failure: ClientError?
+        try buffer.withUnsafeBytes { bytes in
+            scan: while consumed < end, failure == nil {
+                let rest = UnsafeRawBufferPointer(rebasing: bytes[consumed..<end])
+                switch NATSServerScanner.next(in: rest) {
+                case .needMore: break scan
+                case .failed:
+                    failure = .unexpected(String(decoding: rest.prefix(40), as: UTF8.self))
+                case .operation(let operation, let length):
+                    consumed += length
+                    switch operation {
+                    case .message(let message): try body(message)
+                    case .ping: pings += 1
+                    case .pong: pongs += 1
+                    case .ok: break
+                    case .info: hasInfo = true
+                    case .error(let reason):
+                        failure = .refused("-ERR '\(String(decoding: reason, as: UTF8.self))'")
+                    }
+                }
+            }
+        }
+        start = consumed
+        if start == end { (start, end) = (0, 0) }
+        if let failure { throw failure }
+        for _ in 0..<pings { try send(Array("PONG\r\n".utf8)) }
+    }
+}

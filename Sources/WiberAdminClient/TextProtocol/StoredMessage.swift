@@ -1,0 +1,86 @@
+import Foundation
+
+/// A message of a topic, as `HISTORY` and `SUB … JSON` return it.
+package struct StoredMessage: Decodable, Equatable, Sendable {
+    /// The message's position in its topic, from 1.
+    package let sequence: UInt64
+    /// When the leader accepted the message: RFC 3339 in UTC, with nine fractional digits.
+    package let time: String
+    /// The Lamport clock's value when the leader accepted the message.
+    package let lamport: UInt64?
+    /// When the event happened according to its producer, in the format of ``time``.
+    package let eventTime: String?
+    /// Whether the message missed the reorder window; `nil` unless the subscription is ordered.
+    package let isLate: Bool?
+    /// The subject that the message was published to.
+    package let subject: String
+    /// The ID used for deduplication, if the publisher set one.
+    package let id: String?
+    /// The values of each header.
+    package let headers: [String: [String]]?
+    /// The whole header block, instead of ``headers``, if it is not UTF-8.
+    package let headersBase64: String?
+    private let data: String?
+    private let dataBase64: String?
+
+    private enum CodingKeys: String, CodingKey {
+        case sequence, time, lamport, subject, id, headers, data
+        case eventTime = "event_time"
+        case isLate = "late"
+        case headersBase64 = "headers_base64"
+        case dataBase64 = "data_base64"
+    }
+
+    /// Reads the JSON object in a `MSG` line.
+    ///
+    /// - Throws: ``ClientError/unexpected(_:)``
+    package static func decode(_ json: String) throws -> StoredMessage {
+        try decodeReply(StoredMessage.self, json)
+    }
+
+    /// The payload's bytes.
+    package var payload: [UInt8] {
+        if let data { return Array(data.utf8) }
+        return dataBase64.flatMap { Data(base64Encoded: $0) }.map { Array($0) } ?? []
+    }
+
+    /// The message as a JSON object, with the server's keys.
+    package var fields: [String: Any] {
+        var fields: [String: Any] = ["sequence": sequence, "time": time, "subject": subject]
+        if let lamport { fields["lamport"] = lamport }
+        if let eventTime { fields["event_time"] = eventTime }
+        if let isLate { fields["late"] = isLate }
+        if let id { fields["id"] = id }
+        if let headers { fields["headers"] = headers }
+        if let headersBase64 { fields["headers_base64"] = headersBase64 }
+        if let data { fields["data"] = data }
+        if let dataBase64 { fields["data_base64"] = dataBase64 }
+        return fields
+    }
+}
+
+/// The reply to one `HISTORY` request.
+package struct HistoryPage: Decodable, Sendable {
+    /// The topic's name.
+    package let topic: String
+    /// The messages, oldest first.
+    package let messages: [StoredMessage]
+
+    /// Reads the JSON that follows `OK`.
+    ///
+    /// - Throws: ``ClientError/unexpected(_:)``
+    package static func decode(_ json: String) throws -> HistoryPage {
+        try decodeReply(HistoryPage.self, json)
+    }
+}
+
+/// Decodes a server's JSON reply.
+///
+/// - Throws: ``ClientError/unexpected(_:)``
+package func decodeReply<Value: Decodable>(_ type: Value.Type, _ json: String) throws -> Value {
+    do {
+        return try JSONDecoder().decode(type, from: Data(json.utf8))
+    } catch {
+        throw ClientError.unexpected(json)
+    }
+}

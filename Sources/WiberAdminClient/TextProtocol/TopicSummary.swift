@@ -1,0 +1,78 @@
+import Foundation
+
+/// The properties of a topic that clients need to publish and read.
+package struct TopicSummary: Decodable, Sendable {
+    /// The topic's name.
+    package let name: String
+    /// The subjects that the topic captures, possibly with wildcards.
+    package let subjects: [String]
+    /// The sequence of the oldest message that has not expired.
+    package let firstSequence: UInt64
+    /// The sequence of the newest message.
+    ///
+    /// A replica that lags reports an older one.
+    package let lastSequence: UInt64
+
+    private enum CodingKeys: String, CodingKey {
+        case name, subjects
+        case firstSequence = "first_sequence"
+        case lastSequence = "last_sequence"
+    }
+
+    /// Whether the topic stores a message that a NATS client publishes to `subject`.
+    package func captures(_ subject: String) -> Bool {
+        subjects.contains { SubjectFilter($0)?.matches(subject) == true }
+    }
+}
+
+extension LineClient {
+    /// Finds the topic that has a name, or that captures a subject, without creating anything.
+    ///
+    /// - Returns: `nil` if there is no such topic.
+    /// - Throws: ``ClientError``, also if a subject with wildcards spans several topics.
+    package func findTopic(_ nameOrSubject: String) throws -> TopicSummary? {
+        do {
+            return try decodeReply(TopicSummary.self, try request("STATS \(nameOrSubject)"))
+        } catch let error as ClientError where error.code == "NO_TOPIC" {
+            return nil
+        } catch let error as ClientError where error.code == "BAD_NAME" {
+            // The text protocol has no wildcards, and allows fewer characters than NATS does.
+            guard let filter = SubjectFilter(nameOrSubject) else { throw error }
+            return try findTopic(overlapping: filter)
+        }
+    }
+
+    private func findTopic(overlapping filter: SubjectFilter) throws -> TopicSummary? {
+        let topics = try decodeReply([TopicSummary].self, try request("TOPICS"))
+            .filter { $0.subjects.contains(where: filter.overlaps) }
+        guard topics.count <= 1 else {
+            let names = topics.prefix(5).map(\.name).joined(separator: ", ")
+            throw ClientError.refused(
+                "'\(filter)' matches subjects of \(topics.count) topics, including \(names). "
+                    + "Name one topic, and pass the filter as --subject."
+            )
+        }
+        return topics.first
+    }
+
+    /// Creates the topic that a first `PUB` would create: one that captures only its own name.
+    ///
+    /// - Throws: ``ClientError``, also if the server has `auto_create_topics` turned off.
+    package func createImplicitTopic(_ name: String) throws {
+        struct Policy: Decodable {
+            let autoCreateTopics: Bool
+
+            enum CodingKeys: String, CodingKey { case autoCreateTopics = "auto_create_topics" }
+        }
+        guard try decodeReply(Policy.self, info).autoCreateTopics else {
+            throw ClientError.refused(
+                "ERR NO_TOPIC Topic '\(name)' does not exist, and auto_create_topics is off. "
+                    + "Create it with `wiber topic add \(name)`."
+            )
+        }
+        let body = try JSONSerialization.data(withJSONObject: ["name": name, "subjects": [name]])
+        let result = Result { try post("/api/topics", json: String(decoding: body, as: UTF8.self)) }
+        // The lookup waits until this node knows the topic. Another publisher may have created it.
+        if try findTopic(name) == nil { _ = try result.get() }
+    }
+}

@@ -1,0 +1,121 @@
+package import WiberBase
+import WiberConfig
+
+/// Checks whether a running cluster can switch to this binary in a rolling restart.
+package struct UpgradeCheck: Sendable {
+    /// The problems that block the switch, each with its remedy.
+    package private(set) var problems: [String] = []
+    /// Consequences of the switch that the operator should know.
+    package private(set) var notes: [String] = []
+    /// A one-line description of the cluster.
+    package private(set) var summary = ""
+
+    private let levels: LevelRange
+    private let wire: WireVersions
+    private let software: String
+
+    /// Checks the JSON of `/api/cluster` and `/api/topics`.
+    ///
+    /// - Throws: ``ClientError/unexpected(_:)`` if either document cannot be decoded.
+    package init(
+        cluster: String,
+        topics: String,
+        levels: LevelRange = Version.levels,
+        wire: WireVersions = .supported,
+        software: String = Version.current
+    ) throws {
+        self.levels = levels
+        self.wire = wire
+        self.software = software
+        let report: ClusterReport = try ClusterReport.decode(cluster)
+        let list: [ClusterReport.Topic] = try ClusterReport.decode(topics)
+        summary =
+            "Cluster \(report.cluster): \(Plural.of(report.nodes.count, "node")), feature level"
+            + " \(report.level)"
+        check(report)
+        check(list)
+    }
+
+    /// Whether there are no problems.
+    package var isReady: Bool { problems.isEmpty }
+
+    private mutating func check(_ report: ClusterReport) {
+        for node in report.nodes where node.state != "alive" {
+            problems.append(
+                "Node \(node.id) is \(node.state). Start it before you stop another node."
+            )
+        }
+        for node in report.nodes where node.leaving == true {
+            problems.append("Node \(node.id) is leaving the cluster. Wait until it has left.")
+        }
+        if report.metaLeader == nil {
+            problems.append(
+                "The cluster has no meta leader. Start a majority of the voting nodes."
+            )
+        }
+        if report.nodes.count < 3 {
+            notes.append(
+                "With \(Plural.of(report.nodes.count, "node")), topics are unavailable while"
+                    + " a node is stopped."
+            )
+        }
+        check(report.level, report)
+        for node in report.nodes {
+            guard let low = node.wireMin.flatMap({ UInt8(exactly: $0) }),
+                let high = node.wireMax.flatMap({ UInt8(exactly: $0) }), low <= high
+            else { continue }
+            let theirs = WireVersions(low, high)
+            guard wire.common(with: theirs) == nil else { continue }
+            problems.append(WireVersions.conflict(node.id, theirs, "(this binary)", wire))
+        }
+    }
+
+    private mutating func check(_ level: Int, _ report: ClusterReport) {
+        let range = Int(levels.min.rawValue)...Int(levels.max.rawValue)
+        guard range.contains(level) else {
+            return problems.append(
+                level > range.upperBound
+                    ? "The cluster is at feature level \(level), but this binary"
+                        + " (\(software)) supports only \(levels). The level cannot be"
+                        + " lowered. Use a release that supports level \(level)."
+                    : "The cluster is at feature level \(level), but this binary"
+                        + " (\(software)) supports only \(levels). Upgrade to an intermediate"
+                        + " release that supports both first."
+            )
+        }
+        let others = report.nodes.compactMap(\.levelMax)
+        if range.upperBound > level {
+            notes.append(
+                "Once all nodes run this binary, the feature level rises from \(level) to"
+                    + " \(range.upperBound), and older releases can no longer be used. To keep a"
+                    + " downgrade possible, set `feature_level_max: \(level)` in the"
+                    + " configuration."
+            )
+        }
+        if let highest = others.max(), highest > range.upperBound {
+            notes.append(
+                "This is a downgrade: the running nodes support feature levels up to"
+                    + " \(highest). It works only while the cluster's level stays at"
+                    + " \(range.upperBound) or below."
+            )
+        }
+    }
+
+    private mutating func check(_ topics: [ClusterReport.Topic]) {
+        for topic in topics {
+            if topic.leader == nil {
+                problems.append("Topic \(topic.name) has no leader. See `wiber cluster status`.")
+            } else if topic.movingTo != nil {
+                problems.append("Topic \(topic.name) is moving. Wait until the move has finished.")
+            } else {
+                let behind = topic.replicas.filter { !$0.current }.map(\.node)
+                guard !behind.isEmpty else { continue }
+                problems.append(
+                    "Topic \(topic.name) is not up to date on"
+                        + " \(behind.joined(separator: ", ")). Wait until it has caught up, or see"
+                        + " `wiber cluster status`."
+                )
+            }
+        }
+    }
+}

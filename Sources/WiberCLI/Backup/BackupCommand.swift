@@ -1,0 +1,106 @@
+import ArgumentParser
+import Foundation
+import Glibc
+import WiberAdminClient
+import WiberBackup
+
+/// The command `wiber backup`.
+struct BackupCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "backup",
+        abstract: "Back up topics while they are in use, or verify a backup.",
+        discussion: """
+            Each topic is saved as of one point in time: its configuration, and every message with \
+            its sequence, time, subject, headers and ID. Publishing continues. An interrupted \
+            backup is never mistaken for a complete one. To restore topics, use `wiber restore`.
+
+            --verify accepts a backup directory, one topic-NAME.wbk file from such a directory, or \
+            a file that was written with `--to -`.
+
+            Examples:
+              wiber backup orders notifications --to backup-monday
+              wiber backup --all --to backup-monday
+              wiber backup --all --to - > monday.wbk
+              wiber backup --verify backup-monday
+              wiber backup --verify monday.wbk
+            """
+    )
+    @Argument(help: "The topics to back up.") var topics: [ProtocolToken] = []
+    @Flag(help: "Back up all topics.") var all = false
+    @Option(help: "A new or empty directory, or - for standard output.") var to: String?
+    @Option(help: "Verify this backup: a directory, a file, or - for standard input.") var verify:
+        String?
+    @OptionGroup var client: ClientOptions
+
+    func validate() throws {
+        if verify != nil {
+            guard topics.isEmpty, !all, to == nil else {
+                throw ValidationError("--verify cannot be combined with topics, --all or --to.")
+            }
+            return
+        }
+        guard to != nil else {
+            throw ValidationError(
+                "Pass a destination: --to DIRECTORY, or --to - for standard output."
+            )
+        }
+        guard all != !topics.isEmpty else {
+            throw ValidationError("Pass either topic names or --all.")
+        }
+        guard Set(topics.map(\.text)).count == topics.count else {
+            throw ValidationError("A topic is listed twice. Pass each topic only once.")
+        }
+    }
+
+    func run() throws {
+        try client.guarded {
+            if let verify { return try check(BackupSource(verify)) }
+            try backUp(to: to ?? "-")
+        }
+    }
+
+    private func backUp(to destination: String) throws {
+        let isStream = destination == "-"
+        guard !isStream || isatty(STDOUT_FILENO) == 0 else {
+            throw ClientError.refused(
+                "Cannot write a backup to a terminal. Redirect it to a file or a command."
+            )
+        }
+        let line = try LineClient(servers: client.server)
+        let names = all ? try BackupRun.allTopics(line) : topics.map(\.text)
+        guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
+        let target =
+            isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)
+        var report = BackupReport(doing: "Backing up")
+        var run = BackupRun(client: line, target: target) { report.show($0) }
+        let saved = try run.run(names, areOptional: all)
+        for name in run.deleted {
+            Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
+        }
+        let summary = report.summary("Backed up", saved, to: isStream ? nil : destination)
+        if isStream {
+            Terminal.printError(summary.text)
+        } else {
+            say(summary)
+        }
+    }
+
+    private func check(_ source: BackupSource) throws {
+        var report = BackupReport(doing: "Verifying")
+        var found: [(topic: String, totals: BackupTotals)] = []
+        try source.forEachBlock { item, _ in
+            report.show(item)
+            if case .end(_, let entry) = item {
+                found.append((entry.name, entry.totals))
+            }
+        }
+        say(report.summary("The backup is intact. Verified", found, to: nil))
+    }
+
+    private func say(_ summary: BackupReport.Summary) {
+        switch client.output {
+        case .text: Terminal.say(summary.text)
+        case .json: Terminal.printJSON(summary.fields)
+        }
+    }
+}

@@ -1,0 +1,75 @@
+import Foundation
+import WiberAdminClient
+import WiberBackup
+import WiberBase
+
+/// Prints the progress of a backup or restore to standard error, and builds its summary.
+struct BackupReport {
+    private let verb: String
+    private let start = ContinuousClock.now
+    private var shownAt = ContinuousClock.now
+    private var progress = BackupProgress(topic: "")
+
+    /// `verb` begins each progress line, such as "Restoring".
+    init(doing verb: String) { self.verb = verb }
+
+    /// Prints the progress, at most once a second.
+    mutating func show(_ progress: BackupProgress) {
+        let now = ContinuousClock.now
+        guard now - shownAt >= .seconds(1) else { return }
+        shownAt = now
+        let messages =
+            "\(Units.count(progress.messages.done)) of \(Units.count(progress.messages.all))"
+        let bytes = "\(Units.bytes(progress.bytes.done)) of \(Units.bytes(progress.bytes.all))"
+        Terminal.printError(
+            "\(verb) \(progress.topic): \(messages) messages, \(bytes) (\(progress.percentage)%)"
+        )
+    }
+
+    /// Counts a block of a backup.
+    mutating func show(_ item: BackupItem) {
+        if case .topic(let topic) = item {
+            progress = BackupProgress(topic: topic.configuration.name)
+        }
+        progress.add(item)
+        show(progress)
+    }
+
+    /// The final report, as text and as JSON fields.
+    struct Summary {
+        let text: String
+        let fields: [String: Any]
+    }
+
+    func summary(
+        _ what: String,
+        _ topics: [(topic: String, totals: BackupTotals)],
+        to destination: String?
+    ) -> Summary {
+        let messages = topics.reduce(0) { $0 + $1.totals.messages }
+        let bytes = topics.reduce(0) { $0 + $1.totals.bytes }
+        let seconds = (ContinuousClock.now - start) / .seconds(1)
+        var lines = topics.map {
+            "\($0.topic): \(Units.count($0.totals.messages, "message")), "
+                + Units.bytes($0.totals.bytes)
+        }
+        let rate = Units.rate(Double(messages) / max(seconds, 0.001))
+        let size = "\(Units.count(messages, "message")), \(Units.bytes(bytes))"
+        let suffix = destination.map { " to \($0)" } ?? ""
+        lines.append(
+            "\(what) \(Units.count(topics.count, "topic")) (\(size))\(suffix)"
+                + " in \(String(format: "%.1f", seconds))s, \(rate) messages/s."
+        )
+        let list = topics.map { entry -> [String: Any] in
+            [
+                "topic": entry.topic, "messages": entry.totals.messages,
+                "bytes": entry.totals.bytes,
+            ]
+        }
+        var fields: [String: Any] = [
+            "topics": list, "messages": messages, "bytes": bytes, "seconds": seconds,
+        ]
+        if let destination { fields["to"] = destination }
+        return Summary(text: lines.joined(separator: "\n"), fields: fields)
+    }
+}

@@ -1,0 +1,83 @@
+import ArgumentParser
+import WiberAdminClient
+
+/// The command `wiber restore`.
+struct RestoreCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore",
+        abstract: "Restore topics from a backup, into any cluster.",
+        discussion: """
+            Each topic is created with its saved configuration. Its messages keep their sequences, \
+            times, subjects, headers and IDs. An existing topic is never overwritten: the command \
+            restores the others and then fails.
+
+            A topic accepts no publishes and deletes no messages until its restore is complete. To \
+            resume an interrupted restore, run the command again. Afterwards the topic's limits \
+            apply, so messages older than its maximum age are deleted immediately unless you pass \
+            --keep-all.
+
+            Only one topic can capture a subject. To restore a copy next to the original, pass \
+            --subject or --no-subjects.
+
+            Examples:
+              wiber restore backup-monday
+              wiber restore backup-monday/topic-orders.wbk
+              wiber restore monday.wbk --topic orders --replicas 1 --keep-all
+              wiber restore monday.wbk --topic orders --as orders-old --no-subjects
+              gunzip < monday.wbk.gz | wiber restore -
+            """
+    )
+    @Argument(help: "The backup: a directory, a file, or - for standard input.") var source: String
+    @Option(help: "Restore only this topic.") var topic: ProtocolToken?
+    @Option(name: .customLong("as"), help: "Restore the topic under this name.") var name:
+        ProtocolToken?
+    @Option(help: "Capture this subject instead of the saved ones. Can be repeated.")
+    var subject: [String] = []
+    @Flag(help: "Capture no subjects.") var noSubjects = false
+    @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
+    @Flag(help: "Keep all messages until you run `wiber topic edit TOPIC --keep-from none`.")
+    var keepAll = false
+    @OptionGroup var client: ClientOptions
+
+    func validate() throws {
+        guard topic != nil || name == nil && subject.isEmpty && !noSubjects else {
+            throw ValidationError("--as, --subject and --no-subjects require --topic.")
+        }
+        guard subject.isEmpty || !noSubjects else {
+            throw ValidationError("Pass --subject or --no-subjects, not both.")
+        }
+    }
+
+    func run() throws {
+        try client.guarded {
+            let backup = BackupSource(source)
+            var changes = RestoreRun.Changes()
+            changes.topic = topic?.text
+            changes.name = name?.text
+            changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
+            changes.replicas = replicas
+            changes.keepsAll = keepAll
+            if backup.isRereadable {
+                // Verify first, so that a damaged backup creates no topic.
+                var report = BackupReport(doing: "Verifying")
+                try backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
+            }
+            var report = BackupReport(doing: "Restoring")
+            var run = RestoreRun(servers: client.server, changes: changes) { report.show($0) }
+            let restored = try run.run(backup)
+            for topic in run.alreadyRestored {
+                Terminal.printError(
+                    "Skipped topic \(topic), which was already restored from this backup."
+                )
+            }
+            let summary = report.summary("Restored", restored, to: nil)
+            switch client.output {
+            case .text: Terminal.say(summary.text)
+            case .json: Terminal.printJSON(summary.fields)
+            }
+            guard run.refused.isEmpty else {
+                throw ClientError.refused(run.refused.joined(separator: "\n"))
+            }
+        }
+    }
+}

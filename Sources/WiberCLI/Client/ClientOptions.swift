@@ -1,0 +1,60 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+
+/// How a command prints its result.
+enum OutputFormat: String, ExpressibleByArgument, CaseIterable {
+    case text
+    case json
+}
+
+/// `--output` and its shorthand `--json`.
+struct OutputOptions: ParsableArguments {
+    @Option(name: [.short, .long], help: ArgumentHelp("Output format.", valueName: "format"))
+    private var output: OutputFormat = .text
+    @Flag(help: "Same as --output json.") private var json = false
+
+    var format: OutputFormat { json ? .json : output }
+}
+
+/// The options of every command that talks to a server.
+struct ClientOptions: ParsableArguments {
+    /// Looked up once, so that a command never reconnects to a different cluster.
+    private static let defaultServers = DefaultServers.find(
+        environment: ProcessInfo.processInfo.environment
+    )
+
+    @Option(
+        name: [.customShort("s"), .customLong("server")],
+        help: ArgumentHelp(
+            """
+            Server URLs, separated by commas. Defaults to WIBER_SERVER, NATS_URL, 127.0.0.1:4222 \
+            or the cluster of `wiber cluster up`, in that order.
+            """,
+            valueName: "urls"
+        )
+    )
+    private var urls: String?
+    @OptionGroup private var outputOptions: OutputOptions
+
+    var server: String { urls ?? Self.defaultServers }
+    var output: OutputFormat { outputOptions.format }
+
+    /// Runs a command.
+    ///
+    /// A failure prints one line, or one JSON object, and exits with status 1.
+    func guarded(_ body: () throws -> Void) throws {
+        do {
+            try body()
+        } catch let error as ClientError {
+            switch output {
+            case .text: Terminal.printError("wiber: \(error)")
+            case .json:
+                var fields = ["error": "\(error)"]
+                fields["code"] = error.code
+                Terminal.printJSON(fields)
+            }
+            throw ExitCode(1)
+        }
+    }
+}

@@ -1,0 +1,74 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+
+/// The command `wiber ping`.
+struct Ping: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Measure the round-trip time to a server.",
+        discussion: """
+            Examples:
+              wiber ping
+              wiber ping --count 5
+            """,
+        aliases: ["rtt"]
+    )
+    @Option(help: "Number of pings.") var count = 1
+    @OptionGroup var client: ClientOptions
+
+    func run() throws {
+        guard (1...1_000_000).contains(count) else {
+            throw ValidationError("--count must be from 1 to 1000000.")
+        }
+        try client.guarded {
+            let line = try LineClient(servers: client.server)
+            for _ in 0..<count {
+                let start = ContinuousClock.now
+                _ = try line.request("PING")
+                let span = (ContinuousClock.now - start) / .milliseconds(1)
+                let node = line.infoFields["server_name"] ?? ""
+                switch client.output {
+                case .text:
+                    Terminal.say("PONG from \(node) in \(String(format: "%.3f", span)) ms")
+                case .json: Terminal.printJSON(["node": node, "rtt_ms": span])
+                }
+            }
+        }
+    }
+}
+
+/// The command `wiber topics`.
+struct Topics: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "List the topics. Same as `wiber topic ls`.",
+        discussion: """
+            Examples:
+              wiber topics
+              wiber topics --json
+            """
+    )
+    @OptionGroup var client: ClientOptions
+
+    func run() throws { try client.listTopics() }
+}
+
+/// The command `wiber stats`.
+struct Stats: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Show statistics for one topic, or for all topics.",
+        discussion: """
+            With a topic, this is the same as `wiber topic info`.
+
+            Examples:
+              wiber stats
+              wiber stats notifications --json
+            """
+    )
+    @Argument(help: "The topic. (default: all topics)") var topic: ProtocolToken?
+    @OptionGroup var client: ClientOptions
+
+    func run() throws {
+        guard let topic else { return try client.listTopics() }
+        try client.describe(topic)
+    }
+}

@@ -1,0 +1,109 @@
+import Foundation
+import WiberAdminClient
+
+/// The actions and checks of a demo.
+///
+/// Each action prints its command and its real output.
+struct DemoSession {
+    /// The cluster did not do what the demo says.
+    struct CheckFailure: Error, CustomStringConvertible {
+        let expectation: String
+        var description: String {
+            "The demo expected \(expectation). Run it again, and report a bug if it still fails."
+        }
+    }
+
+    let cluster: TemporaryCluster
+
+    /// Runs a `wiber` command, and checks its exit status and the start of its output.
+    func wiber(_ arguments: String..., status: Int32 = 0, expecting start: String = "") throws {
+        DemoCommand.pause(seconds: 0.7)
+        let result = try cluster.command(arguments)
+        let words = arguments.map { $0.contains(" ") ? "\"\($0)\"" : $0 }
+        try show((["wiber"] + words).joined(separator: " "), result.output)
+        guard result.status == status else {
+            throw CheckFailure(expectation: "exit status \(status), but got \(result.status)")
+        }
+        guard result.output.hasPrefix(start) else {
+            throw CheckFailure(expectation: "the output '\(start)'")
+        }
+    }
+
+    /// Publishes with `wiber pub`, and checks the sequence in the acknowledgement.
+    func publish(
+        _ payload: String,
+        to topic: String,
+        id: String? = nil,
+        expecting sequence: Int,
+        isDuplicate: Bool = false
+    ) throws {
+        let outcome = isDuplicate ? "Duplicate: already stored" : "Stored"
+        let reply = "\(outcome) in topic \(topic) with sequence \(sequence)."
+        guard let id else { return try wiber("pub", topic, payload, expecting: reply) }
+        try wiber("pub", topic, payload, "--id", id, expecting: reply)
+    }
+
+    /// Prints a shell command and its output, indented to set them apart from the narration.
+    func show(_ command: String, _ output: String = "") throws {
+        let text = "$ \(command)\n\(output)".trimmingCharacters(in: .newlines)
+        let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
+        try DemoCommand.say(lines.map { $0.isEmpty ? "" : "  \($0)" }.joined(separator: "\n"))
+    }
+
+    func kill(_ nodes: [TemporaryCluster.Node]) throws {
+        try show("kill -9 $(cat \(nodes.map { "\($0.name)/wiber.pid" }.joined(separator: " ")))")
+        cluster.kill(nodes)
+    }
+
+    func restart(_ nodes: [TemporaryCluster.Node]) throws {
+        let commands = nodes.map {
+            "wiber serve --config cluster.yaml --node \($0.name) --data . &"
+        }
+        try show(commands.joined(separator: "\n$ "))
+        try cluster.restart(nodes)
+    }
+
+    /// Waits until every node sees all nodes up and all replicas in sync.
+    func waitUntilHealthy() throws {
+        for node in cluster.nodes {
+            try cluster.wait(for: "\(node.name) to see all replicas in sync") {
+                () throws -> Bool? in
+                let line = try LineClient(servers: node.server)
+                let nodes = try Terminal.object(try line.read("/api/cluster"))["nodes"]
+                let peers = (nodes as? [[String: Any]] ?? []).map { NodeOverview($0) }
+                let topics = try Terminal.list(try line.request("TOPICS")).map { TopicOverview($0) }
+                let isInSync = topics.allSatisfy { $0.replicas.allSatisfy { $0.isInSync == true } }
+                return peers.allSatisfy(\.isUp) && !topics.isEmpty && isInSync ? true : nil
+            }
+        }
+    }
+
+    /// Waits until all of `nodes` name the same one of them as the topic's leader.
+    func leader(
+        of topic: String,
+        among nodes: [TemporaryCluster.Node]
+    ) throws -> TemporaryCluster.Node {
+        try cluster.wait(for: "a leader of \(topic)") { () throws -> TemporaryCluster.Node? in
+            let names = try nodes.map { node in
+                let stats = try LineClient(servers: node.server).request("STATS \(topic)")
+                return TopicOverview(try Terminal.object(stats)).leader
+            }
+            return nodes.first { node in names.allSatisfy { $0 == node.name } }
+        }
+    }
+
+    /// Checks that the replica on each of `nodes` has exactly these payloads, in this order.
+    func verify(_ topic: String, has payloads: [String], on nodes: [TemporaryCluster.Node]) throws {
+        for node in nodes {
+            let page = try cluster.wait(for: "\(node.name) to serve \(topic)") {
+                () throws -> HistoryPage? in
+                let reply = try LineClient(servers: node.server).request("HISTORY \(topic)")
+                return try HistoryPage.decode(reply)
+            }
+            let found = page.messages.map { String(decoding: $0.payload, as: UTF8.self) }
+            guard found == payloads else {
+                throw CheckFailure(expectation: "\(payloads) on \(node.name), but found \(found)")
+            }
+        }
+    }
+}

@@ -1,0 +1,228 @@
+import Foundation
+import Glibc
+import Synchronization
+import UnixSignals
+import WiberAdminClient
+
+/// Nodes on free ports in a temporary directory, which exist for the duration of one closure.
+final class TemporaryCluster: Sendable {
+    /// One node of the cluster.
+    struct Node: Sendable {
+        /// `n1`, `n2` and so on.
+        let name: String
+        /// The address of the client port, as ``LineClient`` takes it.
+        var server: String { "127.0.0.1:\(port)" }
+        let port: Int
+        let rpcPort: Int
+        let httpPort: Int
+        let environment: [String: String]
+    }
+
+    /// Why a run ended early.
+    enum Failure: Error, CustomStringConvertible {
+        /// A signal such as Ctrl-C arrived.
+        case interrupted
+        /// A node's process ended; `reason` is the last line of its standard error.
+        case exited(node: String, reason: String)
+        /// An awaited condition did not become true.
+        case timeout(awaited: String, cause: String?)
+
+        /// An error message with the cause.
+        var description: String {
+            switch self {
+            case .interrupted: "Interrupted. The nodes were stopped and their data was removed."
+            case .exited(let node, let reason): "Node \(node) exited unexpectedly: \(reason)"
+            case .timeout(let awaited, let cause):
+                "Timed out waiting for \(awaited). \(cause ?? "The machine may be overloaded.")"
+            }
+        }
+    }
+
+    private static let waitTimeout = Duration.seconds(30)
+
+    /// The nodes, sorted by name.
+    let nodes: [Node]
+    /// The directory with the configuration and the data of all nodes.
+    let directory: String
+    /// The nodes that should be running, by name; `nil` after the cluster is removed.
+    private let processes = Mutex<[String: Process]?>([:])
+    private let spawner = SpawnThread()
+
+    private init(environments: [[String: String]]) throws {
+        let ports = try PortCheck.free(environments.count * 3)
+        nodes = environments.enumerated().map { index, environment in
+            Node(
+                name: "n\(index + 1)",
+                port: ports[index * 3],
+                rpcPort: ports[index * 3 + 1],
+                httpPort: ports[index * 3 + 2],
+                environment: environment
+            )
+        }
+        let name = "wiber-demo-\(UUID().uuidString.prefix(8))"
+        directory = FileManager.default.temporaryDirectory.appending(path: name).path
+        try FileManager.default.createDirectory(
+            atPath: directory,
+            withIntermediateDirectories: false,
+            attributes: [.posixPermissions: 0o700]
+        )
+    }
+
+    /// Starts one node for each element of `environments`, and runs `body` when all are ready.
+    ///
+    /// `settings` is YAML for the configuration file. `body` has its own thread, and may block.
+    /// The nodes and the directory are removed when `body` ends or a signal arrives.
+    ///
+    /// - Throws: ``Failure``, or the error of `body`.
+    static func run(
+        environments: [[String: String]],
+        settings: String,
+        _ body: @escaping @Sendable (TemporaryCluster) throws -> Void
+    ) async throws {
+        // A closed pipe must fail the write, and not end the process before it has cleaned up.
+        signal(SIGPIPE, SIG_IGN)
+        let outcomes = AsyncStream<Result<Void, any Error>>.makeStream()
+        let ending = outcomes.continuation
+        let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint, .sighup])
+        let waiting = Task {
+            for await _ in signals { ending.yield(.failure(Failure.interrupted)) }
+        }
+        defer { waiting.cancel() }
+        let cluster = try TemporaryCluster(environments: environments)
+        defer { cluster.remove() }
+        try await cluster.start(settings)
+        Thread.detachNewThread {
+            let outcome = Result<Void, any Error> {
+                try cluster.waitUntilReady(cluster.nodes)
+                try body(cluster)
+            }
+            ending.yield(outcome)
+        }
+        for await outcome in outcomes.stream { return try outcome.get() }
+    }
+
+    /// Calls `probe` until it returns a value, for up to 30 seconds.
+    ///
+    /// - Throws: ``Failure`` if time is up or a node has exited.
+    @discardableResult
+    func wait<Value>(for awaited: String, _ probe: () throws -> Value?) throws -> Value {
+        let end = ContinuousClock.now + Self.waitTimeout
+        var cause: String?
+        while ContinuousClock.now < end {
+            try checkProcesses()
+            do {
+                if let value = try probe() { return value }
+            } catch {
+                cause = "\(error)"
+            }
+            Thread.sleep(forTimeInterval: 0.05)
+        }
+        throw Failure.timeout(awaited: awaited, cause: cause)
+    }
+
+    /// Kills nodes with `SIGKILL`, and waits until their processes have ended.
+    func kill(_ victims: [Node]) {
+        let children = processes.withLock { running in
+            victims.compactMap { running?.removeValue(forKey: $0.name) }
+        }
+        Self.kill(children)
+    }
+
+    /// Starts killed nodes on their old data, and waits until they are ready.
+    ///
+    /// Call it from the body of ``run(environments:settings:_:)``. The nodes stop when the calling
+    /// thread ends.
+    func restart(_ stopped: [Node]) throws {
+        for node in stopped { try launch(node) }
+        try waitUntilReady(stopped)
+    }
+
+    /// Runs a `wiber` command in ``directory``, with the running nodes as its default servers.
+    ///
+    /// - Returns: The exit status, and standard output together with standard error.
+    func command(_ arguments: [String]) throws -> (status: Int32, output: String) {
+        let running = processes.withLock { $0 } ?? [:]
+        let servers = nodes.filter { running[$0.name] != nil }.map(\.server)
+        let (process, pipe) = (Process(), Pipe())
+        process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
+        process.arguments = arguments
+        process.currentDirectoryURL = URL(filePath: directory)
+        var environment = ProcessInfo.processInfo.environment
+        environment["WIBER_SERVER"] = servers.joined(separator: ",")
+        process.environment = environment
+        process.standardInput = FileHandle.nullDevice
+        process.standardOutput = pipe
+        process.standardError = pipe
+        try process.run()
+        let output = try pipe.fileHandleForReading.readToEnd() ?? Data()
+        process.waitUntilExit()
+        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
+    }
+
+    private var configurationPath: String { directory + "/cluster.yaml" }
+
+    private func start(_ settings: String) async throws {
+        var yaml = "cluster: demo\nnodes:\n"
+        for node in nodes {
+            yaml += "  - { id: \(node.name), host: 127.0.0.1, port: \(node.port),"
+            yaml += " rpc_port: \(node.rpcPort), http_port: \(node.httpPort) }\n"
+        }
+        try Data((yaml + settings + "\n").utf8).write(to: URL(filePath: configurationPath))
+        for node in nodes { try await spawner.run { [self] in try launch(node) } }
+    }
+
+    private func launch(_ node: Node) throws {
+        let process = NodeProcess.make(
+            node.name,
+            configurationPath: configurationPath,
+            dataDirectory: directory
+        )
+        process.environment = ProcessInfo.processInfo.environment.merging(node.environment) { $1 }
+        // Under the lock, so that no node starts after a signal has removed the cluster.
+        try processes.withLock { running in
+            guard running != nil else { throw Failure.interrupted }
+            try Data().write(to: errorFile(of: node.name))
+            process.standardError = try FileHandle(forWritingTo: errorFile(of: node.name))
+            try process.run()
+            running?[node.name] = process
+        }
+    }
+
+    private func errorFile(of node: String) -> URL { URL(filePath: "\(directory)/\(node).stderr") }
+
+    private func waitUntilReady(_ nodes: [Node]) throws {
+        for node in nodes {
+            try wait(for: "\(node.name) to become ready") { () throws -> Int? in
+                let answer = try HTTPClient.get("/healthz", host: "127.0.0.1", port: node.httpPort)
+                return answer.status == 200 ? answer.status : nil
+            }
+        }
+    }
+
+    private func checkProcesses() throws {
+        guard let running = processes.withLock({ $0 }) else { throw Failure.interrupted }
+        let exited = nodes.first { running[$0.name]?.isRunning == false }
+        guard let node = exited else { return }
+        let errors = (try? String(contentsOf: errorFile(of: node.name), encoding: .utf8)) ?? ""
+        let reason = errors.split(separator: "\n").last.map { String($0) }
+        throw Failure.exited(node: node.name, reason: reason ?? "It logged nothing.")
+    }
+
+    /// Kills the nodes, because their data is about to be deleted anyway.
+    private func remove() {
+        let children = processes.withLock { running in
+            defer { running = nil }
+            return running.map { Array($0.values) } ?? []
+        }
+        Self.kill(children)
+        try? FileManager.default.removeItem(atPath: directory)
+    }
+
+    private static func kill(_ children: [Process]) {
+        for child in children where child.isRunning { Glibc.kill(child.processIdentifier, SIGKILL) }
+        let end = ContinuousClock.now + .seconds(5)
+        while children.contains(where: { $0.isRunning }), ContinuousClock.now < end {
+            Thread.sleep(forTimeInterval: 0.002)
+        }
+    }
+}

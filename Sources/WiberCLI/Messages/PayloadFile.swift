@@ -1,0 +1,64 @@
+import Glibc
+import WiberAdminClient
+
+/// Reads message payloads from a file or from standard input.
+enum PayloadFile {
+    /// The largest payload that a server accepts, in bytes.
+    private static let lengthMax = 1 << 20
+
+    /// Reads a whole file, or standard input if `path` is `-`.
+    ///
+    /// - Throws: ``ClientError/file(path:reason:)`` if it is unreadable or larger than 1 MiB.
+    static func read(_ path: String) throws -> [UInt8] {
+        let descriptor = path == "-" ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw unreadable(path) }
+        defer { if path != "-" { close(descriptor) } }
+        var bytes: [UInt8] = []
+        while try fill(&bytes, from: descriptor, path) { try checkLength(bytes.count, path) }
+        return bytes
+    }
+
+    /// Passes each non-empty line of standard input to `body`, as soon as it is complete.
+    static func forEachLine(_ body: ([UInt8]) throws -> Void) throws {
+        var bytes: [UInt8] = []
+        var hasMore = true
+        while hasMore {
+            hasMore = try fill(&bytes, from: STDIN_FILENO, "-")
+            var lines = bytes.split(separator: 10, omittingEmptySubsequences: false)
+            bytes = hasMore ? Array(lines.removeLast()) : []
+            for line in lines.map({ $0.last == 13 ? $0.dropLast() : $0 }) where !line.isEmpty {
+                try checkLength(line.count, "-")
+                try body(Array(line))
+            }
+            try checkLength(bytes.count, "-")
+        }
+    }
+
+    /// Appends what one read returns.
+    ///
+    /// Returns `false` at the end of the input.
+    private static func fill(
+        _ bytes: inout [UInt8],
+        from descriptor: Int32,
+        _ path: String
+    ) throws -> Bool {
+        var chunk = [UInt8](repeating: 0, count: 64 << 10)
+        let count = Glibc.read(descriptor, &chunk, chunk.count)
+        guard count >= 0 || errno == EINTR else { throw unreadable(path) }
+        bytes += chunk.prefix(max(0, count))
+        return count != 0
+    }
+
+    private static func checkLength(_ length: Int, _ path: String) throws {
+        guard length > lengthMax else { return }
+        throw failure(path, "A message holds at most 1 MiB. Split it into smaller messages.")
+    }
+
+    private static func unreadable(_ path: String) -> ClientError {
+        failure(path, "\(String(cString: strerror(errno))).")
+    }
+
+    private static func failure(_ path: String, _ reason: String) -> ClientError {
+        .file(path: path == "-" ? "standard input" : path, reason: reason)
+    }
+}

@@ -1,0 +1,58 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+import WiberConfig
+
+extension ClusterCommand {
+    struct Balance: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Add missing replicas, and spread replicas and leaders evenly.",
+            discussion: """
+                Run this after you add nodes or end a drain. Topics that were created while too few \
+                nodes were available get their missing replicas. A count that you chose, such as 1, \
+                is kept. Replicas then move from full nodes to emptier ones, four topics at a time. \
+                Finally, the leaders are spread. Each leader change pauses its topic for a few \
+                milliseconds. The cluster does not rebalance by itself.
+
+                If you interrupt the command, the moves that have started still finish.
+
+                Examples:
+                  wiber cluster balance
+                  wiber cluster balance --leaders-only
+                """
+        )
+        @Flag(help: "Spread only the leaders, and move no data.") var leadersOnly = false
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let line = try LineClient(servers: client.server)
+                let body = leadersOnly ? #"{"leaders_only":true}"# : "{}"
+                while true {
+                    let reply = try Terminal.object(
+                        try line.post("/api/cluster/balance", json: body)
+                    )
+                    guard let moving = reply["topics_moving"] as? Int else { return report(reply) }
+                    if client.output == .text {
+                        Terminal.say(
+                            "Moving the replicas of \(Plural.of(max(1, moving), "topic"))."
+                        )
+                    }
+                }
+            }
+        }
+
+        private func report(_ reply: [String: Any]) {
+            guard client.output == .text else { return Terminal.printJSON(reply) }
+            Terminal.say(
+                "The \(leadersOnly ? "leaders" : "replicas and leaders") are spread evenly."
+            )
+            guard let short = reply["topics_missing_replicas"] as? Int else { return }
+            Terminal.printError(
+                "Warning: too few nodes are available for the replicas of"
+                    + " \(Plural.of(short, "topic")). Start, add or undrain nodes, then run the"
+                    + " command again."
+            )
+        }
+    }
+}

@@ -1,0 +1,134 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+import WiberConfig
+
+extension ClusterCommand {
+    struct Drain: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move all replicas and leaders off a node.",
+            discussion: """
+                Use this before maintenance. Other nodes take over the node's leaders. They also \
+                take over its replicas if there are enough nodes, because a topic never loses a \
+                replica. New topics are not placed on a drained node. The node stays up and serves \
+                clients.
+
+                Examples:
+                  wiber cluster drain n2
+                  wiber cluster drain n2 --undo
+                """
+        )
+        @Argument(help: "The node.") var node: ProtocolToken
+        @Flag(help: "Allow replicas and leaders on the node again.") var undo = false
+        @Flag(inversion: .prefixedNo, help: "Wait until nothing more can move.") var wait = true
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let line = try LineClient(servers: client.server)
+                let body = "{\"drained\":\(!undo)}"
+                try line.post("/api/nodes/\(node.inPath)/drain", json: body)
+                guard !undo else {
+                    return say("Node \(node) is no longer drained.", ["done": true])
+                }
+                guard wait else { return say("Started draining \(node).", ["done": false]) }
+                let left = try settled(line)
+                say(
+                    left == 0
+                        ? "Drained \(node). It has no replicas and leads no topics."
+                        : "Drained \(node). It leads no topics, but keeps"
+                            + " \(Plural.of(left, "replica")) that no other node can take.",
+                    ["done": left == 0, "topics_left": left]
+                )
+            }
+        }
+
+        private func say(_ text: String, _ details: [String: Any]) {
+            switch client.output {
+            case .text: Terminal.say(text)
+            case .json:
+                let fields: [String: Any] = ["node": node.text, "text": text]
+                Terminal.printJSON(fields.merging(details) { first, _ in first })
+            }
+        }
+
+        /// Waits until no more replicas can move, and returns the number left on the node.
+        private func settled(_ line: LineClient) throws -> Int {
+            var last = ""
+            var leastLacking = Int.max
+            var unchanged = 0
+            while true {
+                let rest = try Remaining(of: node.text, line)
+                let text = "Node \(node) \(rest)."
+                if text != last {
+                    if client.output == .text { Terminal.say(text) }
+                    leastLacking = .max
+                }
+                unchanged = text == last && rest.lacking >= leastLacking ? unchanged + 1 : 0
+                leastLacking = min(leastLacking, rest.lacking)
+                last = text
+                let isAtRest =
+                    rest.moving == 0 && rest.leads == 0 && unchanged >= (rest.others == 0 ? 4 : 60)
+                if rest.holds == 0 && rest.leads == 0 || isAtRest { return rest.holds }
+                if unchanged == 60 && rest.moving == 0 || unchanged == 1_200 {
+                    throw ClientError.refused(
+                        "The drain is stuck. \(text) Either no other node can take the rest, or a"
+                            + " node is down. Run `wiber cluster status` to check. The drain"
+                            + " continues in the background."
+                    )
+                }
+                if unchanged == 60 {
+                    Terminal.printError(
+                        "No progress for 30s. Run `wiber cluster status` to check for a node that"
+                            + " is down. The drain continues if you interrupt this command."
+                    )
+                }
+                Thread.sleep(forTimeInterval: 0.5)
+            }
+        }
+
+        /// The remaining work of a drain, as the cluster reports it.
+        private struct Remaining: CustomStringConvertible {
+            let holds: Int
+            let leads: Int
+            /// The number of topics that are moving away from the node.
+            let moving: Int
+            /// The number of other moving topics.
+            ///
+            /// This node's moves may be queued behind them, and they may be waiting for a node that
+            /// is down.
+            let others: Int
+            /// The total number of entries that the new replicas still lack.
+            let lacking: Int
+
+            init(of node: String, _ line: LineClient) throws {
+                let cluster = try Terminal.object(try line.readAll("/api/cluster"))
+                let nodes = cluster["nodes"] as? [[String: Any]] ?? []
+                let own = nodes.first { $0["id"] as? String == node } ?? [:]
+                holds = own["replicas"] as? Int ?? 0
+                leads = own["leaders"] as? Int ?? 0
+                var moving = 0
+                var lacking = 0
+                var others = 0
+                for topic in try Terminal.list(try line.readAll("/api/topics")) {
+                    guard let target = topic["moving_to"] as? [String],
+                        let replicas = topic["replicas"] as? [[String: Any]]
+                    else { continue }
+                    let isHere = replicas.contains { $0["node"] as? String == node }
+                    if isHere && !target.contains(node) { moving += 1 } else { others += 1 }
+                    let end = replicas.compactMap { $0["match_index"] as? Int }.max() ?? 0
+                    for name in target {  // A node that is not a member yet lacks the whole log.
+                        let replica = replicas.first { $0["node"] as? String == name }
+                        lacking += end - (replica?["match_index"] as? Int ?? 0)
+                    }
+                }
+                (self.moving, self.lacking, self.others) = (moving, lacking, others)
+            }
+
+            var description: String {
+                "has \(Plural.of(holds, "replica")) (\(moving) moving)"
+                    + " and leads \(Plural.of(leads, "topic"))"
+            }
+        }
+    }
+}

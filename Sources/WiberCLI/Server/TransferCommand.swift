@@ -1,0 +1,37 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+
+extension ClusterCommand {
+    struct Transfer: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Transfer a topic's leadership to another replica.",
+            discussion: """
+                Publishes wait until the new leader has caught up. That usually takes a few \
+                milliseconds, and at most 800 ms. A publish that is in flight during the transfer \
+                may fail with ERR UNKNOWN.
+
+                Examples:
+                  wiber cluster transfer notifications n2
+                """
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Argument(help: "The node that becomes the leader.") var node: ProtocolToken
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let line = try LineClient(servers: client.server)
+                let body = try JSONEncoder().encode(["node": node.text])
+                try line.post(
+                    "/api/topics/\(topic.inPath)/transfer",
+                    json: String(decoding: body, as: UTF8.self)
+                )
+                switch client.output {
+                case .text: Terminal.say("Node \(node) now leads \(topic).")
+                case .json: Terminal.printJSON(["topic": topic.text, "leader": node.text])
+                }
+            }
+        }
+    }
+}

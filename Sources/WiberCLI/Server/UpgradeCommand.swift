@@ -1,0 +1,69 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberBase
+import WiberConfig
+
+/// The command `wiber upgrade`.
+struct UpgradeCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "upgrade",
+        abstract: "Prepare an upgrade or a downgrade.",
+        subcommands: [Check.self]
+    )
+
+    struct Check: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Check that a running cluster can switch to this binary.",
+            discussion: """
+                All nodes must be up, no node may be leaving, and no topic may be moving or \
+                incomplete. This binary must support the cluster's feature level and its protocol \
+                between nodes.
+
+                Run the check with the binary that you want to switch to, and again before you \
+                restart each node. It applies to upgrades and downgrades. The command exits with \
+                status 1 if it finds a problem or no node answers.
+
+                Examples:
+                  ./wiber-new upgrade check
+                """
+        )
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let line = try LineClient(servers: client.server)
+                let check = try UpgradeCheck(
+                    cluster: try line.readAll("/api/cluster"),
+                    topics: try line.readAll("/api/topics")
+                )
+                show(check)
+                if !check.isReady { throw ExitCode(1) }
+            }
+        }
+
+        private func show(_ check: UpgradeCheck) {
+            switch client.output {
+            case .json:
+                Terminal.printJSON([
+                    "ready": check.isReady, "problems": check.problems, "notes": check.notes,
+                    "version": Version.current,
+                    "feature_level_min": Int(Version.levels.min.rawValue),
+                    "feature_level_max": Int(Version.levels.max.rawValue),
+                ])
+            case .text:
+                Terminal.say(Terminal.safe(check.summary))
+                Terminal.say(
+                    "This binary: wiber \(Version.current), feature levels \(Version.levels),"
+                        + " protocol between nodes \(WireVersions.supported)"
+                )
+                for problem in check.problems { Terminal.say("Problem: \(Terminal.safe(problem))") }
+                for note in check.notes { Terminal.say("Note: \(Terminal.safe(note))") }
+                Terminal.say(
+                    check.isReady
+                        ? "Ready. Restart the nodes with this binary, one at a time."
+                        : "Not ready. Fix the problems above before you switch to this binary."
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import WiberLog
+
+/// The health of a cluster as one node sees it.
+struct ClusterOverview {
+    private let fields: [String: Any]
+    private let nodes: [NodeOverview]
+    private let topics: [TopicOverview]
+    /// The leader of the meta group, or `nil` if there is none or it is down.
+    private let metaLeader: String?
+
+    /// Reads the JSON of `/api/cluster` and of `/api/topics`.
+    init(cluster: String, topics: String) throws {
+        fields = try Terminal.object(cluster)
+        nodes = (fields["nodes"] as? [[String: Any]] ?? []).map { NodeOverview($0) }
+        let down = Set(nodes.filter { !$0.isUp }.map(\.id))
+        self.topics = try Terminal.list(topics).map { TopicOverview($0, downNodes: down) }
+        metaLeader = (fields["meta_leader"] as? String).flatMap { down.contains($0) ? nil : $0 }
+    }
+
+    /// Whether the meta group can commit changes.
+    var hasQuorum: Bool { isMajorityUp && metaLeader != nil }
+
+    /// Whether enough nodes are up for a quorum, but they have not elected a leader yet.
+    var isElecting: Bool { isMajorityUp && metaLeader == nil }
+
+    /// Whether the answering node belongs to a cluster.
+    ///
+    /// Until then, its cluster ID is zero.
+    private var isFormed: Bool { (fields["cluster_id"] as? String)?.contains { $0 != "0" } ?? true }
+
+    /// The voters of the meta group, or all nodes before the cluster has formed.
+    private var voters: [NodeOverview] {
+        let voters = nodes.filter { $0.metaRole == "voter" }
+        return voters.isEmpty ? nodes : voters
+    }
+
+    private var isMajorityUp: Bool { voters.count(where: \.isUp) > voters.count / 2 }
+
+    /// Prints only the topics, with a warning if the list may be out of date.
+    func printTopics() {
+        TopicTable.print(topics)
+        if !hasQuorum { Terminal.printError("Warning: this list may be out of date. \(verdict)") }
+    }
+
+    func print() {
+        let name = Terminal.text(fields["cluster"])
+        let node = Terminal.text(fields["node"])
+        let level = Terminal.text(fields["feature_level"])
+        let leader = metaLeader.map { "meta leader \($0)" } ?? "no meta leader"
+        var heading = [["Cluster \(name), as seen by \(node): \(leader), feature level \(level)"]]
+        if let reason = fields["feature_level_waits_for"] as? String {
+            heading.append(["The next feature level is not enabled yet: \(reason)"])
+        }
+        Table(columns: [.text], rows: heading).print()
+        Terminal.say("")
+        NodeTable.print(nodes)
+        Terminal.say("")
+        TopicTable.print(topics)
+        if topics.contains(where: \.isLost) {
+            Terminal.say("\nRestore or delete the lost topics. See \(RecoveryAdvice.page).")
+        }
+        if !hasQuorum, isFormed { Terminal.say("\n" + RecoveryAdvice.lostMajority) }
+        Terminal.say("\n" + verdict)
+    }
+
+    private var verdict: String {
+        guard isMajorityUp else {
+            let up = voters.count(where: \.isUp)
+            return "No quorum: \(up) of \(voters.count) voting nodes up,"
+                + " \(voters.count / 2 + 1) needed. Start or reconnect the other nodes."
+        }
+        guard hasQuorum || isFormed else {
+            return "No quorum: the cluster is not formed yet. Start all of its nodes, or see"
+                + " `wiber serve --force-bootstrap`."
+        }
+        guard hasQuorum else {
+            return "No quorum: the nodes have not elected a meta leader. Check their logs."
+        }
+        let down = nodes.count { !$0.isUp }
+        let leaderless = topics.count { $0.leader == nil }
+        let behind = topics.count { $0.health == .underReplicated }
+        var details = ["\(nodes.count - down) of \(Units.count(nodes.count, "node")) up"]
+        if leaderless > 0 { details.append("\(Units.count(leaderless, "topic")) without a leader") }
+        if behind > 0 { details.append("\(Units.count(behind, "topic")) under-replicated") }
+        if leaderless + behind == 0, !topics.isEmpty {
+            details.append("all topics fully replicated")
+        }
+        let outliers = nodes.count { $0.isUp && $0.clock == "outlier" }
+        if outliers > 0 { details.append("\(Units.count(outliers, "node")) with a wrong clock") }
+        let word = down + leaderless + behind + outliers == 0 ? "Healthy" : "Degraded"
+        return "\(word): \(details.joined(separator: ", "))."
+    }
+}

@@ -1,0 +1,106 @@
+import Foundation
+import WiberAdminClient
+
+/// Cluster time and the clocks of all nodes, read from `/timez`.
+struct TimeOverview: Decodable {
+    /// Another node's clock; the numbers are `nil` without a recent measurement.
+    struct Peer: Decodable {
+        let node: String
+        let state: String
+        let offsetMs: Double?
+        let boundMs: Double?
+        let rttMs: Double?
+        let clusterOffsetMs: Double?
+    }
+
+    /// A topic whose timestamps are in the future.
+    struct TopicAhead: Decodable {
+        let topic: String
+        let aheadMs: Double
+    }
+
+    let node: String
+    let estimate: String
+    let quality: String
+    let state: String
+    let clusterOffsetMs: Double?
+    let errorMs: Double?
+    let errorSource: String
+    let policy: String
+    let peers: [Peer]
+    let topicsAhead: [TopicAhead]
+
+    /// - Throws: `ClientError.unexpected`
+    static func decode(_ json: String) throws -> TimeOverview {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        do {
+            return try decoder.decode(TimeOverview.self, from: Data(json.utf8))
+        } catch {
+            throw ClientError.unexpected(json)
+        }
+    }
+
+    /// A clock's state as tables show it: an outlier stands out in capitals.
+    static func label(_ state: String) -> String { state == "outlier" ? "OUTLIER" : state }
+
+    /// The heading, the table, the alarms and the verdict.
+    var text: String {
+        var lines = ["Cluster time, as seen by \(node): \(estimate.prefix(23))Z"]
+        let source = errorSource == "kernel" ? "reported by the kernel" : errorSource
+        let error = errorMs.map { "±\(Units.measured(milliseconds: $0)) (\(source))" }
+        lines.append("Clock error of \(node): \(error ?? "unknown"). Policy: \(policy).")
+        lines += [""] + table.lines + [""]
+        for topic in topicsAhead {
+            let ahead = Units.measured(milliseconds: topic.aheadMs)
+            lines.append(
+                "ALARM: The timestamps of topic \(topic.topic) are \(ahead) ahead of cluster time."
+            )
+        }
+        return (lines + [verdict]).map(Terminal.safe).joined(separator: "\n")
+    }
+
+    /// All clocks by node name, including the answering node's.
+    private var clocks: [Peer] {
+        let own = Peer(
+            node: node,
+            state: state,
+            offsetMs: nil,
+            boundMs: nil,
+            rttMs: nil,
+            clusterOffsetMs: clusterOffsetMs
+        )
+        return (peers + [own]).sorted { $0.node < $1.node }
+    }
+
+    private var table: Table {
+        let heading = ["NODE", "STATE", "VS CLUSTER", "VS \(node)", "BOUND", "RTT"]
+        let rows = clocks.map { clock -> [String] in
+            let numbers: [String?] = [
+                clock.clusterOffsetMs.map { Units.offset(milliseconds: $0) },
+                clock.offsetMs.map { Units.offset(milliseconds: $0) },
+                clock.boundMs.map { "±\(Units.measured(milliseconds: $0))" },
+                clock.rttMs.map { Units.measured(milliseconds: $0) },
+            ]
+            return [clock.node, Self.label(clock.state)] + numbers.map { $0 ?? "-" }
+        }
+        return Table(
+            columns: [.text, .label, .number, .number, .number, .number],
+            rows: [heading] + rows
+        )
+    }
+
+    private var verdict: String {
+        let clocks = clocks
+        let good = clocks.count { $0.state == "ok" }
+        let counts = "\(good) of \(Units.count(clocks.count, "clock")) ok"
+        let outliers = clocks.filter { $0.state == "outlier" }.map(\.node).joined(separator: ", ")
+        let advice = outliers.isEmpty ? "" : " Correct the clock of \(outliers)."
+        return switch quality {
+        case "synchronized": "Synchronized: \(counts).\(advice)"
+        case "disputed": "Disputed: no majority of the clocks agrees. Check NTP on all nodes."
+        case "holdover": "Holdover: too few nodes answer. Time advances from the last agreement."
+        case _: "Unsynchronized: \(node) has not measured a majority of the clocks yet."
+        }
+    }
+}

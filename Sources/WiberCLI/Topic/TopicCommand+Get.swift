@@ -1,0 +1,92 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberBase
+
+extension TopicCommand {
+    struct Get: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Read one message.",
+            discussion: """
+                Select the message by sequence, by subject or by time. The read sees every message \
+                that was acknowledged before it. The first lookup by subject makes the node scan \
+                the topic once. Archived messages can be found only by sequence.
+
+                Examples:
+                  wiber topic get orders 17
+                  wiber topic get orders --last orders.eu.paid
+                  wiber topic get orders --next orders.eu.paid --from 18 --json
+                  wiber topic get orders --since 2026-11-23T08:00:00Z
+                """
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Argument(help: "The message's sequence.") var sequence: UInt64?
+        @Option(
+            name: [.long, .customLong("last-for")],
+            help: "Read the newest message with this subject (no wildcards)."
+        )
+        var last: ProtocolToken?
+        @Option(help: "Read the first message with this subject (no wildcards).") var next:
+            ProtocolToken?
+        @Option(help: "With --next, start the search at this sequence.") var from: UInt64?
+        @Option(help: "Read the first message at or after this time, such as 2026-11-23T08:00:00Z.")
+        var since: String?
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            let ways = [sequence != nil, last != nil, next != nil, since != nil].count { $0 }
+            guard ways == 1 else {
+                throw ValidationError(
+                    "Pass exactly one of: a sequence, --last SUBJECT, --next SUBJECT, --since TIME."
+                )
+            }
+            guard since.map({ Timestamp(rfc3339: $0) != nil }) ?? true else {
+                throw ValidationError("--since takes a time such as 2026-11-23T08:00:00Z.")
+            }
+            guard from == nil || next != nil else {
+                throw ValidationError("--from requires --next SUBJECT.")
+            }
+        }
+
+        func run() throws {
+            try client.guarded {
+                let reply = try LineClient(servers: client.server).read(path)
+                switch client.output {
+                case .json: Terminal.say(reply)
+                case .text: try Terminal.message(reply)
+                }
+            }
+        }
+
+        private var path: String {
+            let messages = "/api/topics/\(topic.inPath)/messages"
+            if let sequence { return "\(messages)/\(sequence)" }
+            if let since = since.flatMap({ Timestamp(rfc3339: $0) }) {
+                return "\(messages)?since=\(since.rfc3339)"
+            }
+            if let last { return "\(messages)?last=\(last.inPath)" }
+            return "\(messages)?next=\(next?.inPath ?? "")&from=\(from ?? 1)"
+        }
+    }
+}
+
+extension Terminal {
+    /// Prints a message with one field per line.
+    fileprivate static func message(_ json: String) throws {
+        let message = try object(json)
+        let keys = ["sequence", "time", "lamport", "event_time", "subject", "id"]
+        var rows = keys.compactMap { key in
+            message[key].map { [key, safe(text($0))] }
+        }
+        let headers = message["headers"] as? [String: [String]] ?? [:]
+        for (name, values) in headers.sorted(by: { $0.key < $1.key }) {
+            for value in values { rows.append(["header", safe("\(name): \(value)")]) }
+        }
+        if let headers = message["headers_base64"] {
+            rows.append(["headers", "base64:\(text(headers))"])
+        }
+        let data = (message["data"] as? String).map(safe)
+        rows.append(["data", data ?? "base64:\(text(message["data_base64"]))"])
+        // The payload is never wrapped, so that it can be copied.
+        Table(columns: [.label, .label], rows: rows).print()
+    }
+}

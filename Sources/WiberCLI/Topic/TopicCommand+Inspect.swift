@@ -1,0 +1,77 @@
+import ArgumentParser
+import WiberAdminClient
+
+extension TopicCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List the topics.",
+            discussion: """
+                Examples:
+                  wiber topic ls
+                  wiber topic ls --json
+                """,
+            aliases: ["list", "report"]
+        )
+        @OptionGroup var client: ClientOptions
+
+        func run() throws { try client.listTopics() }
+    }
+
+    struct Info: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a topic's configuration, state and replicas.",
+            discussion: """
+                Examples:
+                  wiber topic info orders
+                  wiber topic info orders --json
+                """,
+            aliases: ["state"]
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @OptionGroup var client: ClientOptions
+
+        func run() throws { try client.describe(topic) }
+    }
+
+    struct View: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Read stored messages. Same as `wiber history`.",
+            discussion: History.discussion
+        )
+        @OptionGroup var options: HistoryOptions
+
+        func run() throws { try options.run() }
+    }
+}
+
+extension ClientOptions {
+    /// Prints the list of all topics.
+    func listTopics() throws {
+        try guarded {
+            let line = try LineClient(servers: server)
+            let reply = try line.request("TOPICS")
+            guard output == .text else { return Terminal.say(reply) }
+            // The list is still useful if only the client port is reachable.
+            guard let cluster = try? line.get("/api/cluster") else {
+                return Terminal.topics(try Terminal.list(reply))
+            }
+            try ClusterOverview(cluster: cluster, topics: reply).printTopics()
+        }
+    }
+
+    /// Prints the summary of one topic.
+    func describe(_ topic: ProtocolToken) throws {
+        try guarded {
+            let line = try LineClient(servers: server)
+            guard let found = try line.findTopic(topic.text) else {
+                throw ClientError.noTopic(topic)
+            }
+            let reply = try line.request("STATS \(found.name)")
+            switch output {
+            case .json: Terminal.say(reply)
+            case .text: TopicDetails(try Terminal.object(reply)).print()
+            }
+        }
+    }
+}

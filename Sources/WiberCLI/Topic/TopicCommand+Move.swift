@@ -1,0 +1,107 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+
+extension TopicCommand {
+    struct Move: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move a topic's replicas to other nodes.",
+            discussion: """
+                The new nodes copy the topic first, and then replace the old nodes as voters. \
+                Publishing and reading continue. The command shows the progress until the move is \
+                complete. The move continues if you interrupt the command.
+
+                Examples:
+                  wiber topic move orders n1 n2 n4
+                  wiber topic move orders n4 n5 n6 --no-wait
+                """
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Argument(help: "All nodes that should have a replica after the move.") var nodes: [String]
+        @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                try MoveProgress(client: client, topic: topic).run(
+                    "/api/topics/\(topic.inPath)/move",
+                    ["nodes": nodes],
+                    waits: wait
+                )
+            }
+        }
+    }
+
+    struct Replicas: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Change a topic's number of replicas.",
+            discussion: """
+                The cluster chooses the nodes. It prefers nodes that already have a replica, and \
+                then the nodes with the fewest topics.
+
+                Examples:
+                  wiber topic replicas orders 5
+                """
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Argument(help: "Number of replicas. An odd number is best.") var count: Int
+        @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                try MoveProgress(client: client, topic: topic).run(
+                    "/api/topics/\(topic.inPath)/replicas",
+                    ["replicas": count],
+                    waits: wait
+                )
+            }
+        }
+    }
+}
+
+/// Starts a move and reports its progress.
+struct MoveProgress {
+    let client: ClientOptions
+    let topic: ProtocolToken
+
+    func run(_ path: String, _ body: [String: Any], waits: Bool) throws {
+        let line = try LineClient(servers: client.server)
+        let json = try JSONSerialization.data(withJSONObject: body)
+        try line.post(path, json: String(decoding: json, as: UTF8.self))
+        var last = ""
+        var unchanged = 0
+        while waits {
+            let status = try Terminal.object(try line.get("/api/topics/\(topic.inPath)"))
+            if let error = status["error"] as? String { throw ClientError.refused(error) }
+            guard let target = status["moving_to"] as? [String] else { break }
+            let text = "Moving \(topic) to \(target.joined(separator: ", ")): \(progress(status))."
+            if text != last, client.output == .text { Terminal.say(text) }
+            unchanged = text == last ? unchanged + 1 : 0
+            if unchanged == 20 {
+                Terminal.printError(
+                    "No progress for 10s. Run `wiber cluster status` to check for a node that is"
+                        + " down. The move continues in the background. A new move replaces it."
+                )
+            }
+            last = text
+            Thread.sleep(forTimeInterval: 0.5)
+        }
+        switch client.output {
+        case .text: Terminal.say(waits ? "Moved topic \(topic)." : "Started moving topic \(topic).")
+        case .json: Terminal.printJSON(["topic": topic.text, "done": waits])
+        }
+    }
+
+    /// How much of the log each new node has.
+    private func progress(_ status: [String: Any]) -> String {
+        let replicas = status["replicas"] as? [[String: Any]] ?? []
+        let end = replicas.compactMap { $0["match_index"] as? Int }.max() ?? 0
+        let learners = replicas.filter { $0["role"] as? String == "learner" }
+        guard !learners.isEmpty, end > 0 else { return "changing the voters" }
+        return learners.map { learner in
+            let match = learner["match_index"] as? Int ?? 0
+            return "\(learner["node"] ?? "") has copied \(match * 100 / end)%"
+        }.joined(separator: ", ")
+    }
+}

@@ -1,0 +1,89 @@
+import ArgumentParser
+import Foundation
+
+extension TopicCommand {
+    struct Purge: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a topic's messages, but keep the topic.",
+            discussion: """
+                Without --before, --keep or --subject, all messages are deleted. This cannot be \
+                undone. New messages continue from the last sequence.
+
+                Examples:
+                  wiber topic purge orders
+                  wiber topic purge orders --before 1000
+                  wiber topic purge orders --keep 100
+                  wiber topic purge orders --subject 'orders.eu.*' --yes
+                """
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Option(help: "Delete only the messages before this sequence.") var before: UInt64?
+        @Option(help: "Keep this many of the newest messages.") var keep: UInt64?
+        @Option(
+            help: "Delete only messages that match this subject. --keep then applies per subject."
+        )
+        var subject: String?
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard before == nil || keep == nil else {
+                throw ValidationError("Pass --before or --keep, not both.")
+            }
+        }
+
+        func run() throws {
+            try confirmation.require(to: "permanently delete \(which)", output: client.output)
+            var body: [String: Any] = [:]
+            if let before { body["before"] = before }
+            if let keep { body["keep"] = keep }
+            if let subject { body["subject"] = subject }
+            try client.post("/api/topics/\(topic.inPath)/purge", body) { _ in "Deleted \(which)." }
+        }
+
+        /// A phrase that describes the messages to delete.
+        private var which: String {
+            let all = "all messages in \(topic)" + (subject.map { " that match '\($0)'" } ?? "")
+            if let before { return "\(all) before sequence \(before)" }
+            guard let keep else { return all }
+            return "\(all) except the newest \(keep)" + (subject == nil ? "" : " per subject")
+        }
+    }
+
+    struct Remove: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rmm",
+            abstract: "Delete one message.",
+            discussion: """
+                This cannot be undone. The other messages keep their sequences.
+
+                The message's bytes stay on disk until its segment is compacted, which may never \
+                happen. With --erase, every replica also erases the bytes from its disk. The \
+                command returns once the erasure is committed, and the nodes usually finish within \
+                seconds. The erasure is complete when the metric wiber_erasures_pending is 0 on \
+                every node. --erase also works for a message that was deleted earlier. It cannot \
+                reach backups, or old blocks that a file system or an SSD has kept.
+
+                Examples:
+                  wiber topic rmm orders 17
+                  wiber topic rmm orders 17 --erase --yes
+                """,
+            aliases: ["remove"]
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Argument(help: "The message's sequence.") var sequence: UInt64
+        @Flag(help: "Also erase the message's bytes from the disk of every replica.") var erase =
+            false
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            let message = "message \(sequence) from \(topic)"
+            try confirmation.require(to: "permanently delete \(message)", output: client.output)
+            let path = "/api/topics/\(topic.inPath)/messages/\(sequence)"
+            try client.post(path + (erase ? "?erase=true" : ""), [:], method: "DELETE") { _ in
+                "Deleted \(message)." + (erase ? " Every replica erases it in the background." : "")
+            }
+        }
+    }
+}

@@ -1,0 +1,45 @@
+import ArgumentParser
+import WiberAdminClient
+
+extension TopicCommand {
+    struct Removed: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "List the sequences deleted from the middle of a topic.",
+            discussion: """
+                Prints one range of sequences per line. Such gaps come from `wiber topic rmm`, \
+                `wiber topic purge --subject`, per-subject limits and message TTLs. Messages \
+                before the topic's first sequence are not listed.
+
+                Examples:
+                  wiber topic removed orders
+                  wiber topic removed orders --from 120000 --json
+                """
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @Option(help: "Start at this sequence.") var from: UInt64 = 1
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let line = try LineClient(servers: client.server)
+                var next: UInt64? = from
+                while let start = next {
+                    let reply = try line.read("/api/topics/\(topic.inPath)/removed?from=\(start)")
+                    let answer = try Terminal.object(reply)
+                    for run in answer["removed"] as? [[UInt64]] ?? [] {
+                        guard run.count == 2 else { throw ClientError.unexpected(reply) }
+                        show(run[0], run[1])
+                    }
+                    next = (answer["next"] as? UInt64).flatMap { $0 > start ? $0 : nil }
+                }
+            }
+        }
+
+        private func show(_ first: UInt64, _ last: UInt64) {
+            switch client.output {
+            case .json: Terminal.printJSON(["first": first, "last": last])
+            case .text: Terminal.say(first == last ? "\(first)" : "\(first) to \(last)")
+            }
+        }
+    }
+}

@@ -1,0 +1,166 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+
+/// The command `wiber topic`.
+struct TopicCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "topic",
+        abstract: "List, create, read, change and delete topics.",
+        discussion: """
+            A topic is a replicated log that stores the messages published to its subjects. \
+            JetStream calls it a stream, so `wiber stream` is the same command. Any node accepts \
+            these commands.
+
+            Examples:
+              wiber topic add orders --subjects 'orders.>' --max-age 7d
+              wiber topic ls
+              wiber topic info orders
+              wiber topic view orders
+            """,
+        subcommands: [
+            List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
+            Purge.self, Remove.self, Removed.self, Move.self, Replicas.self,
+        ],
+        aliases: ["stream"]
+    )
+
+    struct Create: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add",
+            abstract: "Create a topic.",
+            discussion: """
+                By default, a topic called NAME captures the subjects NAME and NAME.> and has no \
+                retention limits.
+
+                Examples:
+                  wiber topic add orders
+                  wiber topic add orders --subjects 'orders.>,returns.>' --max-age 7d
+                  wiber topic add settings --max-per-subject 1 --rollup
+                  wiber topic add sessions --message-ttl --default-ttl 1h
+                  wiber topic add jobs --replicas 1 --dedup content --dedup-window 1h
+                  wiber topic add fast --tag ssd --spread zone --quota-bytes 100GiB
+                """,
+            aliases: ["create", "new"]
+        )
+        @Argument(help: "The topic's name: 1 to 255 letters, digits, `_` or `-`.") var topic:
+            ProtocolToken
+        @Option(help: "Number of replicas. (default: 3, or 1 with fewer than three nodes)")
+        var replicas: Int?
+        @Option(help: "Detect duplicate messages by: id, content or none. (default: id)")
+        var dedup: String?
+        @OptionGroup var limits: TopicLimits
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            var body = limits.body
+            body["name"] = topic.text
+            if let replicas { body["replicas"] = replicas }
+            if let dedup {
+                body["dedup", default: [:]] = ((body["dedup"] as? [String: Any]) ?? [:])
+                    .merging(["by": dedup]) { $1 }
+            }
+            try client.post("/api/topics", body) { line in
+                "Created topic \(topic)." + limits.captureNote(for: topic, line)
+            }
+        }
+    }
+
+    struct Update: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "edit",
+            abstract: "Change a topic's subjects, limits or placement.",
+            discussion: """
+                Settings that you omit stay as they are. The value `none` removes a setting. A \
+                lower retention limit deletes the messages beyond it immediately. A quota never \
+                deletes messages: it rejects new ones. After a change of --tag or --spread, the \
+                topic moves to matching nodes and stays available.
+
+                Examples:
+                  wiber topic edit orders --max-age 30d
+                  wiber topic edit orders --max-msgs none --description "All orders"
+                  wiber topic edit orders --keep-from 120000
+                  wiber topic edit orders --tag ssd --spread zone
+                  wiber topic edit orders --quota-messages 1000000
+                """,
+            aliases: ["update"]
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @OptionGroup var limits: TopicLimits
+        @Flag(
+            name: [.customShort("y"), .customLong("yes"), .customShort("f"), .customLong("force")],
+            help: ArgumentHelp(
+                "Ignored. `nats stream edit` needs it in scripts.",
+                visibility: .hidden
+            )
+        )
+        var isForced = false
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard !limits.body.isEmpty else {
+                throw ValidationError("Nothing to change. Pass a setting, such as --max-age 7d.")
+            }
+        }
+
+        func run() throws {
+            try client.post("/api/topics/\(topic.inPath)", limits.body, method: "PATCH") { line in
+                "Updated topic \(topic)." + limits.captureNote(for: topic, line)
+            }
+        }
+    }
+
+    struct Delete: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rm",
+            abstract: "Delete a topic and all its messages.",
+            discussion: """
+                This cannot be undone. Subscribers are told that the topic was deleted. Each node \
+                removes the topic's files a minute later, or at once if its disk is full.
+
+                Examples:
+                  wiber topic rm orders
+                  wiber topic rm orders --yes
+                """,
+            aliases: ["delete", "del"]
+        )
+        @Argument(help: "The topic.") var topic: ProtocolToken
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try confirmation.require(
+                to: "permanently delete topic \(topic) and all its messages",
+                output: client.output
+            )
+            try client.post("/api/topics/\(topic.inPath)", [:], method: "DELETE") { _ in
+                "Deleted topic \(topic)."
+            }
+        }
+    }
+}
+
+extension ProtocolToken {
+    /// The token, percent-encoded for a URL's path.
+    var inPath: String { text.inURL }
+}
+
+extension ClientOptions {
+    /// Sends a request to the HTTP API, and prints the text from `result` once it has succeeded.
+    func post(
+        _ path: String,
+        _ body: [String: Any],
+        method: String = "POST",
+        result: (LineClient) -> String
+    ) throws {
+        try guarded {
+            let line = try LineClient(servers: server)
+            let json = try JSONSerialization.data(withJSONObject: body)
+            try line.post(path, json: String(decoding: json, as: UTF8.self), method: method)
+            switch output {
+            case .text: Terminal.say(result(line))
+            case .json: Terminal.printJSON(["status": "done"])
+            }
+        }
+    }
+}

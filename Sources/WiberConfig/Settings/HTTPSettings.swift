@@ -1,0 +1,20 @@
+/// The `http` section of the configuration.
+package struct HTTPSettings: Equatable, Sendable {
+    /// Names under which the HTTP port may be reached, besides those that are always known.
+    package var allowedHosts: [String] = []
+    /// The console's access level.
+    package var console = ConsoleAccess.enabled
+
+    /// Creates the default settings.
+    package init() {}
+}
+
+/// The console's access level, from the setting `http.console`.
+package enum ConsoleAccess: String, CaseIterable, Sendable {
+    /// The console can read and change everything.
+    case enabled
+    /// Requests from a browser cannot change anything.
+    case readOnly = "read_only"
+    /// The console and the guides are not served.
+    case disabled
+}

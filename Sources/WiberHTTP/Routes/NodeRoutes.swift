@@ -1,0 +1,205 @@
+import Foundation
+package import HTTPTypes
+package import Hummingbird
+import NIOCore
+package import WiberAdminClient
+import WiberBase
+package import WiberConfig
+import WiberConsole
+package import WiberNIO
+package import WiberNode
+
+/// Everything that a node serves on its HTTP port.
+package struct NodeRoutes: Sendable {
+    /// The documents of another node that `/api/nodes/{name}/…` fetches, and their paths there.
+    static let remoteDocuments = [
+        "stats": "/api/stats", "logs": "/api/logs", "connz": "/connz", "timez": "/timez",
+    ]
+
+    let host: ShardHost
+    /// This node's client port.
+    let server: ServerAddress
+    let settings: HTTPSettings
+    let version: String
+    let log: RecentLines
+    let extraMetrics: @Sendable () -> [Metric]
+
+    package init(
+        host: ShardHost,
+        server: ServerAddress,
+        settings: HTTPSettings,
+        version: String,
+        log: RecentLines,
+        extraMetrics: @escaping @Sendable () -> [Metric]
+    ) {
+        self.host = host
+        self.server = server
+        self.settings = settings
+        self.version = version
+        self.log = log
+        self.extraMetrics = extraMetrics
+    }
+
+    package var router: Router<BasicRequestContext> {
+        let router = Router(options: .autoGenerateHeadEndpoints)
+        router.add(middleware: RequestLimit())
+        router.add(
+            middleware: RequestGuard(settings: settings) {
+                try await host.inspect { $0.nodeAddresses() }.flatMap(\.hosts) + [server.host]
+            }
+        )
+        router.add(middleware: ErrorsAsJSON())
+        router.add(middleware: BodyBudget(host: host))
+        ConsoleRoutes(mode: .node, access: settings.console, version: version).add(to: router)
+        MonitoringRoutes(host: host, requests: RequestCounts()).add(to: router)
+        AdminRoutes(host: host).add(to: router)
+        BackupRoutes(host: host).add(to: router)
+        MessageRoutes(host: host).add(to: router)
+        TopicDataRoutes(host: host, server: server).add(to: router)
+        addStatus(to: router)
+        addRemoteDocuments(to: router)
+        return router
+    }
+
+    private func addStatus(to router: Router<BasicRequestContext>) {
+        router.get("/metrics") { _, _ in
+            let metrics = try await host.inspect { $0.metrics() }
+            return Response(
+                status: .ok,
+                headers: [.contentType: "text/plain; version=0.0.4; charset=utf-8"],
+                body: .init(
+                    byteBuffer: ByteBuffer(string: MetricsText.render(metrics + extraMetrics()))
+                )
+            )
+        }
+        router.get("/api/stats") { _, _ in Response.json(try await host.inspect { $0.statsJSON() })
+        }
+        router.get("/api/logs") { request, _ in log.response(to: request) }
+        router.get("/api/cluster") { request, _ in
+            if let confirmationFailure = try await confirmationFailure(request) {
+                return confirmationFailure
+            }
+            return Response.json(try await host.inspect { $0.clusterJSON() })
+        }
+        router.get("/api/topics") { request, _ in
+            if let confirmationFailure = try await confirmationFailure(request) {
+                return confirmationFailure
+            }
+            return try await topics(request)
+        }
+        router.get("/api/topics/:name") { _, context in
+            try await host.withTopic(context.name) { .json($0) }
+        }
+    }
+
+    private func topics(_ request: Request) async throws -> Response {
+        let parameters = request.uri.queryParameters
+        let search = String(parameters["search"] ?? "")
+        guard let offset = UInt32(parameters["offset"] ?? "0"),
+            let limit = parameters["limit"].map({ UInt32($0) }) ?? .max
+        else { return .error(.badRequest, "Invalid `limit` or `offset`: expected a whole number.") }
+        let page = try await host.inspect { core in
+            core.topicsPage(search: search, offset: Int(offset), limit: Int(limit))
+        }
+        var response = Response.json(page.json)
+        if let name = HTTPField.Name("X-Total-Count") { response.headers[name] = "\(page.total)" }
+        return response
+    }
+
+    private func addRemoteDocuments(to router: Router<BasicRequestContext>) {
+        let calls = BlockingCalls(limit: 32)
+        for (document, path) in Self.remoteDocuments {
+            router.get(RouterPath("/api/nodes/:name/\(document)")) { request, context in
+                let name = context.name
+                let nodes = try await host.inspect { $0.nodeAddresses() }
+                guard let node = nodes.first(where: { $0.name == name }) else {
+                    return Response.error(.notFound, "The cluster has no node with this name.")
+                }
+                let target = path + (request.uri.query.map { "?" + $0 } ?? "")
+                return await calls.respond {
+                    (try? .forwarding(.get, target, to: node, timeout: 2)) ?? .unreachable(name)
+                }
+            }
+        }
+    }
+
+    /// The error response if `all=true` is set and the meta leader does not confirm the metadata.
+    private func confirmationFailure(_ request: Request) async throws -> Response? {
+        guard request.uri.queryParameters["all"] == "true" else { return nil }
+        let outcome = try await host.administer(.confirmState)
+        return outcome == .done ? nil : AdminRoutes.response(outcome)
+    }
+}
+
+extension ShardHost {
+    /// Passes a topic's JSON to `body`, or answers that the topic does not exist.
+    func withTopic(
+        _ name: String,
+        _ body: ([UInt8]) async throws -> Response
+    ) async throws -> Response {
+        if let json = try await inspect({ $0.topicJSON(name) }) { return try await body(json) }
+        // It may have been created through another node just now.
+        let outcome = try await administer(.confirmState)
+        guard outcome == .done else { return AdminRoutes.response(outcome) }
+        if let json = try await inspect({ $0.topicJSON(name) }) { return try await body(json) }
+        return .error(.notFound, "The topic does not exist. GET /api/topics lists all topics.")
+    }
+}
+
+extension Request {
+    /// The query's parameters, decoded.
+    var parameters: [(name: String, value: String)] {
+        uri.queryParameters.map { (name: String($0.key), value: String($0.value)) }
+    }
+}
+
+extension Response {
+    /// Sends a request to a node and returns its response.
+    ///
+    /// Blocks for up to `timeout` seconds.
+    ///
+    /// - Throws: ``ClientError``
+    package static func forwarding(
+        _ method: HTTPRequest.Method,
+        _ target: String,
+        body: [UInt8] = [],
+        type: String = "application/json",
+        to node: NodeAddress,
+        timeout: Int
+    ) throws -> Response {
+        let request = HTTPClient.head(method.rawValue, target, node.host, body, type: type) + body
+        let answer = try HTTPClient.exchange(
+            request,
+            host: node.host,
+            port: node.httpPort,
+            timeout: timeout
+        )
+        guard (200...599).contains(answer.status) else { throw ClientError.unexpected(answer.head) }
+        var headers = HTTPFields()
+        for line in answer.head.split(separator: "\r\n").dropFirst() {
+            guard let field = NATSHeaderField(String(line)), let name = HTTPField.Name(field.name),
+                ["content-type", "location", "x-total-count"].contains(name.canonicalName)
+            else { continue }
+            headers[name] = field.value
+        }
+        return Response(
+            status: HTTPResponse.Status(code: answer.status),
+            headers: headers,
+            body: .init(byteBuffer: ByteBuffer(bytes: answer.body))
+        )
+    }
+
+    package static func unreachable(_ node: String) -> Response {
+        .error(.badGateway, "Node \(node) is not responding.")
+    }
+}
+
+extension RecentLines {
+    /// The lines after the one that the request's parameter `after` names.
+    package func response(to request: Request) -> Response {
+        guard let after = UInt64(request.uri.queryParameters["after"] ?? "0") else {
+            return .error(.badRequest, "Invalid `after`: expected the `next` of the last reply.")
+        }
+        return .json(json(after: after))
+    }
+}

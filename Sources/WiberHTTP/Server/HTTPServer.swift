@@ -1,0 +1,83 @@
+package import Hummingbird
+import HummingbirdCore
+import Logging
+import NIOCore
+import NIOPosix
+package import WiberNIO
+
+/// An HTTP listener with limits on its connections.
+///
+/// It has its own event loop, so that a slow HTTP client cannot delay the shard.
+package final class HTTPServer: Sendable {
+    /// How long a client may send nothing, or read nothing of a response.
+    static let idleTimeout = TimeAmount.seconds(60)
+
+    /// The event loop, which is never shut down because a finished request may still schedule work.
+    ///
+    /// One loop is enough, because tasks handle the requests. Each loop costs three descriptors.
+    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+    private let connections = HTTPConnections { FileLimit.current.http }
+    private let running = TaskBox()
+
+    package init() {}
+
+    /// Starts listening, and returns the port once requests are answered.
+    ///
+    /// - Throws: ``ListenError`` if the port cannot be bound.
+    @discardableResult
+    package func start(
+        _ router: Router<BasicRequestContext>,
+        at address: ListenAddress
+    ) async throws -> Int {
+        let logger = Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
+        let started = AsyncStream<Result<Int, ListenError>>.makeStream()
+        let connections = connections
+        let application = Application(
+            router: router,
+            server: .http1(
+                configuration: .init(
+                    additionalChannelHandlers: [
+                        HTTPConnections.Handler(connections),
+                        SlowReaderHandler(timeout: Self.idleTimeout),
+                    ],
+                    idleTimeout: Self.idleTimeout
+                )
+            ),
+            configuration: .init(
+                address: .hostname(address.host, port: address.port),
+                backlog: 1_024,
+                availableConnectionsDelegate: HTTPConnections.AcceptLimit(connections)
+            ),
+            onServerRunning: { channel in
+                started.continuation.yield(.success(channel.localAddress?.port ?? address.port))
+            },
+            eventLoopGroupProvider: .shared(Self.group),
+            logger: logger
+        )
+        let task = Task {
+            do {
+                try await application.run()
+            } catch {
+                started.continuation.yield(.failure(ListenError(address: address, cause: error)))
+            }
+            started.continuation.finish()
+        }
+        await running.set(task)
+        for await result in started.stream { return try result.get() }
+        throw ListenError(address: address, cause: ChannelError.ioOnClosedChannel)
+    }
+
+    package func stop() async {
+        await running.cancel()
+    }
+}
+
+/// Holds the task that runs the HTTP server.
+private actor TaskBox {
+    private var task: Task<Void, Never>?
+    func set(_ task: Task<Void, Never>) { self.task = task }
+    func cancel() async {
+        task?.cancel()
+        await task?.value
+    }
+}

@@ -1,0 +1,3 @@
+import WiberCLI
+
+await runCommandLine()

@@ -1,0 +1,89 @@
+import Foundation
+import Testing
+import WiberBase
+
+@testable import WiberConfig
+
+@Suite("Hostile YAML")
+struct HostileYAMLTests {
+    /// A way to nest YAML, named after the repeated element.
+    enum Nesting: CaseIterable {
+        case lists, mappings, dashes, questions, indentation, aliases
+
+        var yaml: String {
+            switch self {
+            case .lists: String(repeating: "[", count: 100_000)
+            case .mappings: String(repeating: "{a: ", count: 50_000)
+            case .dashes: String(repeating: "- ", count: 100_000)
+            case .questions: String(repeating: "? ", count: 100_000)
+            case .indentation:
+                (0..<1_000).map { String(repeating: " ", count: $0) + "a:\n" }.joined()
+            case .aliases: "a: &a [" + String(repeating: "*b, ", count: 100) + "]"
+            }
+        }
+    }
+
+    @Test(arguments: Nesting.allCases)
+    func `excessive nesting is refused before parsing`(nesting: Nesting) {
+        let error = #expect(throws: ConfigurationError.self) { try parse(nesting.yaml) }
+        #expect(error?.problems.count == 1)
+    }
+
+    @Test func `a billion-laughs mapping key is refused immediately`() {
+        var yaml = "a0: &a0 [x]\n"
+        for level in 1..<40 {
+            yaml += "a\(level): &a\(level) [*a\(level - 1), *a\(level - 1), *a\(level - 1)]\n"
+        }
+        yaml += "? *a39\n: 1\n"
+        #expect(throws: ConfigurationError.self) { try parse(yaml) }
+    }
+
+    @Test func `oversized and non-UTF-8 input is refused`() {
+        let long = Data(repeating: UInt8(ascii: "#"), count: YAMLGuard.lengthMax + 1)
+        #expect(throws: ConfigurationError.self) {
+            try ClusterConfiguration.parse(long, path: "c.yaml")
+        }
+        #expect(throws: ConfigurationError.self) {
+            try ClusterConfiguration.parse(Data([0xff, 0xfe, 0x00]), path: "c.yaml")
+        }
+    }
+
+    @Test func `thousands of topics are parsed`() throws {
+        let topics = (0..<5_000).map { "  - { name: topic\($0) }" }.joined(separator: "\n")
+        let cluster = try parse("nodes: [{id: a, host: h, port: 1}]\ntopics:\n" + topics)
+        #expect(cluster.topics.count == 5_000)
+    }
+
+    @Test func `random mutations of a valid file never trap`() {
+        let good = Array(
+            """
+            cluster: demo
+            nodes:
+              - { id: n1, host: 127.0.0.1, port: 9101 }
+              - { id: n2, host: 127.0.0.1, port: 9102, rpc_port: 1, http_port: 2 }
+            topics:
+              - name: notifications
+                subjects: [notifications, "mail.>"]
+                retention: { max_age: 24h, max_bytes: 1GiB, max_messages: 1000000 }
+                dedup: { window: 2m, by: id }
+            """.utf8
+        )
+        let bytes = Array("[]{}:,-?*&!|>'\"%@`# \n\t0aZ~.\\\u{7f}é\0".utf8)
+        var random = RandomSource(seed: 7)
+        for _ in 0..<3_000 {
+            var changed = good
+            for _ in 0..<Int.random(in: 1...4, using: &random) {
+                let index = Int.random(in: changed.indices, using: &random)
+                changed[index] = bytes.randomElement(using: &random) ?? 0
+            }
+            _ = try? ClusterConfiguration.parse(Data(changed), path: "c.yaml")
+        }
+    }
+
+    @Test func `every prefix of a valid file is parsed or refused`() {
+        let good = Data("nodes:\n  - { id: n1, host: \"h\", port: 9101 }\ntopics: [{name: t}]".utf8)
+        for length in 0...good.count {
+            _ = try? ClusterConfiguration.parse(good.prefix(length), path: "c.yaml")
+        }
+    }
+}

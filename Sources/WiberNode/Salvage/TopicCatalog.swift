@@ -1,6 +1,7 @@
 import WiberBase
 import WiberLog
 import WiberMeta
+import WiberShard
 
 /// The topics that a salvaged meta log describes, including its uncommitted tail.
 struct TopicCatalog {

@@ -1,5 +1,7 @@
 import WiberBase
 import WiberRaft
+import WiberReplica
+import WiberShard
 import WiberTopic
 import WiberWire
 
@@ -49,11 +51,11 @@ struct TopicTotals {
     }
 
     /// Adds a topic, with the leader's view of its replicas if the leader has reported one.
-    mutating func add(_ group: Group, replicas: [TopicReport.Replica]?) {
+    mutating func add(_ group: Group, report: TopicReport?, replicas: [TopicReport.Replica]?) {
         topics += 1
         let isHere = group.memberID != nil
-        messages &+= isHere ? group.topic.liveMessages : group.report?.messages ?? 0
-        bytes &+= isHere ? group.topic.liveBytes : group.report?.bytes ?? 0
+        messages &+= isHere ? group.topic.liveMessages : report?.messages ?? 0
+        bytes &+= isHere ? group.topic.liveBytes : report?.bytes ?? 0
         let wanted = group.configuration.wantedReplicas(default: defaultReplicas)
         let isShort = wanted > group.configuration.replicas
         if isShort { missingReplicas += 1 }

@@ -1,0 +1,179 @@
+import WiberBackup
+import WiberBase
+import WiberCluster
+import WiberLog
+import WiberRaft
+import WiberReplica
+import WiberShard
+import WiberStorage
+import WiberTopic
+import WiberWire
+
+/// Appends the blocks of a backup to a topic.
+///
+/// Blocks of a backup, taken by the leader of the topic that is being restored: one at a time, each
+/// answered once it is committed. What the topic has already is passed over, so that a block may be
+/// given again.
+final class Restorer {
+    private let shard: ShardContext
+    private let log: LogScheduler
+    private let disk: DiskHealth
+    private let groups: GroupTable
+    private let consensus: RaftDriver
+    private let commands: CommandRouter
+    private let commits: CommitQueue
+    private let purger: Purger
+
+    /// The state of each group, by slot.
+    private var states: ContiguousArray<State> = []
+
+    private final class State {
+        /// A block of a backup on its way into the log.
+        var importTask: ImportTask?
+    }
+    private var counters = Counters()
+
+    private struct Counters {
+        var importedBlocks: UInt64 = 0
+    }
+
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ purger: Purger) {
+        shard = lower.shard
+        log = lower.storage.log
+        disk = lower.storage.disk
+        groups = lower.replicas.groups
+        consensus = lower.replicas.consensus
+        commands = lower.cluster.commands
+        self.commits = commits
+        self.purger = purger
+    }
+
+    /// The most chunks of a turn.
+    private static let importedChunksMax = 64
+
+    /// Takes a block, as the topic's leader.
+    func begin(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
+        let name = groups[slot].configuration.name
+        guard groups[slot].configuration.isRestoring else {
+            return commands.answer(origin, .refused, text: ImportError.notRestoring.text(name))
+        }
+        guard mayImport(slot), states[slot].importTask == nil else {
+            return commands.answer(origin, .notNow)
+        }
+        let task: ImportTask
+        do throws(BackupError) {
+            task = try importTask(try Block.decode(bytes[...]), slot, origin)
+        } catch {
+            return commands.answer(origin, .refused, text: "\(error)")
+        }
+        if let text = refusal(of: task, slot) { return purger.refuseAsLeader(origin, text, slot) }
+        states[slot].importTask = task
+        counters.importedBlocks += 1
+        groups.markDirty(slot)
+    }
+
+    private func importTask(
+        _ block: Block,
+        _ slot: Int,
+        _ origin: CommandOrigin
+    ) throws(BackupError) -> ImportTask {
+        if block.kind == .end {
+            let end = try EndBlock(block)
+            return ImportTask(origin: origin, after: end.last, messages: [], end: end)
+        }
+        let next = groups[slot].topic.importNext
+        let messages = try MessageBlock(block)
+        let rest = messages.messages.drop { $0.sequence < next }
+        return ImportTask(origin: origin, after: messages.after, messages: rest, end: nil)
+    }
+
+    /// Why a block is not the next one, or one of those before.
+    private func refusal(of task: ImportTask, _ slot: Int) -> String? {
+        let topic = groups[slot].topic
+        let name = groups[slot].configuration.name
+        guard task.after < topic.importNext else {
+            return
+                "Messages up to sequence \(task.after) must be restored first. Run `wiber"
+                + " restore` again."
+        }
+        guard let end = task.end else { return nil }
+        let (messages, bytes) = topic.importTotals
+        guard end.totals != BackupTotals(messages: messages, bytes: bytes) else { return nil }
+        return
+            "Topic \(name) has \(messages) messages (\(bytes) bytes), but the backup has"
+            + " \(end.totals.messages) (\(end.totals.bytes) bytes). Delete the topic with"
+            + " `wiber topic rm`, then restore it again."
+    }
+
+    /// Whether a chunk of a restore may be put into the log now.
+    private func mayImport(_ slot: Int) -> Bool {
+        guard !shard.isStopping, disk.fullDisk == nil, let raft = groups[slot].raft else {
+            return false
+        }
+        return raft.refusal == nil && !log.store.mustWait(groups[slot].id)
+    }
+
+    /// Puts as much of a block into the log as may be now.
+    func advance(_ slot: Int) {
+        guard var task = states[slot].importTask, groups[slot].isLeader else { return }
+        states[slot].importTask = nil
+        do throws(ImportError) {
+            for _ in 0..<Self.importedChunksMax {
+                guard mayImport(slot) else { break }
+                guard let chunk = try nextChunk(slot, &task) else {
+                    return finishImport(slot, task)
+                }
+                consensus.propose(slot, chunk)
+            }
+        } catch {
+            let text = error.text(groups[slot].configuration.name)
+            return commands.answer(task.origin, .refused, text: text)
+        }
+        // Goes on with the next commit, or with the next sweep.
+        states[slot].importTask = task
+        groups.retryLater(slot)
+    }
+
+    private func nextChunk(_ slot: Int, _ task: inout ImportTask) throws(ImportError) -> Chunk? {
+        guard let raft = groups[slot].raft else { return nil }
+        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        let id = groups[slot].id
+        guard task.messages.isEmpty else {
+            let next = try groups[slot].topic.importChunk(task.messages, group: id, entry: entry)
+            task.messages = task.messages.dropFirst(next.count)
+            return next.chunk
+        }
+        guard let end = task.end else { return nil }
+        return try groups[slot].topic.importGap(to: end.nextSequence, group: id, entry: entry)
+    }
+
+    /// All of the block is in the log: who gave it is answered once that is committed.
+    private func finishImport(_ slot: Int, _ task: ImportTask) {
+        let fence = groups[slot].raft?.lastIndex ?? .zero
+        commits.wait(for: fence, slot, answering: task.origin)
+        commits.answerWaiters(slot)
+    }
+
+    /// Another node leads now.
+    func failImport(_ slot: Int) {
+        guard let task = states[slot].importTask else { return }
+        states[slot].importTask = nil
+        commands.answer(task.origin, .unknown)
+    }
+
+    /// Forgets the state of a slot, which now holds another group or none.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    /// Whether a block is on its way into the log.
+    func isImporting(_ slot: Int) -> Bool { states[slot].importTask != nil }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_restored_blocks_total",
+                "Backup blocks restored into topics led by this node.",
+                counters.importedBlocks
+            )
+        ]
+    }
+}

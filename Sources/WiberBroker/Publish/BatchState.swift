@@ -1,0 +1,33 @@
+import WiberBase
+import WiberWire
+
+/// A batch of publishes that was handed to a log, and whom to tell.
+struct BatchState {
+    /// What became of some publishes in a row.
+    struct Outcome {
+        /// The first one's sequence, or that of the message that is in the way.
+        var first: Sequence
+        var count: UInt32
+        var kind: PublishOutcome
+        /// The logical clocks of a single message whose publisher asked for them.
+        ///
+        /// They are zero until the message is committed.
+        var stamp: LogicalTime?
+    }
+    let target: PublishBatch.Target
+    var outcomes: [Outcome] = []
+
+    /// Adds the outcome of one publish.
+    mutating func record(_ sequence: Sequence, _ kind: PublishOutcome, wantsStamp: Bool = false) {
+        if wantsStamp {
+            outcomes.append(Outcome(first: sequence, count: 1, kind: kind, stamp: .zero))
+        } else if let last = outcomes.last, kind == .stored, last.kind == .stored,
+            last.stamp == nil,
+            last.first.rawValue + UInt64(last.count) == sequence.rawValue
+        {
+            outcomes[outcomes.count - 1].count += 1
+        } else {
+            outcomes.append(Outcome(first: sequence, count: 1, kind: kind))
+        }
+    }
+}

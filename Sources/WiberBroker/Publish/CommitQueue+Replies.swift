@@ -1,0 +1,113 @@
+import WiberBase
+import WiberReplica
+import WiberTransport
+import WiberWire
+
+/// What a publish depends on, and what its publisher hears.
+/// What publishers hear about how long messages stay.
+extension CommitQueue {
+    /// What a publisher hears of an outcome.
+    func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: Int) -> PublishReply {
+        if let stamp = outcome.stamp, outcome.kind == .stored || outcome.kind == .duplicate {
+            return .stamped(outcome.first, isDuplicate: outcome.kind == .duplicate, stamp)
+        }
+        let name = groups[slot].configuration.name
+        switch outcome.kind {
+        case .stored: return .stored(first: outcome.first, count: count)
+        case .duplicate: return .duplicate(first: outcome.first, count: count)
+        case .eventTimeInvalid: return .failed(.badTime, TimeHeaders.eventTimeText, count: count)
+        case .afterInvalid: return .failed(.badTime, TimeHeaders.afterText, count: count)
+        case .lamportInvalid: return .failed(.badTime, TimeHeaders.lamportText, count: count)
+        case .clockUntrusted: return .failed(.clock, TimeHeaders.untrustedClockText, count: count)
+        case .dedupFull: return .failed(.dedupFull, Self.dedupFullText, count: count)
+        case .tooLarge:
+            let text =
+                "The payload, subject or message ID is too long. The message was not stored."
+            return .failed(.tooLong, text, count: count)
+        case .conflict:
+            // The words are those that NATS clients know.
+            let text = "wrong last sequence: \(outcome.first)"
+            return .failed(.conflict, text, count: count)
+        case .idConflict:
+            let text = "wrong last msg ID: message \(outcome.first) is the last one"
+            return .failed(.idConflict, text, count: count)
+        case .subjectsFull:
+            let text =
+                "The subject index (subject_memory) is full. The message was not stored."
+                + " Publish to an existing subject, or purge some subjects."
+            return .failed(.limit, text, count: count)
+        case .subjectsUnknown:
+            let text =
+                "The subject index of topic \(name) is still loading. The message was not"
+                + " stored. Try again in a moment."
+            return .failed(.overloaded, text, count: count)
+        case .lastIDUnknown:
+            let text =
+                "The last message ID of topic \(name) is still loading. The message was not"
+                + " stored. Try again in a moment."
+            return .failed(.overloaded, text, count: count)
+        case .subjectInvalid: return .failed(.badArguments, Self.badSubjectText, count: count)
+        case .timeToLiveRefused: return .failed(.timeToLive, noLifeText(name), count: count)
+        case .timeToLiveInvalid: return .failed(.timeToLiveInvalid, Self.badLifeText, count: count)
+        case .timesToLiveFull: return .failed(.limit, Self.livesFullText, count: count)
+        case .kept: return .failed(.kept, keptText(groups[slot].configuration), count: count)
+        case .rollupRefused:
+            let text =
+                "Topic \(name) does not allow rollups, or Nats-Rollup is neither `sub` nor"
+                + " `all`. The message was not stored. To allow rollups, run `wiber topic edit"
+                + " \(name) --rollup`."
+            return .failed(.rollup, text, count: count)
+        case .wrongTopic:
+            let text =
+                "The subject belongs to topic \(name), which does not match"
+                + " Nats-Expected-Stream. The message was not stored."
+            return .failed(.wrongTopic, text, count: count)
+        case .restoring:
+            let text =
+                "Topic \(name) is being restored from a backup. The message was not stored."
+                + " Wait for `wiber restore` to finish, or run it again if it was interrupted."
+            return .failed(.restoring, text, count: count)
+        case .quotaOfMessages, .quotaOfBytes:
+            return .failed(.quota, quotaText(outcome.kind, slot), count: count)
+        }
+    }
+
+    private static let dedupFullText =
+        "The deduplication table (dedup_memory) is full. The message was not stored."
+        + " Publish without a message ID, or wait for the deduplication window to pass."
+
+    private static let badSubjectText =
+        "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without wildcards, and"
+        + " requires Nats-Expected-Last-Subject-Sequence. The message was not stored."
+
+    /// Why a topic takes no more; it begins with the words that NATS clients know.
+    private func quotaText(_ kind: PublishOutcome, _ slot: Int) -> String {
+        let (name, quota) = (groups[slot].configuration.name, groups[slot].configuration.quota)
+        let (what, most) =
+            kind == .quotaOfMessages ? ("messages", quota.messages) : ("bytes", quota.bytes)
+        let limit = most.map { "at most \($0) \(what)" } ?? "no more \(what)"
+        return
+            "maximum \(what) exceeded: the quota of topic \(name) allows \(limit). The"
+            + " message was not stored. Purge messages, or raise the quota with `wiber topic"
+            + " edit \(name) --quota-\(what)`."
+    }
+
+    private static let badLifeText =
+        "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
+        + " minimum is one second. The message was not stored."
+
+    private static let livesFullText =
+        "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
+        + " Nats-TTL, or wait for messages to expire."
+
+    private func noLifeText(_ topic: String) -> String {
+        "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
+            + " run `wiber topic edit \(topic) --message-ttl`."
+    }
+
+    private func keptText(_ topic: TopicConfiguration) -> String {
+        "Cannot roll up: topic \(topic.name) has a retention hold from sequence"
+            + " \(topic.keepFrom ?? 0). The message was not stored. To release the hold, run"
+            + " `wiber topic edit \(topic.name) --keep-from none`."
+    }
+}

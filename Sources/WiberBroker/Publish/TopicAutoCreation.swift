@@ -1,0 +1,170 @@
+package import WiberBase
+import WiberCluster
+import WiberReplica
+package import WiberShard
+import WiberStorage
+import WiberTransport
+import WiberWire
+
+/// Publishes that wait until their topic has been created.
+struct PendingTopic {
+    /// Each publish with its encoded body.
+    var publishes: [(connection: ConnectionID, slot: UInt64, body: [UInt8])] = []
+    var byteCount = 0
+    var failure: String?
+    let since: Instant
+    var lastAsked: Instant
+}
+
+/// Holds publishes until their topic has been created.
+///
+/// A topic is created by its first publish, through the meta group (`auto_create_topics`).
+package final class TopicAutoCreation {
+    private let shard: ShardContext
+    private let disk: DiskHealth
+    private let peers: PeerTable
+    private let clients: ClientTable
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let readiness: Readiness
+    private let placement: TopicPlacement
+    private let controller: Controller
+    private let publisher: Publisher
+
+    private var pendingTopics: [[UInt8]: PendingTopic] = [:]
+
+    init(_ lower: BrokerDependencies, _ publisher: Publisher) {
+        shard = lower.shard
+        disk = lower.storage.disk
+        peers = lower.transport.peers
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        meta = lower.cluster.meta
+        readiness = lower.cluster.readiness
+        placement = lower.cluster.placement
+        controller = lower.cluster.controller
+        self.publisher = publisher
+    }
+
+    package func waitForTopic(
+        _ name: [UInt8],
+        _ connection: ConnectionID,
+        _ body: MessageBody,
+        at slot: UInt64
+    ) {
+        guard shard.configuration.autoCreateTopics else {
+            let topic = String(decoding: name, as: UTF8.self)
+            let text =
+                "Topic '\(topic)' does not exist, and auto_create_topics is off. "
+                + "Create it with `wiber topic add \(topic)`."
+            return clients.fail(connection, slot, .noTopic, text)
+        }
+        if let text = placement.refusal(ofAnotherTopic: String(decoding: name, as: UTF8.self)) {
+            return clients.fail(connection, slot, .limit, text)
+        }
+        guard pendingTopics[name] != nil || pendingTopics.count < shard.limits.pendingTopics else {
+            return clients.fail(
+                connection,
+                slot,
+                .overloaded,
+                "Too many topics are being created. Try again in a moment."
+            )
+        }
+        // What waits is added to in place: a copy would be one of all that waits.
+        if pendingTopics[name] == nil {
+            pendingTopics[name] = PendingTopic(since: shard.now, lastAsked: .zero)
+        }
+        var bytes: [UInt8] = []
+        body.encode(into: &bytes)
+        guard (pendingTopics[name]?.byteCount ?? 0) + bytes.count <= shard.limits.outboxBytes else {
+            return clients.fail(
+                connection,
+                slot,
+                .overloaded,
+                "The topic is still being created. Try again in a moment."
+            )
+        }
+        pendingTopics[name]?.byteCount += bytes.count
+        pendingTopics[name]?.publishes.append((connection, slot, bytes))
+        askForTopic(name)
+    }
+
+    private var topicLateText: String {
+        let isLed = groups.meta.leader != nil
+        return "The topic could not be created in time, so the message was not stored. "
+            + (isLed
+                ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
+                    + " `wiber cluster status`, then try again."
+                : "The meta group has no leader. Try again when more nodes are up. "
+                    + readiness.leaderlessAdvice)
+    }
+
+    /// Asks the meta leader for a topic; asked again until it exists, since that is idempotent.
+    private func askForTopic(_ name: [UInt8]) {
+        guard let pending = pendingTopics[name],
+            pending.lastAsked == .zero || shard.now.since(pending.lastAsked) > .milliseconds(100)
+        else { return }
+        let text = String(decoding: name, as: UTF8.self)
+        // Capturing `name.>` would turn requests to services below that name into stored messages.
+        var implicit = TopicConfiguration(name: text, replicas: meta.defaultReplicas)
+        implicit.subjects = [text]
+        implicit.replicaGoal = .clusterDefault
+        // A publish may arrive before the meta leader has created the configured topics.
+        let topic = shard.configuration.topics.first { $0.name == text } ?? implicit
+        if controller.requestTopic(topic) { pendingTopics[name]?.lastAsked = shard.now }
+    }
+
+    /// Queues the publishes that waited for a topic, in order.
+    package func topicCreated(_ name: [UInt8], _ slot: Int) {
+        guard let pending = pendingTopics.removeValue(forKey: name) else { return }
+        var batch = PublishBatch(order: shard.token(), since: shard.now)
+        for (connection, replySlot, bytes) in pending.publishes {
+            bytes.withUnsafeBytes { raw in
+                guard let body = try? MessageBody.decode(raw) else { return }
+
+                batch.append(body, connection: connection, slot: replySlot)
+            }
+            if batch.isFull {
+                publisher.enqueue(batch, slot)
+                batch = PublishBatch(order: shard.token(), since: shard.now)
+            }
+        }
+        publisher.enqueue(batch, slot)
+    }
+
+    package func sweep() {
+        for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+            guard let pending = pendingTopics[name] else { continue }
+            let failure: (code: LineErrorCode, text: String)
+            if publisher.refusesForFullDisk(GroupTable.metaSlot) {
+                failure = (.diskFull, disk.refusalText)
+            } else if let text = placement.refusal(
+                ofAnotherTopic: String(decoding: name, as: UTF8.self)
+            ) {
+                failure = (.limit, text)
+            } else if shard.now.since(pending.since) > peers.leaderWait || pending.failure != nil {
+                failure = (.noLeader, pending.failure ?? topicLateText)
+            } else {
+                askForTopic(name)
+                continue
+            }
+            pendingTopics[name] = nil
+            for (connection, slot, _) in pending.publishes {
+                clients.fail(connection, slot, failure.code, failure.text)
+            }
+        }
+    }
+
+    /// Whether any publish waits for its topic.
+    package var isWaiting: Bool { !pendingTopics.isEmpty }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("topics being created", pendingTopics.count, limit: shard.limits.pendingTopics)]
+    }
+
+    var metrics: [Metric] {
+        [
+            .gauge("wiber_topics_pending", "Topics being created.", pendingTopics.count)
+        ]
+    }
+}

@@ -1,0 +1,86 @@
+package import WiberRepair
+package import WiberReplica
+package import WiberShard
+package import WiberStorage
+package import WiberTransport
+
+/// The control plane: metadata, membership and placement.
+package final class Cluster {
+    package let meta: MetaStore
+    package let topicSync: TopicSync
+    package let membership: Membership
+    package let formation: Formation
+    package let levels: FeatureLevels
+    package let handshake: Handshake
+    package let readiness: Readiness
+    package let lookups: TopicLookups
+    package let leadership: Leadership
+    package let placement: TopicPlacement
+    package let reports: TopicReports
+    package let commands: CommandRouter
+    package let reassigner: Reassigner
+    package let controller: Controller
+
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas,
+        _ repair: Repair
+    ) {
+        let lower = ClusterDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas,
+            repair: repair
+        )
+        meta = MetaStore(lower)
+        topicSync = TopicSync(lower, meta)
+        membership = Membership(lower, meta)
+        formation = Formation(lower, meta, membership)
+        levels = FeatureLevels(lower, meta)
+        handshake = Handshake(lower, meta, membership, formation, levels)
+        readiness = Readiness(lower, meta, topicSync, membership, formation, handshake)
+        lookups = TopicLookups(lower, readiness)
+        leadership = Leadership(lower, meta)
+        placement = TopicPlacement(lower, meta)
+        reports = TopicReports(lower, leadership)
+        commands = CommandRouter(lower, meta, readiness, leadership, placement, reports)
+        reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
+        controller = Controller(lower, meta, topicSync, formation, levels, placement, commands)
+    }
+
+    /// Sets the receiver of events. Call this once, before any other method.
+    package func connect(to delegate: any ClusterDelegate) {
+        topicSync.delegate = delegate
+        membership.delegate = delegate
+        handshake.delegate = delegate
+        commands.delegate = delegate
+    }
+
+    /// Forgets the state of a slot, which now holds another group or none.
+    package func reset(_ slot: Int) {
+        leadership.reset(slot)
+        reports.reset(slot)
+        reassigner.reset(slot)
+    }
+
+    /// Does the control plane's work at the end of the meta group's turn.
+    package func endTurn() {
+        topicSync.requestConfirmation()
+        controller.decideMeta()
+    }
+
+    package var queueLimits: [QueueLimit] {
+        controller.queueLimits + lookups.queueLimits + commands.queueLimits
+    }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            levels.metrics, lookups.metrics, placement.metrics, commands.metrics,
+            controller.metrics,
+        ].flatMap { $0 }
+    }
+}

@@ -1,0 +1,15 @@
+package import WiberBase
+
+/// Receives the events of ``Cluster``. All calls are synchronous.
+package protocol ClusterDelegate: AnyObject {
+    /// The handshake with the peer at this index has succeeded, and frames may be sent to it.
+    func linkOpened(to peer: Int)
+    /// The nodes, or the addresses that they advertise to clients, may have changed.
+    func reachableNodesChanged()
+    /// Client requests that were held since the start may proceed.
+    func requestsReleased()
+    /// An encoded `TopicCommand` has reached this node, which leads the topic.
+    func receivedTopicCommand(_ command: [UInt8], in slot: Int, from origin: CommandOrigin)
+    /// A command is in the log. The delegate answers it when the entry commits or leadership is lost.
+    func awaitCommit(of index: LogIndex, in slot: Int, for origin: CommandOrigin)
+}

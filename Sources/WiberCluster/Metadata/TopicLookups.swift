@@ -1,0 +1,82 @@
+import WiberReplica
+import WiberShard
+
+/// The end of a wait for the current topic list.
+package enum TopicLookupResult {
+    /// This node now knows every topic that existed when the lookup began.
+    case current
+    /// Too many lookups are in progress. The text is for the client.
+    case busy(String)
+    /// The meta leader has not answered in time. The text is for the client.
+    case late(String)
+}
+
+/// Confirms that the topic list is current before a topic is reported as missing.
+///
+/// Nobody hears that there is no topic before the meta group's leader has confirmed how far its log must
+/// be applied here: the topic may have been made, and used, through another node just now
+/// (docs/invariants.md, "Linearizable reads").
+package final class TopicLookups {
+    private let shard: ShardContext
+    private let readIndex: ReadIndex
+    private let readiness: Readiness
+
+    private var pending: [UInt64: Lookup] = [:]
+    private struct Lookup {
+        /// Whether it is for an admin command that changes something.
+        let isCommand: Bool
+        let completion: (TopicLookupResult) -> Void
+    }
+
+    init(_ lower: ClusterDependencies, _ readiness: Readiness) {
+        shard = lower.shard
+        readIndex = lower.replicas.readIndex
+        self.readiness = readiness
+    }
+
+    /// The most that are being looked up at a time.
+    private static let lookupsMax = 4_096
+
+    /// Waits until the topic list is current, and calls `completion` once.
+    ///
+    /// `isCommand` makes the lookup count in ``commandLookupCount``.
+    package func lookUp(isCommand: Bool = false, completion: @escaping (TopicLookupResult) -> Void) {
+        let id = shard.token()
+        guard pending.count < Self.lookupsMax else {
+            let text =
+                "Too many requests for unknown topics are in progress. Try again in a moment."
+            return completion(.busy(text))
+        }
+        pending[id] = Lookup(isCommand: isCommand, completion: completion)
+        readIndex.request(GroupTable.metaSlot) { [unowned self] result in
+            guard let lookup = pending.removeValue(forKey: id) else { return }
+            switch result {
+            case .applied: lookup.completion(.current)
+            case .timedOut: lookup.completion(.late(lateText))
+            }
+        }
+    }
+
+    private var lateText: String {
+        "This node's topic list may be out of date, and the meta leader is not"
+            + " responding. Try again in a moment, or check `wiber cluster status`. "
+            + readiness.leaderlessAdvice
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("topics being looked up", pending.count, limit: Self.lookupsMax)]
+    }
+
+    /// The number of waiting admin commands that change something.
+    package var commandLookupCount: Int { pending.values.count(where: \.isCommand) }
+
+    var metrics: [Metric] {
+        [
+            .gauge(
+                "wiber_topic_lookups",
+                "Pending requests for topics unknown to this node.",
+                pending.count
+            )
+        ]
+    }
+}

@@ -1,0 +1,300 @@
+import WiberBase
+package import WiberBroker
+package import WiberCluster
+package import WiberRepair
+package import WiberReplica
+package import WiberShard
+package import WiberStorage
+package import WiberTransport
+import WiberWire
+
+/// The components that translate client protocols into calls to the broker.
+///
+/// Connects ``ClientLimits`` and ``ClientMemory`` to the shard's connections.
+package final class Frontend {
+    private let shard: ShardContext
+    private let clients: ClientTable
+    private let groups: GroupTable
+    package let sessions: SessionTable
+    package let router: NATSRouter
+    package let announcer: InfoAnnouncer
+    private let natsFrontend: NATSFrontend
+    package let subscriptions: TopicSubscriptions
+    package let proxy: ReadProxy
+    private let meter: SessionMeter
+    private let history: HistoryReader
+    package let listing: TopicListing
+    private let requests: LineRequests
+    private let lines: LineFrontend
+    package let monitor: NATSMonitor
+
+    private var nextSweep = Instant.zero
+
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas,
+        _ repair: Repair,
+        _ cluster: Cluster,
+        _ broker: Broker,
+        seed: UInt64
+    ) {
+        let lower = FrontendDependencies(
+            shard: shard,
+            storage: storage,
+            transport: transport,
+            replicas: replicas,
+            repair: repair,
+            cluster: cluster,
+            broker: broker
+        )
+        self.shard = shard
+        clients = transport.clients
+        groups = replicas.groups
+        sessions = SessionTable(lower)
+        router = NATSRouter(lower, sessions, seed: seed)
+        announcer = InfoAnnouncer(lower, router)
+        natsFrontend = NATSFrontend(lower, sessions, router, announcer)
+        subscriptions = TopicSubscriptions(lower, sessions, router)
+        proxy = ReadProxy(lower, sessions, router, subscriptions)
+        meter = SessionMeter(lower, sessions, subscriptions, proxy)
+        history = HistoryReader(lower, sessions, proxy, meter)
+        listing = TopicListing(lower, subscriptions)
+        requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
+        lines = LineFrontend(lower, sessions, router, natsFrontend, meter, requests)
+        monitor = NATSMonitor(lower, sessions, router, announcer)
+    }
+
+    package func openSession(_ connection: ConnectionID, _ address: String) {
+        guard sessions.count < shard.limits.clients.connections else {
+            return refuseSession(connection)
+        }
+        sessions.open(connection, address: address).infoVersion = announcer.infoVersion
+        sessions.withOut(of: connection) { out in
+            announcer.info(connection, address).write(into: &out)
+        }
+        clients.touch(connection)
+    }
+
+    private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
+        guard let session = sessions[connection] else { return }
+        monitor.rememberClosed(session, reason)
+        sessions.clientMemory.close(session.account)
+        natsFrontend.natsClosed(connection)
+        sessions.remove(connection)
+        subscriptions.removeAll(of: session)
+        proxy.endRequests(of: connection, nil)
+        history.cancelAll(of: connection)
+    }
+
+    package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
+        if let client = router.nats.clients[connection] {
+            return natsFrontend.natsWritable(client, isWritable)
+        }
+
+        guard sessions[connection] != nil else { return }
+        sessions[connection]?.unwritableSince = isWritable ? nil : shard.now
+        proxy.setReading(isWritable, for: connection)
+        clients.touch(connection)
+        guard isWritable, let session = sessions[connection] else { return }
+        for subscription in session.subscriptions {
+            if let slot = groups.slotOfGroup[subscription.group] { groups.markDirty(slot) }
+        }
+    }
+
+    /// Sends what the turn has produced, and lets go on who was held back.
+    package func flushSessions() {
+        for connection in clients.takeTouched() {
+            guard let session = sessions[connection] else { continue }
+            session.channel.isTouched = false
+            if let client = router.nats.clients[connection] {
+                natsFrontend.acknowledgeStored(client)
+            } else {
+                lines.flush(session)
+            }
+        }
+    }
+
+    /// Answers what a client asked before it closed its side, as `printf … | nc` does, then closes.
+    package func inputEnded(_ connection: ConnectionID) {
+        if let client = router.nats.clients[connection] {
+            return natsFrontend.natsInputEnded(client)
+        }
+        guard sessions[connection] != nil else { return }
+        sessions[connection]?.hasInputEnded = true
+        clients.touch(connection)
+    }
+
+    /// Checks all clients for timeouts, about once a second.
+    package func sweepSessions() {
+        guard nextSweep <= shard.now else { return }
+        nextSweep = shard.now + shard.limits.clients.sweepInterval
+        natsFrontend.sweepNATS()
+        proxy.sweep()
+        lines.sweep()
+    }
+
+    package func reload(_ new: ClientLimits) {
+        if new.payloadBytes != shard.limits.clients.payloadBytes { announcer.infoChanged() }
+        shard.limits.clients = new
+        shard.limits.reloadedAt = shard.now
+        sessions.clientMemory.limit = new.memoryBytes
+        for client in router.nats.clients.values where client.nextPing != client.firstPing {
+            client.nextPing = min(client.nextPing, shard.now + new.pingInterval)
+        }
+    }
+
+    /// Tells a client beyond `max_connections` why it is closed, in nats-server's words.
+    private func refuseSession(_ connection: ConnectionID) {
+        shard.emit(.write(connection, announcer.refusalOfClient()))
+        shard.emit(.close(connection, reason: "max_connections is reached"))
+        sessions.counters.connectionsRefused += 1
+        // Powers of two keep a flood out of the log.
+        guard sessions.counters.connectionsRefused.nonzeroBitCount == 1 else { return }
+        let total = ("refused_so_far", "\(sessions.counters.connectionsRefused)")
+        let limit = ("max_connections", "\(shard.limits.clients.connections)")
+        shard.trace(.warning, "connection refused: max_connections is reached", [limit, total])
+    }
+
+    /// Disconnects the worst clients if `client_memory` is exceeded.
+    private func shedClients() {
+        guard sessions.clientMemory.isExceeded else { return }
+        let victims = sessions.victims()
+        let events = sessions.clientMemory.report(victims) {
+            router.nats.clients[$0.connection]?.label ?? $0.address
+        }
+        for event in events { shard.emit(.trace(event)) }
+        for session in victims {
+            if let client = router.nats.clients[session.connection] {
+                if client.shed() { router.close(client, .clientMemory) }
+            } else {
+                shard.emit(.write(session.connection, session.shed()))
+                shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
+            }
+            if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
+            closeSession(session.connection, .clientMemory)
+        }
+    }
+
+    /// Ends a client's connection once it has the answers that are under way.
+    package func disconnect(_ connection: ConnectionID) {
+        if let client = router.nats.clients[connection] {
+            router.close(client, .lameDuck)
+        } else if sessions[connection]?.isQuitting == false {
+            sessions[connection]?.isQuitting = true
+            clients.touch(connection)
+        }
+    }
+
+    /// Takes bytes from a client.
+    ///
+    /// - Returns: `false` if the connection is not a client's.
+    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
+        if let client = router.nats.clients[connection] {
+            sessions.counters.clientBytesReceived += UInt64(bytes.count)
+            natsFrontend.receive(bytes, from: client)
+            client.charge(sessions.clientMemory, at: shard.now)
+            return true
+        }
+        guard sessions[connection] != nil else { return false }
+        lines.receiveFromClient(connection, bytes)
+        return true
+    }
+
+    /// Takes bytes from a replica that serves a client of this node.
+    package func receiveProxied(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        if let session = proxy.receive(connection, bytes) { meter.charge(session) }
+    }
+
+    /// Takes the end of a connection.
+    ///
+    /// - Returns: `false` if it belongs neither to a client nor to the proxy.
+    package func closed(_ connection: ConnectionID) -> Bool {
+        if sessions[connection] != nil {
+            closeSession(connection)
+            return true
+        }
+        guard proxy.owns(connection) else { return false }
+        proxy.connectionEnded(connection)
+        return true
+    }
+
+    /// Takes the host's report of output that it could not write yet.
+    package func charge(_ backlog: WriteBacklog, to connection: ConnectionID) {
+        sessions.clientMemory.charge(backlog, to: sessions[connection], at: shard.now)
+    }
+
+    /// Continues with routed messages and stale subscriptions that the last turn left over.
+    package func resumeLeftovers() {
+        router.deliverWaiting()
+        router.nats.removeStale()
+    }
+
+    /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
+    package var hasLeftovers: Bool { router.nats.hasWaiting || router.nats.hasStale }
+
+    /// Sends the output of the turn to NATS clients and to other nodes, and enforces `client_memory`.
+    package func endTurn() {
+        natsFrontend.flushNATS()
+        shedClients()
+        sessions.clientMemory.deliveredBytes = 0
+        router.flushRoutes()
+    }
+
+    /// Whether so much output is waiting that the turn should end before more input is taken.
+    package var hasMuchToSend: Bool {
+        router.nats.pendingBytes >= 256 << 10 || sessions.clientMemory.isExceeded
+    }
+
+    /// Revisits every client at the end of the turn.
+    package func touchAll() { for connection in sessions.connections { clients.touch(connection) } }
+
+    /// Starts the subscriptions that waited for a topic to be created.
+    package func startWaitingSubscriptions(_ slot: Int) {
+        for (connection, options) in subscriptions.waitingSubscriptions.take(groups[slot].nameBytes)
+        {
+            var start = options
+            start.from = options.from ?? Sequence(1)
+            if groups[slot].relaysReads {
+                proxy.follow(slot, start, for: connection)
+            } else {
+                subscriptions.subscribe(connection, slot, start)
+            }
+        }
+    }
+
+    /// Continues all reads of a topic through another node, because the replica is leaving this one.
+    package func proxyReads(_ slot: Int) {
+        let id = groups[slot].id
+        for connection in subscriptions.subscribers(slot) {
+            let current = sessions[connection]?.subscriptions.first { $0.group == id }
+            _ = subscriptions.unsubscribe(connection, slot)
+            let options = current?.resumption() ?? SubscribeOptions(from: nil, format: .text)
+            proxy.follow(slot, options, for: connection)
+        }
+        history.proxyAll(slot)
+    }
+
+    /// Ends all reads of a deleted topic with an error `text`, and stops capturing its subjects.
+    package func topicDeleted(_ slot: Int, _ text: String) {
+        let (id, name) = (groups[slot].id, groups[slot].configuration.name)
+        history.failAll(of: id, text)
+        for connection in subscriptions.subscribers(slot) {
+            _ = subscriptions.unsubscribe(connection, slot)
+            subscriptions.announceEnd(of: name, to: connection)
+        }
+        proxy.endRequests(of: id, named: name, text)
+        router.endCapture(id)
+    }
+
+    /// Whether a NATS client has a publish whose outcome is still open.
+    package var owesNATSReplies: Bool { router.nats.owesReplies }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            sessions.metrics, router.metrics, subscriptions.metrics, proxy.metrics, history.metrics,
+        ].flatMap { $0 }
+    }
+}

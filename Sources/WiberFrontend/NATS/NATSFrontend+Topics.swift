@@ -1,0 +1,127 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberReplica
+import WiberShard
+import WiberTransport
+import WiberWire
+
+/// Where topics and subjects meet: what a topic captures is stored, and acknowledged once it is safe.
+extension NATSFrontend {
+    func store(_ publish: NATSPublish, in group: GroupID, from client: NATSClient) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        client.acknowledgements.append(
+            NATSAcknowledgement(group: group, reply: publish.reply.map { Array($0) })
+        )
+        client.replyBytes += publish.reply?.count ?? 0
+        var body = MessageBody(payload: publish.payload)
+        if !publish.subject.elementsEqual(groups[slot].ownSubject) {
+            body.subject = publish.subject
+        }
+        body.headers = publish.headers
+        body.id = publish.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
+        if body.headers?.count ?? 0 > NATSHeaders.lengthMax {
+            clients.refuse(
+                client.connection,
+                .tooLong,
+                "header size exceeds maximum allowed of 64k"
+            )
+        } else if body.id?.count ?? 0 > LineLimits.idLengthMax {
+            let text = "Nats-Msg-Id is too long: use at most \(LineLimits.idLengthMax) bytes."
+            clients.refuse(client.connection, .tooLong, text)
+        } else if let missing = body.headers.flatMap(PublishHeaders.unsupported) {
+            clients.refuse(client.connection, missing.code, missing.text)
+        } else {
+            publisher.publish(slot, body, from: client.connection)
+        }
+        if hasMuchPending(client) { hold(client) }
+    }
+
+    /// Refuses a request for a topic that this node knows of but cannot confirm.
+    ///
+    /// - Returns: `false` if there is no such topic.
+    func refuseUnconfirmed(_ publish: NATSPublish, isHeard: Bool, from client: NATSClient) -> Bool {
+        guard let reply = publish.reply,
+            let name = topicSync.unconfirmedTopics?.name(
+                capturing: publish.subject,
+                isHeard: isHeard
+            )
+        else { return false }
+        publisher.countRefusalWithoutLeader()
+        var json: [UInt8] = []
+        NATSWriter.refusal(name, .noLeader, UnconfirmedTopics.refusal, into: &json)
+        if send(json, to: Array(reply)) { router.stall(client) }
+        return true
+    }
+
+    /// Answers the publishes of which something is known: those to one topic wait for no other.
+    func acknowledgeStored(_ client: NATSClient) {
+        while let (before, replies) = clients[client.connection]?.replies.nextPublishes() {
+            var place = Int(before - client.acknowledged)
+            for reply in replies {
+                acknowledge(reply, from: place, client)
+                place += Int(reply.count)
+            }
+            while case .some(nil) = client.acknowledgements.first {
+                client.acknowledgements.popFirst()
+                client.acknowledged += 1
+            }
+        }
+        if !hasMuchPending(client) { release(client) }
+        router.nats.touch(client)
+    }
+
+    private func hasMuchPending(_ client: NATSClient) -> Bool {
+        client.replyBytes >= shard.limits.clients.publishBytesPerConnection
+            || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
+            || client.replyBytes >= ClientMemory.allowance
+                && sessions.clientMemory.throttlesPublishes
+            || sessions.isCongested(client.session)
+    }
+
+    private func acknowledge(_ reply: PublishReply, from first: Int, _ client: NATSClient) {
+        for place in 0..<UInt64(reply.count) {
+            let number = first + Int(place)
+            guard number < client.acknowledgements.count,
+                let acknowledgement = client.acknowledgements[number]
+            else { return invariant(false, "reply to an unknown publish") }
+            client.acknowledgements[number] = nil
+            guard let target = acknowledgement.reply else { continue }
+            client.replyBytes -= target.count
+            var json: [UInt8] = []
+            // The topic may have been deleted just now.
+            let slot = groups.slotOfGroup[acknowledgement.group]
+            let stream = slot.map { groups[$0].configuration.name } ?? ""
+            switch reply {
+            case .stored(let first, _):
+                let sequence = Sequence(first.rawValue &+ place)
+                NATSWriter.acknowledgement(stream, sequence, isDuplicate: false, into: &json)
+            case .duplicate(let first, _):
+                let sequence = Sequence(first.rawValue &+ place)
+                NATSWriter.acknowledgement(stream, sequence, isDuplicate: true, into: &json)
+            case .stamped(let sequence, let isDuplicate, let stamp):
+                NATSWriter.acknowledgement(
+                    stream,
+                    sequence,
+                    isDuplicate: isDuplicate,
+                    stamp: stamp,
+                    into: &json
+                )
+            case .failed(let code, let text, _):
+                NATSWriter.refusal(stream, code, text, into: &json)
+            }
+            // An unknown outcome gets no reply.
+            if !json.isEmpty, send(json, to: target) { router.stall(client) }
+        }
+    }
+
+    /// Publishes something of the node's own; returns whether it met a node that can take no more.
+    private func send(_ payload: [UInt8], to subject: [UInt8]) -> Bool {
+        payload.withUnsafeBytes { payload in
+            subject.withUnsafeBytes { subject in
+                router.route(NATSPublish(subject: subject, payload: payload), from: nil)
+                    .hasMetFullLane
+            }
+        }
+    }
+}

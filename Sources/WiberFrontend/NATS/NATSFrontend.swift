@@ -1,0 +1,332 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberReplica
+import WiberShard
+import WiberSubject
+import WiberTransport
+import WiberWire
+
+/// Parses and performs the operations of NATS clients.
+///
+/// Clients that speak NATS: their bytes become operations.
+final class NATSFrontend {
+    let shard: ShardContext
+    let clients: ClientTable
+    let groups: GroupTable
+    let topicSync: TopicSync
+    let publisher: Publisher
+    let sessions: SessionTable
+    let router: NATSRouter
+    private let announcer: InfoAnnouncer
+
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ router: NATSRouter,
+        _ announcer: InfoAnnouncer
+    ) {
+        shard = lower.shard
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        topicSync = lower.cluster.topicSync
+        publisher = lower.broker.publisher
+        self.sessions = sessions
+        self.router = router
+        self.announcer = announcer
+    }
+
+    /// The first bytes of a connection said that it speaks NATS.
+    func openNATS(_ session: Session, _ bytes: [UInt8]) {
+        session.inbox = []
+        session.isUndecided = false
+        session.channel.replies.isUnordered = true
+        let client = NATSClient(
+            session,
+            pingInterval: shard.limits.clients.pingInterval,
+            now: shard.now
+        )
+        client.output.tail = session.out
+        session.out = []
+        client.infoVersion = session.infoVersion
+        router.nats.clients[client.connection] = client
+        router.nats.touch(client)
+        bytes.withUnsafeBytes { receive($0, from: client) }
+        client.charge(sessions.clientMemory, at: shard.now)
+    }
+
+    func receive(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
+        guard !client.isClosing else { return }
+        client.lastHeard = shard.now
+        router.nats.touch(client)
+        if client.isHeld {
+            client.inbox.append(contentsOf: bytes)
+        } else if client.inbox.isEmpty {
+            let used = perform(bytes, client)
+            if used < bytes.count { client.inbox.append(contentsOf: bytes[used...]) }
+        } else {
+            receiveRest(bytes, from: client)
+        }
+    }
+
+    /// Takes in bytes behind an operation that had not ended: joins that one, and looks at what
+    /// follows where it lies.
+    private func receiveRest(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
+        let joined = min(bytes.count, Self.joinedBytes)
+        client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[..<joined]))
+        performInbox(client)
+        let left = client.inbox.count
+        if client.isClosing || left > joined || client.isHeld {
+            client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[joined...]))
+            if joined < bytes.count { performInbox(client) }
+        } else {
+            // All that is left lies in `bytes`.
+            client.inbox = []
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[(joined - left)...])
+            let used = perform(rest, client)
+            if used < rest.count { client.inbox.append(contentsOf: rest[used...]) }
+        }
+    }
+
+    /// Most operations are shorter.
+    private static let joinedBytes = 4 << 10
+
+    private func performInbox(_ client: NATSClient) {
+        let inbox = client.inbox
+        client.inbox = []
+        let used = inbox.withUnsafeBytes { perform($0, client) }
+        client.inbox = used == 0 ? inbox : Array(inbox[used...])
+    }
+
+    /// Performs whole operations; returns how many bytes are done with.
+    private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
+        var offset = 0
+        let payloadMax = shard.limits.clients.payloadBytes
+        while offset < bytes.count, !client.isClosing, !client.isHeld {
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
+            let hasHeaders = client.options.hasHeaders
+            switch NATSScanner.next(in: rest, takesHeaders: hasHeaders, payloadMax: payloadMax) {
+            case .needMore: return offset
+            case .operation(let operation, let consumed):
+                if topicSync.holdsRequests, case .publish = operation {
+                    // A topic may capture it.
+                    hold(client)
+                    return offset
+                }
+                offset += consumed
+                perform(operation, client)
+                if router.nats.pendingBytes >= router.nats.turnBytes {
+                    hold(client)
+                    clients.touch(client.connection)
+                }
+            case .failed(let failure): end(client, failure)
+            }
+        }
+        return client.isClosing ? bytes.count : offset
+    }
+
+    /// Reads nothing more until publishes that wait for their commit are answered.
+    func hold(_ client: NATSClient) {
+        guard !client.isHeld else { return }
+        client.isHeld = true
+        sessions.counters.readingPauses += 1
+        if !client.isStalled { shard.emit(.setReading(client.connection, false)) }
+    }
+
+    /// Goes on with what a client that was held back has sent.
+    func release(_ client: NATSClient) {
+        guard client.isHeld, !client.isClosing, !topicSync.holdsRequests else { return }
+        // Not before what the turn has produced is out.
+        guard router.nats.pendingBytes < router.nats.turnBytes else {
+            return clients.touch(client.connection)
+        }
+        client.isHeld = false
+        if !client.isStalled { shard.emit(.setReading(client.connection, true)) }
+        performInbox(client)
+    }
+
+    private func perform(_ operation: NATSOperation, _ client: NATSClient) {
+        switch operation {
+        case .publish(let publish): self.publish(publish, client)
+        case .subscribe(let request):
+            subscribe(request, client)
+            router.stallIfLanesAreFull(client)
+        case .unsubscribe(let sid, let max):
+            unsubscribe(Array(sid), max, client)
+            acknowledge(client)
+            router.stallIfLanesAreFull(client)
+        case .ping:
+            client.output.tail.appendLiteral("PONG\r\n")
+            // The first PING towards it measures the round trip, and comes in any case.
+            if client.nextPing != client.firstPing {
+                client.nextPing = shard.now + shard.limits.clients.pingInterval
+            }
+            // Clients take nothing but this PONG as the first answer.
+            client.hasPonged = true
+            announcer.renewInfo(client)
+        case .pong:
+            client.unanswered = 0
+            if let sent = client.pingSentAt { client.roundTrip = shard.now.since(sent) }
+            client.pingSentAt = nil
+        case .connect(let json):
+            do throws(NATSFailure) {
+                // Not in place: each publish would check that no update is under way.
+                var options = client.options
+                try options.update(json)
+                client.options = options
+                // Another CONNECT begins anew, as in nats-server 2.15.
+                if client.hasConnected { router.removeSubscriptions(client) }
+                client.hasConnected = true
+                acknowledge(client)
+                router.stallIfLanesAreFull(client)
+            } catch {
+                end(client, error)
+            }
+        case .ignored: break
+        }
+    }
+
+    /// `+OK`, if the client wants to hear it.
+    private func acknowledge(_ client: NATSClient) {
+        if client.options.isVerbose { client.output.tail.appendLiteral("+OK\r\n") }
+    }
+
+    private func publish(_ publish: NATSPublish, _ client: NATSClient) {
+        client.messagesIn &+= 1
+        sessions.counters.natsMessagesIn &+= 1
+        let length = UInt64(publish.payload.count + (publish.headers?.count ?? 0))
+        client.bytesIn &+= length
+        sessions.counters.natsBytesIn &+= length
+        if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
+            // No more than a hint: the publish is done, and acknowledged.
+            NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
+        }
+        if NATSReserved.isSubject(publish.subject) {
+            return NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
+        }
+        if let reply = publish.reply, NATSReserved.isReply(reply) {
+            return NATSWriter.violation(replyTo: reply, into: &client.output.tail)
+        }
+        acknowledge(client)
+        // `nats trace` asks where it would go; there are no answers to that yet.
+        if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
+        let outcome = router.route(publish, from: client)
+        if let group = outcome.topic { return store(publish, in: group, from: client) }
+        if refuseUnconfirmed(publish, isHeard: outcome.isHeard, from: client) { return }
+        guard !outcome.isHeard, let reply = publish.reply, client.options.wantsNoResponders else {
+            return
+        }
+        router.answerNoResponders(reply, publish.subject, client)
+    }
+
+    private func subscribe(_ request: NATSSubscribe, _ client: NATSClient) {
+        let sid = Array(request.sid)
+        // A name that is in use: nats-server keeps the old subscription, and says nothing.
+        guard client.subscriptions[sid] == nil else { return acknowledge(client) }
+        guard client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
+        else {
+            return NATSWriter.error("maximum subscriptions exceeded", into: &client.output.tail)
+        }
+        let interest = Interest(
+            subject: Array(request.subject),
+            queue: request.queue.map { Array($0) }
+        )
+        guard router.nats.add(.client(client, sid: sid), interest) != nil else {
+            return NATSWriter.error("Invalid Subject", into: &client.output.tail)
+        }
+        acknowledge(client)
+    }
+
+    private func unsubscribe(_ sid: [UInt8], _ max: UInt64, _ client: NATSClient) {
+        guard let id = client.subscriptions[sid], let subscription = router.nats[id] else { return }
+        if max == 0 || subscription.delivered >= max { return router.nats.remove(id) }
+        subscription.max = max
+    }
+
+    /// Says why, if nats-server would, and closes.
+    private func end(_ client: NATSClient, _ failure: NATSFailure) {
+        if let text = failure.text { NATSWriter.error(text, into: &client.output.tail) }
+        if failure == .stale { sessions.counters.staleConnections += 1 }
+        router.close(client, CloseReason(failure))
+    }
+
+    /// The connection is gone.
+    func natsClosed(_ connection: ConnectionID) {
+        guard let client = router.nats.clients.removeValue(forKey: connection) else { return }
+        client.isClosing = true
+        client.output.removeAll()
+        router.removeSubscriptions(client)
+    }
+
+    /// The client sends nothing more: it may still read answers, and takes no more work.
+    func natsInputEnded(_ client: NATSClient) {
+        client.hasInputEnded = true
+        let ids = client.subscriptions.values.filter { router.nats[$0]?.interest.queue != nil }
+        for id in ids.sorted(by: >) { router.nats.remove(id) }
+        router.nats.touch(client)
+    }
+
+    /// Sends what the turn has produced; a client that does not keep up gets it later.
+    func flushNATS() {
+        router.nats.pendingBytes = 0
+        router.nats.turnBytes = NATSHub.turnBytesMax
+        announcer.announceInfo()
+        guard !router.nats.touched.isEmpty else { return }
+        let touched = router.nats.touched
+        router.nats.touched.removeAll(keepingCapacity: true)
+        for client in touched {
+            client.isTouched = false
+            flush(client)
+        }
+    }
+
+    private func flush(_ client: NATSClient) {
+        guard !client.isClosing else { return }
+        defer { client.charge(sessions.clientMemory, at: shard.now) }
+        if !client.output.isEmpty, client.unwritableSince == nil {
+            client.lastSent = shard.now
+            sessions.counters.clientBytesSent += UInt64(client.output.count)
+            let length = client.output.tail.count
+            client.outCapacity = min(length + length / 8, 1 << 20)
+            client.output.drain(to: client.connection, shard.emit)
+        } else if client.output.count > shard.limits.clients.pendingBytes {
+            return router.disconnectSlow(client, .pendingBytes)
+        }
+        client.output.compact()
+        let isDone = client.output.isEmpty && client.acknowledgements.isEmpty && !client.isHeld
+        if client.hasInputEnded, isDone { router.close(client, .clientClosed) }
+    }
+
+    func natsWritable(_ client: NATSClient, _ isWritable: Bool) {
+        client.unwritableSince = isWritable ? nil : client.unwritableSince ?? shard.now
+        if isWritable { router.nats.touch(client) }
+    }
+
+    /// Clients that are gone without a word, and those that do not read.
+    func sweepNATS() {
+        for connection in router.nats.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let client = router.nats.clients[connection], !client.isClosing else { continue }
+            if let since = client.unwritableSince,
+                shard.now.since(since) > shard.limits.clients.slowReader
+            {
+                router.disconnectSlow(client, .writeDeadline)
+            } else if client.nextPing <= shard.now {
+                ping(client)
+            }
+        }
+    }
+
+    private func ping(_ client: NATSClient) {
+        let isFirst = client.nextPing == client.firstPing
+        client.nextPing = shard.now + shard.limits.clients.pingInterval
+        if !isFirst, shard.now.since(client.lastHeard) < shard.limits.clients.pingInterval {
+            client.unanswered = 0
+            return
+        }
+        guard client.unanswered < shard.limits.clients.pingsMax else { return end(client, .stale) }
+        client.unanswered += 1
+        client.output.tail.appendLiteral("PING\r\n")
+        client.pingSentAt = shard.now
+        router.nats.touch(client)
+    }
+}

@@ -1,0 +1,70 @@
+import WiberShard
+
+/// A shared payload, which counts against the ``ClientMemory`` while any client's output holds it.
+final class SharedPayload {
+    let contents: SharedBytes
+    private let memory: ClientMemory
+
+    init(_ bytes: UnsafeRawBufferPointer, memory: ClientMemory) {
+        contents = SharedBytes(bytes)
+        self.memory = memory
+        memory.chargeShared(bytes.count)
+    }
+
+    deinit { memory.chargeShared(-contents.bytes.count) }
+}
+
+/// What goes out to a NATS client, in order.
+struct NATSOutput {
+    /// What ends before `tail` begins.
+    private enum Piece {
+        case own([UInt8])
+        case shared(SharedPayload)
+    }
+
+    private var pieces: [Piece] = []
+    private var pieceBytes = 0
+    /// The part of ``count`` that is in shared payloads.
+    private(set) var sharedBytes = 0
+    /// The end, to which everything but a shared payload is written.
+    var tail: [UInt8] = []
+
+    /// How much it is.
+    var count: Int { pieceBytes + tail.count }
+    var isEmpty: Bool { tail.isEmpty && pieces.isEmpty }
+    /// The memory that it uses besides shared payloads, in bytes.
+    var ownBytes: Int { count - sharedBytes + pieces.count * 64 }
+
+    /// Moves a long tail into a piece of its exact size.
+    ///
+    /// A backlog in one array would take up to twice its size, and more while the array grows.
+    mutating func compact() {
+        guard tail.count >= 60 << 10 else { return }
+        let piece = tail.withUnsafeBytes { [UInt8]($0) }
+        pieces.append(.own(piece))
+        pieceBytes += piece.count
+        tail = []
+    }
+
+    mutating func append(_ payload: SharedPayload) {
+        if !tail.isEmpty { pieces.append(.own(tail)) }
+        pieces.append(.shared(payload))
+        pieceBytes += tail.count + payload.contents.bytes.count
+        sharedBytes += payload.contents.bytes.count
+        tail = []
+    }
+
+    mutating func removeAll() { self = NATSOutput() }
+
+    /// Hands all of it over, in order.
+    mutating func drain(to connection: ConnectionID, _ emit: (ShardEffect) -> Void) {
+        for piece in pieces {
+            switch piece {
+            case .own(let bytes): emit(.write(connection, bytes))
+            case .shared(let payload): emit(.writeShared(connection, payload.contents))
+            }
+        }
+        if !tail.isEmpty { emit(.write(connection, tail)) }
+        removeAll()
+    }
+}

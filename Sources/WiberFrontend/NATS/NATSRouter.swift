@@ -1,0 +1,304 @@
+package import WiberBase
+import WiberShard
+import WiberSubject
+import WiberTransport
+import WiberWire
+
+/// Delivers core NATS messages to subscribers on this node and on others.
+///
+/// From a publish to those who want it.
+package final class NATSRouter {
+    let shard: ShardContext
+    let peers: PeerTable
+    let links: PeerTransport
+    let clients: ClientTable
+    let sessions: SessionTable
+
+    /// Clients that speak NATS.
+    var nats: NATSHub
+
+    init(_ lower: FrontendDependencies, _ sessions: SessionTable, seed: UInt64) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        links = lower.transport.links
+        clients = lower.transport.clients
+        self.sessions = sessions
+        nats = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil)
+    }
+
+    func close(_ client: NATSClient, _ reason: CloseReason) {
+        guard !client.isClosing else { return }
+        client.isClosing = true
+        client.closeReason = reason
+        shard.trace(
+            .debug,
+            "nats client disconnected",
+            [("client", client.label), ("reason", reason.rawValue)]
+        )
+        removeSubscriptions(client)
+        client.inbox = []
+        client.output.drain(to: client.connection, shard.emit)
+        client.charge(sessions.clientMemory, at: shard.now)
+        shard.emit(.close(client.connection, reason: reason.rawValue))
+    }
+
+    func removeSubscriptions(_ client: NATSClient) {
+        if client.isClosing, client.subscriptions.count > NATSHub.staleMax {
+            return nats.removeStaleLater()
+        }
+        // From the end of the lists that they are in: each would move all behind it.
+        for id in client.subscriptions.values.sorted(by: >) { nats.remove(id) }
+    }
+
+    /// Who wants a message.
+    struct Routing {
+        /// Whether a client gets it, here or on another node.
+        var isHeard = false
+        /// The oldest topic that captures its subject.
+        var topic: GroupID?
+        /// Whether a node that gets it can take no more for now.
+        var hasMetFullLane = false
+    }
+
+    /// Gives a message to all clients who want it, here and elsewhere; `sender` is `nil` if it is the
+    /// node's own.
+    @discardableResult
+    func route(_ message: NATSPublish, from sender: NATSClient?) -> Routing {
+        let matches = nats.table.match(message.subject)
+        var routing = Routing()
+        var isRemote = false
+        sharePayload(message, matches)
+        defer { nats.sharedPayload = nil }
+        for id in matches.plain {
+            guard let subscription = nats[id] else { continue }
+            switch subscription.target {
+            case .client(let client, let sid):
+                if deliver(message, id, subscription, client, sid, from: sender) {
+                    routing.isHeard = true
+                }
+            case .node(let place):
+                guard peers[place].openLane != nil else {
+                    dropRouted(for: place)
+                    continue
+                }
+                nats.routes[place].isPlain = true
+                isRemote = true
+            case .topic(let group): routing.topic = min(routing.topic ?? group, group)
+            }
+        }
+        for queue in matches.queues {
+            guard
+                let id = nats.drawWorker(of: queue, for: sender, peers: peers, using: &shard.random)
+            else { continue }
+            routing.isHeard = true
+            if assign(message, to: id, in: queue, from: sender) { isRemote = true }
+        }
+        if isRemote {
+            routing.isHeard = true
+            routing.hasMetFullLane = send(message, from: sender)
+        }
+        return routing
+    }
+
+    /// Gives a message of another node's client to those of this node whom it is for.
+    func deliver(_ routed: RoutedMessage) {
+        let matches = nats.table.match(routed.message.subject)
+        sharePayload(routed.message, matches)
+        defer { nats.sharedPayload = nil }
+        if routed.isPlain {
+            for id in matches.plain {
+                guard let subscription = nats[id],
+                    case .client(let client, let sid) = subscription.target
+                else { continue }
+                _ = deliver(routed.message, id, subscription, client, sid, from: nil)
+            }
+        }
+        var isRemote = false
+        for name in routed.queues {
+            // If the last worker here has just left, the message goes on to another node. It follows
+            // the news that the worker left, so it does not come back.
+            guard let queue = matches.queue(named: name),
+                let id = queue.draw(using: &shard.random, where: { nats.isReceiver($0, of: nil) })
+                    ?? nats.drawWorker(of: queue, for: nil, peers: peers, using: &shard.random)
+            else { continue }
+            if assign(routed.message, to: id, in: queue, from: nil) { isRemote = true }
+        }
+        if isRemote { send(routed.message, from: nil) }
+    }
+
+    /// Delivers to a local worker, or marks the worker's node in `nats.routes` and returns `true`.
+    private func assign(
+        _ message: NATSPublish,
+        to id: SubscriptionID,
+        in queue: QueueMatch,
+        from sender: NATSClient?
+    ) -> Bool {
+        if let place = nats.peer(of: id) {
+            nats.routes[place].queues.append(queue.name)
+            return true
+        }
+        if let worker = nats[id], case .client(let client, let sid) = worker.target {
+            _ = deliver(message, id, worker, client, sid, from: sender)
+        }
+        return false
+    }
+
+    private func deliver(
+        _ message: NATSPublish,
+        _ id: SubscriptionID,
+        _ subscription: NATSSubscription,
+        _ client: NATSClient,
+        _ sid: [UInt8],
+        from sender: NATSClient?
+    ) -> Bool {
+        guard client.accepts(from: sender) else { return false }
+        write(message, sid, to: client)
+        client.messagesOut &+= 1
+        sessions.counters.natsMessagesOut &+= 1
+        let length = message.payload.count + (message.headers?.count ?? 0)
+        client.bytesOut &+= UInt64(length)
+        sessions.counters.natsBytesOut &+= UInt64(length)
+        nats.pendingBytes += length + 64
+        nats.delivered(subscription, id)
+        nats.touch(client)
+        if client.unwritableSince != nil, let sender,
+            sessions.clientMemory.beginsPause(for: client.session.account, at: shard.now)
+        {
+            stall(sender)
+        }
+        guard client.output.count > shard.limits.clients.pendingBytes / 4 * 3 else { return true }
+        if client.isSlow(shard.limits.clients) {
+            disconnectSlow(client, .pendingBytes)
+        } else if let sender, client.unwritableSince != nil || client.output.count > 48 << 20 {
+            // For a moment, as nats-server does: who reads, but more slowly, can keep up.
+            stall(sender)
+            shard.requestSweep(by: shard.now + .milliseconds(10))
+        }
+        return true
+    }
+
+    private func write(_ message: NATSPublish, _ sid: [UInt8], to client: NATSClient) {
+        if client.output.isEmpty { client.output.tail.reserveCapacity(client.outCapacity) }
+        let hasHeaders = client.options.hasHeaders
+        guard let payload = nats.sharedPayload else {
+            NATSWriter.message(
+                message,
+                sid: sid,
+                hasHeaders: hasHeaders,
+                into: &client.output.tail
+            )
+            return
+        }
+        NATSWriter.head(message, sid: sid, hasHeaders: hasHeaders, into: &client.output.tail)
+        client.output.append(payload)
+        client.output.tail.appendLiteral("\r\n")
+    }
+
+    /// A large payload that several clients of this node get is kept once.
+    private func sharePayload(_ message: NATSPublish, _ matches: SubjectMatches) {
+        guard message.payload.count >= SharedBytes.least else { return }
+        let plain = matches.plain.lazy.filter { self.nats[$0]?.isOfClient == true }.prefix(2)
+        guard plain.count + matches.queues.count > 1 else { return }
+        nats.sharedPayload = SharedPayload(message.payload, memory: sessions.clientMemory)
+    }
+
+    /// A request that nobody hears is answered to the client that made it, if it listens.
+    func answerNoResponders(
+        _ reply: UnsafeRawBufferPointer,
+        _ subject: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) {
+        for id in nats.table.match(reply).plain {
+            guard let subscription = nats[id],
+                case .client(let owner, let sid) = subscription.target, owner === client
+            else { continue }
+            NATSWriter.noResponders(
+                reply: reply,
+                sid: sid,
+                subject: subject,
+                into: &client.output.tail
+            )
+            nats.delivered(subscription, id)
+            return
+        }
+    }
+
+    func disconnectSlow(_ client: NATSClient, _ reason: CloseReason) {
+        sessions.counters.slowReaders += 1
+        let facts = [("client", client.label), ("pending_bytes", "\(client.output.count)")]
+        shard.trace(.warning, "slow consumer disconnected", facts)
+        client.output.removeAll()
+        close(client, reason)
+    }
+
+    /// Lets a topic capture what is published to its subjects.
+    package func capture(_ group: GroupID, _ subjects: [String]) {
+        let ids = subjects.compactMap { subject in
+            nats.add(.topic(group), Interest(subject: Array(subject.utf8), queue: nil))
+        }
+        nats.subscriptionsOfTopic[group] = ids
+    }
+
+    /// Ends that.
+    package func endCapture(_ group: GroupID) {
+        for id in nats.subscriptionsOfTopic.removeValue(forKey: group) ?? [] { nats.remove(id) }
+    }
+
+    /// Lets clients that speak NATS hear what a person publishes.
+    func hear(_ publish: PublishRequest, _ connection: ConnectionID) {
+        guard nats.listenerCount > 0 else { return }
+        let message = NATSPublish(subject: publish.topic, payload: publish.payload)
+        if route(message, from: nil).hasMetFullLane { stall(connection) }
+    }
+
+    var metrics: [Metric] {
+        [
+            .gauge("wiber_nats_connections", "Open NATS client connections.", nats.clients.count),
+            .gauge(
+                "wiber_nats_subscriptions",
+                "NATS subscriptions, including those registered by other nodes.",
+                nats.listenerCount
+            ),
+            .counter(
+                "wiber_nats_messages_received_total",
+                "Messages received from NATS clients.",
+                sessions.counters.natsMessagesIn
+            ),
+            .counter(
+                "wiber_nats_bytes_received_total",
+                "Message bytes received from NATS clients.",
+                sessions.counters.natsBytesIn
+            ),
+            .counter(
+                "wiber_nats_messages_sent_total",
+                "Messages sent to NATS clients.",
+                sessions.counters.natsMessagesOut
+            ),
+            .counter(
+                "wiber_nats_bytes_sent_total",
+                "Message bytes sent to NATS clients.",
+                sessions.counters.natsBytesOut
+            ),
+            .counter(
+                "wiber_nats_messages_routed_total",
+                "Core NATS messages routed to other nodes.",
+                sessions.counters.natsRouted
+            ),
+            .counter(
+                "wiber_nats_messages_unrouted_total",
+                "Core NATS messages dropped because the destination node was unreachable or frozen.",
+                sessions.counters.natsRoutedLost
+            ),
+            .counter(
+                "wiber_nats_match_hits_total",
+                "Subject match cache hits.",
+                nats.table.cacheHits
+            ),
+            .counter(
+                "wiber_nats_match_misses_total",
+                "Subject match cache misses.",
+                nats.table.cacheMisses
+            ),
+        ]
+    }
+}

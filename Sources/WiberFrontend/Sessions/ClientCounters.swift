@@ -1,0 +1,26 @@
+/// Counts the traffic of clients, for `/metrics`, `/varz` and `/api/stats`.
+///
+/// The `relayed` counters are the part that belongs to other nodes, which proxy for their clients.
+final class ClientCounters {
+    var badRequests: UInt64 = 0
+    var clientBytesReceived: UInt64 = 0
+    var clientBytesSent: UInt64 = 0
+    var connectionsOpened: UInt64 = 0
+    var connectionsRefused: UInt64 = 0
+    var delivered: UInt64 = 0
+    var histories: UInt64 = 0
+    var natsBytesIn: UInt64 = 0
+    var natsBytesOut: UInt64 = 0
+    var natsMessagesIn: UInt64 = 0
+    var natsMessagesOut: UInt64 = 0
+    var natsRouted: UInt64 = 0
+    var natsRoutedLost: UInt64 = 0
+    var readingPauses: UInt64 = 0
+    var relayedBytesReceived: UInt64 = 0
+    var relayedBytesSent: UInt64 = 0
+    var relayedDeliveries: UInt64 = 0
+    var requests: UInt64 = 0
+    var slowReaders: UInt64 = 0
+    var staleConnections: UInt64 = 0
+    var textPublishes: UInt64 = 0
+}

@@ -1,0 +1,128 @@
+package import WiberShard
+import WiberTransport
+import WiberWire
+
+/// The open client connections, and the memory that they use.
+package final class SessionTable {
+    private let shard: ShardContext
+    private let clients: ClientTable
+
+    private var sessions: [ConnectionID: Session] = [:]
+    package let clientMemory: ClientMemory
+    let counters = ClientCounters()
+
+    init(_ lower: FrontendDependencies) {
+        shard = lower.shard
+        clients = lower.transport.clients
+        clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
+    }
+
+    /// Lends a session's output buffer without copying it.
+    func withOut(of connection: ConnectionID, _ body: (inout [UInt8]) -> Void) {
+        guard let session = sessions[connection] else { return }
+        var out = session.out
+        session.out = []
+        body(&out)
+        session.out = out
+    }
+
+    func isCongested(_ session: Session) -> Bool {
+        session.isCongested(shard.limits.clients, clientMemory)
+    }
+
+    /// Answers a request at once, or once its turn has come.
+    func reply(_ connection: ConnectionID, _ text: [UInt8]) {
+        guard let session = sessions[connection] else { return }
+        session.channel.replies.add(reply: text, into: &session.out)
+        clients.touch(connection)
+    }
+
+    func reply(_ connection: ConnectionID, error code: LineErrorCode, _ text: String) {
+        var bytes: [UInt8] = []
+        LineWriter.error(code, text, into: &bytes)
+        reply(connection, bytes)
+    }
+
+    subscript(connection: ConnectionID) -> Session? { sessions[connection] }
+
+    package var count: Int { sessions.count }
+
+    /// The sessions, in no particular order.
+    var values: Dictionary<ConnectionID, Session>.Values { sessions.values }
+
+    /// The connections, oldest first.
+    package var connections: [ConnectionID] {
+        sessions.keys.sorted(by: { one, other in one.rawValue < other.rawValue })
+    }
+
+    /// Adds a connection.
+    func open(_ connection: ConnectionID, address: String) -> Session {
+        let channel = clients.open(connection)
+        let session = Session(
+            connection: connection,
+            address: address,
+            channel: channel,
+            now: shard.now
+        )
+        sessions[connection] = session
+        counters.connectionsOpened += 1
+        return session
+    }
+
+    /// Removes a connection.
+    func remove(_ connection: ConnectionID) {
+        sessions[connection] = nil
+        clients.close(connection)
+    }
+
+    /// The clients to disconnect because `client_memory` is exceeded, worst first.
+    func victims() -> [Session] { clientMemory.victims(among: sessions, at: shard.now) }
+
+    var metrics: [Metric] {
+        [
+            .gauge(
+                "wiber_inbox_bytes",
+                "Client bytes received but not yet parsed.",
+                sessions.values.reduce(0) { $0 + $1.inbox.count }
+            ),
+            .counter(
+                "wiber_max_connections_refusals_total",
+                "Client connections refused because of max_connections.",
+                counters.connectionsRefused
+            ),
+            .counter(
+                "wiber_client_connections_total",
+                "Client connections accepted.",
+                counters.connectionsOpened
+            ),
+            .counter(
+                "wiber_client_bytes_received_total",
+                "Bytes received from clients.",
+                counters.clientBytesReceived
+            ),
+            .counter(
+                "wiber_client_bytes_sent_total",
+                "Bytes sent to clients.",
+                counters.clientBytesSent
+            ),
+            .counter("wiber_requests_total", "Client requests received.", counters.requests),
+            .counter("wiber_bad_requests_total", "Malformed request lines.", counters.badRequests),
+            .counter(
+                "wiber_slow_consumers_total",
+                "Clients disconnected for reading too slowly.",
+                counters.slowReaders
+            ),
+            .counter(
+                "wiber_stale_connections_total",
+                "Clients disconnected for not answering PING.",
+                counters.staleConnections
+            ),
+            .counter(
+                "wiber_reading_pauses_total",
+                "Times that reading from a client was paused for backpressure.",
+                counters.readingPauses
+            ),
+            .gauge("wiber_client_connections", "Open client connections.", sessions.count),
+        ] + clientMemory.metrics
+    }
+}

@@ -1,0 +1,226 @@
+import WiberBase
+import WiberCluster
+import WiberShard
+import WiberTransport
+import WiberWire
+
+/// Parses the input of text-protocol clients, and sends their replies in order.
+///
+/// Clients: their bytes become requests, and replies go out in the order of the requests.
+final class LineFrontend {
+    private let shard: ShardContext
+    private let clients: ClientTable
+    private let topicSync: TopicSync
+    private let sessions: SessionTable
+    private let router: NATSRouter
+    private let natsFrontend: NATSFrontend
+    private let meter: SessionMeter
+    private let requests: LineRequests
+
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ router: NATSRouter,
+        _ natsFrontend: NATSFrontend,
+        _ meter: SessionMeter,
+        _ requests: LineRequests
+    ) {
+        shard = lower.shard
+        clients = lower.transport.clients
+        topicSync = lower.cluster.topicSync
+        self.sessions = sessions
+        self.router = router
+        self.natsFrontend = natsFrontend
+        self.meter = meter
+        self.requests = requests
+    }
+
+    func receiveFromClient(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) {
+        sessions[connection]?.lastHeard = shard.now
+        sessions.counters.clientBytesReceived += UInt64(bytes.count)
+        clients.touch(connection)
+        guard let session = sessions[connection], !session.isQuitting else { return }
+        if session.isRelayed { sessions.counters.relayedBytesReceived += UInt64(bytes.count) }
+        if session.isUndecided {
+            let known = session.inbox + Array(bytes)
+            switch known.withUnsafeBytes(NATSScanner.isNATS) {
+            case true?: return natsFrontend.openNATS(session, known)
+            case false?: sessions[connection]?.isUndecided = false
+            case nil:
+                sessions[connection]?.inbox = known
+                return
+            }
+        }
+        defer { meter.charge(session) }
+        if session.inbox.isEmpty, session.isReading {
+            let used = parse(connection, bytes)
+            guard used < bytes.count else { return }
+            sessions[connection]?.inbox.append(contentsOf: bytes[used...])
+        } else {
+            session.inbox.appendInput(bytes)
+            parseInbox(connection)
+        }
+    }
+
+    private func parseInbox(_ connection: ConnectionID) {
+        guard var inbox = sessions[connection]?.inbox, !inbox.isEmpty,
+            sessions[connection]?.isReading == true
+        else { return }
+        sessions[connection]?.inbox = []
+        let used = inbox.withUnsafeBytes { parse(connection, $0) }
+        if used == inbox.count {
+            inbox.removeAll(keepingCapacity: inbox.capacity <= 64 << 10)
+        } else {
+            inbox.removeFirst(used)
+        }
+        sessions[connection]?.inbox = inbox
+        // Behind a request that waits its turn more may come than should be kept.
+        if inbox.count > Self.inboxMax { setReading(connection, false) }
+    }
+
+    /// Handles whole lines; returns how many bytes are done with.
+    private func parse(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Int {
+        guard var scanner = sessions[connection]?.scanner else { return bytes.count }
+        var offset = 0
+        loop: while offset < bytes.count {
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
+            switch scanner.next(in: rest, payloadMax: shard.limits.clients.payloadBytes) {
+            case .needMore: break loop
+            case .skipped(let consumed): offset += consumed
+            case .request(let request, let consumed):
+                if mustWait(request, connection) { break loop }
+                offset += consumed
+                requests.handle(request, connection)
+            case .invalid(let error, let consumed):
+                offset += consumed
+                sessions.counters.badRequests += 1
+                sessions.reply(connection, error: error.code, error.text)
+                // Any web page can let a browser send this: what follows is the page's.
+                if rest.starts(with: "POST ".utf8) { sessions[connection]?.isQuitting = true }
+            }
+            guard let session = sessions[connection], !session.isQuitting else {
+                offset = bytes.count
+                break
+            }
+            // What NATS clients get of a publish goes out in parts.
+            let isTurnFull = router.nats.pendingBytes >= router.nats.turnBytes
+            if isTurnFull { clients.touch(connection) }
+            if isTurnFull || sessions.isCongested(session) {
+                setReading(connection, false)
+                break
+            }
+        }
+        sessions[connection]?.scanner = scanner
+        return offset
+    }
+
+    /// Whether a request looks at what earlier ones of its connection do: it begins once they are
+    /// answered, so that a client sees its own publishes.
+    private func mustWait(_ request: LineRequest, _ connection: ConnectionID) -> Bool {
+        switch request {
+        case .ping, .help, .connect, .relayed: return false
+        case .publish: return isHeld(connection)
+        case .subscribe, .unsubscribe, .history, .topics, .stats:
+            return hasUnanswered(connection) || isHeld(connection)
+        case .quit: return hasUnanswered(connection)
+        }
+    }
+
+    private func hasUnanswered(_ connection: ConnectionID) -> Bool {
+        sessions[connection].map { $0.channel.replies.requestCount > 0 } ?? false
+    }
+
+    /// Whether requests about topics have to wait until this node knows them; a node that asks for its
+    /// client had better ask another one.
+    private func isHeld(_ connection: ConnectionID) -> Bool {
+        topicSync.holdsRequests && sessions[connection]?.isRelayed != true
+    }
+
+    /// More than the longest line, so that one always fits.
+    private static let inboxMax =
+        2 * (LineLimits.payloadLengthMax + LineLimits.controlLengthMax)
+
+    /// Whether a client that was held back, or whose request waited, has its turn.
+    private func mayGoOn(_ session: Session) -> Bool {
+        if session.channel.replies.requestCount == 0 {
+            return !session.isReading || !session.inbox.isEmpty
+        }
+        return !session.isReading && session.inbox.count <= Self.inboxMax
+    }
+
+    private func setReading(_ connection: ConnectionID, _ isReading: Bool) {
+        guard sessions[connection]?.isReading != isReading else { return }
+        sessions[connection]?.isReading = isReading
+        sessions.counters.readingPauses += isReading ? 0 : 1
+        shard.emit(.setReading(connection, isReading))
+    }
+
+    private func flush(_ connection: ConnectionID) {
+        guard let session = sessions[connection] else { return }
+        // What is left in the inbox of a client that keeps up is half a line, and stays that; behind a
+        // long reply that is still on its way whole requests may wait.
+        let isHalfLine =
+            session.inbox.isEmpty || !sessions.isCongested(session) && !topicSync.holdsRequests
+        if !session.out.isEmpty {
+            sessions.counters.clientBytesSent += UInt64(session.out.count)
+            if session.isRelayed { sessions.counters.relayedBytesSent += UInt64(session.out.count) }
+            shard.emit(.write(connection, session.out))
+            session.out = []
+        }
+        let isDone =
+            session.isQuitting || (session.hasInputEnded && session.isReading && isHalfLine)
+        if isDone, session.channel.replies.requestCount == 0 {
+            shard.emit(.close(connection, reason: "the client quit"))
+        }
+    }
+
+    /// Sends the replies that are ready, and resumes reading if the client was held back.
+    func flush(_ session: Session) {
+        let connection = session.connection
+        session.channel.replies.drain(into: &session.out)
+        if session.channel.replies.requestCount == 0 { session.historyBytes = 0 }
+        if !sessions.isCongested(session), mayGoOn(session) {
+            if router.nats.pendingBytes < router.nats.turnBytes {
+                setReading(connection, true)
+                parseInbox(connection)
+            } else {
+                setReading(connection, false)  // The waiting input is not an incomplete line.
+                clients.touch(connection)
+            }
+        }
+        flush(connection)
+        meter.charge(session)
+    }
+
+    /// Disconnects clients that do not read, and clients that never finish a line.
+    func sweep() {
+        for connection in sessions.connections {
+            guard let session = sessions[connection] else { continue }
+            if session.inbox.isEmpty { session.inbox = [] }  // Frees the spare capacity.
+            if let since = session.unwritableSince,
+                shard.now.since(since) > shard.limits.clients.slowReader
+            {
+                sessions.counters.slowReaders += 1
+                shard.trace(.warning, "slow reader disconnected", [("client", session.address)])
+                shard.emit(.close(connection, reason: "the client is not reading"))
+                sessions[connection]?.unwritableSince = shard.now
+            }
+            if !session.inbox.isEmpty, session.isReading,
+                shard.now.since(session.lastHeard) > shard.limits.clients.halfLine
+            {
+                shard.trace(
+                    .info,
+                    "incomplete request line timed out",
+                    [("client", session.address)]
+                )
+                sessions.reply(
+                    connection,
+                    error: .lineTimeout,
+                    "The line was not completed within 60 s. End each request with a newline."
+                )
+                sessions[connection]?.inbox = []
+                sessions[connection]?.isQuitting = true
+            }
+        }
+    }
+}

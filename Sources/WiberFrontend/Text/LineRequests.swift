@@ -1,0 +1,329 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberMeta
+import WiberReplica
+import WiberShard
+import WiberTransport
+import WiberWire
+
+/// Performs the commands of the text protocol.
+///
+/// The commands of the line protocol.
+final class LineRequests {
+    private let shard: ShardContext
+    private let clients: ClientTable
+    private let groups: GroupTable
+    private let meta: MetaStore
+    private let topicSync: TopicSync
+    private let lookups: TopicLookups
+    private let publisher: Publisher
+    private let autoCreation: TopicAutoCreation
+    private let sessions: SessionTable
+    private let router: NATSRouter
+    private let subscriptions: TopicSubscriptions
+    private let proxy: ReadProxy
+    private let history: HistoryReader
+    private let listing: TopicListing
+
+    /// A request that names a topic.
+    private enum TopicRequest {
+        case history(from: Sequence?, limit: UInt64?)
+        case stats
+        case subscribe(SubscribeOptions)
+    }
+
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ router: NATSRouter,
+        _ subscriptions: TopicSubscriptions,
+        _ proxy: ReadProxy,
+        _ history: HistoryReader,
+        _ listing: TopicListing
+    ) {
+        shard = lower.shard
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        meta = lower.cluster.meta
+        topicSync = lower.cluster.topicSync
+        lookups = lower.cluster.lookups
+        publisher = lower.broker.publisher
+        autoCreation = lower.broker.autoCreation
+        self.sessions = sessions
+        self.router = router
+        self.subscriptions = subscriptions
+        self.proxy = proxy
+        self.history = history
+        self.listing = listing
+    }
+
+    private func lookUp(
+        _ topic: UnsafeRawBufferPointer,
+        _ request: TopicRequest,
+        _ connection: ConnectionID
+    ) {
+        let slot = clients.reserveReply(for: connection)
+        guard sessions[connection]?.isRelayed != true else {
+            return clients.fail(connection, slot, .noTopic, noTopicText(Array(topic)))  // It asks others.
+        }
+        lookups.lookUp { [unowned self, name = Array(topic)] result in
+            switch result {
+            case .current: perform(request, topic: name, connection, at: slot)
+            case .busy(let text): clients.fail(connection, slot, .overloaded, text)
+            case .late(let text): clients.fail(connection, slot, .noLeader, text)
+            }
+        }
+    }
+
+    private func noTopicText(_ topic: [UInt8]) -> String {
+        let name = String(decoding: topic, as: UTF8.self)
+        let isMadeByUse =
+            shard.configuration.autoCreateTopics && TopicConfiguration.isValidName(topic)
+        let how = isMadeByUse ? "PUB \(name) <text>" : "`wiber topic add`"
+        return "Topic '\(name)' does not exist. List the topics with TOPICS, or create it with"
+            + " \(how)."
+    }
+
+    func handle(_ request: LineRequest, _ connection: ConnectionID) {
+        sessions[connection]?.requestCount += 1
+        sessions.counters.requests += 1
+        switch request {
+        case .ping: sessions.reply(connection, Array("PONG\r\n".utf8))
+        case .publish(let publish): handle(publish, connection)
+        case .subscribe(let topic, let options): handleSubscribe(topic, options, connection)
+        case .unsubscribe(let topic): handleUnsubscribe(topic, connection)
+        case .history(let topic, let from, let limit):
+            handleHistory(topic, from, limit, connection)
+        case .topics: replyJSON(connection, listing.topicsJSON())
+        case .stats(let topic): handleStats(topic, connection)
+        case .help:
+            var text: [UInt8] = []
+            LineWriter.help(into: &text)
+            sessions.reply(connection, text)
+        case .quit:
+            sessions.reply(connection, Array("OK bye\r\n".utf8))
+            sessions[connection]?.isQuitting = true
+        case .relayed:
+            sessions[connection]?.isRelayed = true
+            sessions.reply(connection, Array("OK\r\n".utf8))
+        case .connect:
+            sessions.reply(
+                connection,
+                error: .unsupported,
+                "CONNECT is only valid as the first command of a NATS connection. This"
+                    + " connection uses the text protocol. Send HELP to list its commands."
+            )
+        }
+    }
+
+    private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
+        sessions.counters.textPublishes &+= 1
+        var body = MessageBody(payload: publish.payload)
+        body.id = publish.id
+        body.eventTime = publish.eventTime
+        if let slot = cachedSlot(publish.topic, connection) {
+            router.hear(publish, connection)
+            // The subject is stored unless it is the topic's default, which is usually its name.
+            if !publish.topic.elementsEqual(groups[slot].ownSubject) {
+                body.subject = publish.topic
+            }
+            return publisher.publish(slot, body, from: connection)
+        }
+        guard !publish.topicIsSubject else {
+            if topicSync.unconfirmedTopics?.name(capturing: publish.topic, isHeard: false) != nil {
+                return sessions.reply(connection, error: .noLeader, UnconfirmedTopics.refusal)
+            }
+            return sessions.reply(
+                connection,
+                error: .noTopic,
+                "No topic captures the subject '\(text(publish.topic))'. Create a topic"
+                    + " whose subjects match it, or publish to core subscribers with `wiber pub"
+                    + " --core`."
+            )
+        }
+        router.hear(publish, connection)
+        let replySlot = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
+        autoCreation.waitForTopic(Array(publish.topic), connection, body, at: replySlot)
+    }
+
+    /// The slot of a name or subject; the last one a connection named costs no look-up.
+    private func cachedSlot(_ name: UnsafeRawBufferPointer, _ connection: ConnectionID) -> Int? {
+        guard let session = sessions[connection] else { return nil }
+        if session.lastTopicVersion == groups.topicsVersion,
+            session.lastTopicName.elementsEqual(name)
+        {
+            return session.lastTopicSlot
+        }
+        guard let slot = slot(named: name) else { return nil }
+        sessions[connection]?.lastTopicName = Array(name)
+        sessions[connection]?.lastTopicSlot = slot
+        sessions[connection]?.lastTopicVersion = groups.topicsVersion
+        return slot
+    }
+
+    /// The slot of a topic's name, or of the topic that captures a subject.
+    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
+        if let slot = groups.slotOfName[Array(name)] { return slot }
+        return meta.state.group(capturing: text(name)).flatMap { groups.slotOfGroup[$0] }
+    }
+
+    private func handleSubscribe(
+        _ topic: UnsafeRawBufferPointer,
+        _ options: SubscribeOptions,
+        _ connection: ConnectionID
+    ) {
+        guard let slot = slot(named: topic) else {
+            return lookUp(topic, .subscribe(options), connection)
+        }
+        let replySlot = clients.reserveReply(for: connection)
+        beginSubscription(slot, options, connection, at: replySlot)
+    }
+
+    private func beginSubscription(
+        _ slot: Int,
+        _ options: SubscribeOptions,
+        _ connection: ConnectionID,
+        at replySlot: UInt64
+    ) {
+        guard admitSubscription(connection, at: replySlot) else { return }
+        // A second SUB to the same topic replaces the first.
+        proxy.endRequests(of: connection, groups[slot].id)
+        guard !groups[slot].relaysReads else {
+            _ = subscriptions.unsubscribe(connection, slot)
+            return proxy.relay(.subscription(options), slot, for: connection, at: replySlot)
+        }
+        subscriptions.confirmSubscription(groups[slot].nameBytes, connection, at: replySlot)
+        subscriptions.subscribe(connection, slot, options)
+    }
+
+    /// Accepts a subscription to a topic that does not exist.
+    ///
+    /// It starts when the topic is created.
+    private func subscribeLater(
+        _ topic: [UInt8],
+        _ options: SubscribeOptions,
+        _ connection: ConnectionID,
+        at replySlot: UInt64
+    ) {
+        guard admitSubscription(connection, at: replySlot) else { return }
+        subscriptions.confirmSubscription(topic, connection, at: replySlot)
+        subscriptions.waitingSubscriptions.add(topic, options, for: connection)
+    }
+
+    /// Whether the connection may have another subscription.
+    ///
+    /// If not, the request is refused.
+    private func admitSubscription(_ connection: ConnectionID, at replySlot: UInt64) -> Bool {
+        guard let session = sessions[connection] else { return false }
+        let limit = shard.limits.clients.subscriptionsPerConnection
+        guard
+            session.subscriptions.count + subscriptions.waitingSubscriptions.count(of: connection)
+                < limit
+        else {
+            let text = "A connection can subscribe to at most \(limit) topics. UNSUB one first."
+            clients.fail(connection, replySlot, .limit, text)
+            return false
+        }
+        return true
+    }
+
+    private func handleUnsubscribe(_ topic: UnsafeRawBufferPointer, _ connection: ConnectionID) {
+        let slot = slot(named: topic)
+        let wasHere = slot.map { subscriptions.unsubscribe(connection, $0) } ?? false
+        let wasElsewhere = slot.map { proxy.endRequests(of: connection, groups[$0].id) } ?? false
+        let wasWaiting = subscriptions.waitingSubscriptions.remove(Array(topic), of: connection)
+        guard wasHere || wasElsewhere || wasWaiting else {
+            return sessions.reply(
+                connection,
+                error: .notSubscribed,
+                "This connection is not subscribed to '\(text(topic))'."
+            )
+        }
+        sessions.reply(connection, Array("OK\r\n".utf8))
+    }
+
+    private func handleHistory(
+        _ topic: UnsafeRawBufferPointer,
+        _ from: Sequence?,
+        _ limit: UInt64?,
+        _ connection: ConnectionID
+    ) {
+        guard let slot = slot(named: topic) else {
+            return lookUp(topic, .history(from: from, limit: limit), connection)
+        }
+        let replySlot = clients.reserveReply(for: connection)
+        answerHistory(slot, from, limit, connection, at: replySlot)
+    }
+
+    private func answerHistory(
+        _ slot: Int,
+        _ from: Sequence?,
+        _ limit: UInt64?,
+        _ connection: ConnectionID,
+        at replySlot: UInt64
+    ) {
+        guard !groups[slot].relaysReads else {
+            var line = "HISTORY \(groups[slot].configuration.name)"
+            if from != nil || limit != nil { line += " " + (from.map { "\($0)" } ?? "-") }
+            if let limit { line += " \(limit)" }
+            return proxy.relay(.request(line), slot, for: connection, at: replySlot)
+        }
+        history.beginHistory(
+            HistoryJob(
+                connection: connection,
+                slot: replySlot,
+                group: groups[slot].id,
+                from: from,
+                limit: limit ?? 100
+            )
+        )
+    }
+
+    private func handleStats(_ topic: UnsafeRawBufferPointer?, _ connection: ConnectionID) {
+        guard let topic else { return replyJSON(connection, listing.topicsJSON()) }
+        guard let slot = slot(named: topic) else {
+            return lookUp(topic, .stats, connection)
+        }
+        answerStats(slot, connection, at: clients.reserveReply(for: connection))
+    }
+
+    private func answerStats(_ slot: Int, _ connection: ConnectionID, at replySlot: UInt64) {
+        let name = groups[slot].configuration.name
+        guard !groups[slot].relaysReads || groups[slot].isLost else {
+            return proxy.relay(.request("STATS \(name)"), slot, for: connection, at: replySlot)
+        }
+        clients.complete(connection, replySlot, Self.line(listing.topicJSON(name) ?? []))
+    }
+
+    private func replyJSON(_ connection: ConnectionID, _ json: [UInt8]) {
+        sessions.reply(connection, Self.line(json))
+    }
+
+    private static func line(_ json: [UInt8]) -> [UInt8] {
+        Array("OK ".utf8) + json + Array("\r\n".utf8)
+    }
+
+    private func text(_ bytes: UnsafeRawBufferPointer) -> String { String(decoding: bytes, as: UTF8.self) }
+
+    /// Performs a request once the topic list is known to be current.
+    private func perform(
+        _ request: TopicRequest,
+        topic: [UInt8],
+        _ connection: ConnectionID,
+        at replySlot: UInt64
+    ) {
+        guard let slot = topic.withUnsafeBytes({ slot(named: $0) }) else {
+            if case .subscribe(let options) = request, TopicConfiguration.isValidName(topic) {
+                return subscribeLater(topic, options, connection, at: replySlot)
+            }
+            return clients.fail(connection, replySlot, .noTopic, noTopicText(topic))
+        }
+        switch request {
+        case .subscribe(let options): beginSubscription(slot, options, connection, at: replySlot)
+        case .history(let from, let limit):
+            answerHistory(slot, from, limit, connection, at: replySlot)
+        case .stats: answerStats(slot, connection, at: replySlot)
+        }
+    }
+}

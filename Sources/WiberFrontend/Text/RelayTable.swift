@@ -1,0 +1,40 @@
+import WiberShard
+
+/// Relays by their connection to a replica, and which of them each client has.
+struct RelayTable {
+    /// All of them.
+    private(set) var all: [ConnectionID: Relay] = [:]
+    private var ofSession: [ConnectionID: Set<ConnectionID>] = [:]
+    private var inboxBytes: [ConnectionID: Int] = [:]
+
+    var count: Int { all.count }
+
+    subscript(_ connection: ConnectionID) -> Relay? {
+        get { all[connection] }
+        set {
+            let before = all.removeValue(forKey: connection)
+            all[connection] = newValue
+            if let session = (newValue ?? before)?.session {
+                let growth = (newValue?.inbox.count ?? 0) - (before?.inbox.count ?? 0)
+                let bytes = inboxBytes(of: session) + growth
+                inboxBytes[session] = bytes == 0 ? nil : bytes
+            }
+            if let newValue {
+                if before == nil { ofSession[newValue.session, default: []].insert(connection) }
+            } else if let before {
+                ofSession[before.session]?.remove(connection)
+                if ofSession[before.session]?.isEmpty == true { ofSession[before.session] = nil }
+            }
+        }
+    }
+
+    func count(of session: ConnectionID) -> Int { ofSession[session]?.count ?? 0 }
+
+    /// The bytes of incomplete lines that replicas have sent for a client.
+    func inboxBytes(of session: ConnectionID) -> Int { inboxBytes[session] ?? 0 }
+
+    /// The connections of a client's relays, oldest first.
+    func connections(of session: ConnectionID) -> [ConnectionID] {
+        (ofSession[session] ?? []).sorted { $0.rawValue < $1.rawValue }
+    }
+}

@@ -1,0 +1,31 @@
+import WiberShard
+
+/// Measures the memory of text-protocol clients.
+final class SessionMeter {
+    private let shard: ShardContext
+    private let sessions: SessionTable
+    private let subscriptions: TopicSubscriptions
+    private let proxy: ReadProxy
+
+    init(
+        _ lower: FrontendDependencies,
+        _ sessions: SessionTable,
+        _ subscriptions: TopicSubscriptions,
+        _ proxy: ReadProxy
+    ) {
+        shard = lower.shard
+        self.sessions = sessions
+        self.subscriptions = subscriptions
+        self.proxy = proxy
+    }
+
+    /// Measures a text-protocol client.
+    func charge(_ session: Session) {
+        session.charge(
+            sessions.clientMemory,
+            relayBytes: proxy.relays.inboxBytes(of: session.connection),
+            waitingSubscriptions: subscriptions.waitingSubscriptions.count(of: session.connection),
+            at: shard.now
+        )
+    }
+}

@@ -1,0 +1,353 @@
+import WiberBase
+import WiberCluster
+import WiberReplica
+package import WiberShard
+import WiberStorage
+import WiberTime
+import WiberTopic
+import WiberTransport
+import WiberWire
+
+/// Delivers committed messages to text-protocol subscribers.
+///
+/// `MSG` lines: each subscription is a place in a topic's committed log that moves forward.
+package final class TopicSubscriptions {
+    private let shard: ShardContext
+    private let diskReads: DiskReads
+    private let clients: ClientTable
+    private let groups: GroupTable
+    private let reports: TopicReports
+    private let sessions: SessionTable
+    private let router: NATSRouter
+
+    var waitingSubscriptions = WaitingSubscriptions()
+    /// The memory of all event-time subscriptions.
+    private let reorderMemory = ReorderMemory()
+    /// The state of each group, by slot.
+    private var states: ContiguousArray<State> = []
+
+    private final class State {
+        var subscribers: [ConnectionID] = []
+    }
+
+    init(_ lower: FrontendDependencies, _ sessions: SessionTable, _ router: NATSRouter) {
+        shard = lower.shard
+        diskReads = lower.storage.diskReads
+        clients = lower.transport.clients
+        groups = lower.replicas.groups
+        reports = lower.cluster.reports
+        self.sessions = sessions
+        self.router = router
+    }
+
+    func subscribe(_ connection: ConnectionID, _ slot: Int, _ options: SubscribeOptions) {
+        // The client may have gone while its topic was made.
+        guard sessions[connection] != nil else { return }
+        let group = groups[slot]
+        let from = options.order?.cursor?.start ?? options.from
+        // This replica may be far behind what the leader has told of.
+        let end = max(group.topic.appliedNextSequence, reports.received(slot)?.next ?? .zero)
+        let start = from.map { max($0, group.topic.firstSequence) } ?? end
+        let reader = options.order.map { order in
+            let cursor = order.cursor ?? ReorderCursor(start: start)
+            return OrderedReader(order, at: cursor, memory: reorderMemory)
+        }
+        sessions.withOut(of: connection) { out in
+            reader?.update { $0.writeCursor(topic: group.nameBytes, unread: start, into: &out) }
+        }
+        let subscription = Session.Subscription(
+            group: group.id,
+            id: shard.token(),
+            format: options.format,
+            reader: reader,
+            next: start
+        )
+        sessions[connection]?.subscriptions.removeAll { $0.group == group.id }
+        sessions[connection]?.subscriptions.append(subscription)
+        if !states[slot].subscribers.contains(connection) {
+            states[slot].subscribers.append(connection)
+        }
+        groups.markDirty(slot)
+    }
+
+    /// - Returns: whether there was a subscription.
+    func unsubscribe(_ connection: ConnectionID, _ slot: Int) -> Bool {
+        let id = groups[slot].id
+        let had = sessions[connection]?.subscriptions.contains { $0.group == id } ?? false
+        sessions[connection]?.subscriptions.removeAll { $0.group == id }
+        states[slot].subscribers.removeAll { $0 == connection }
+        return had
+    }
+
+    /// Sends what is committed to everyone who follows the group.
+    package func deliver(_ slot: Int) {
+        guard !states[slot].subscribers.isEmpty else { return }
+        let subscribers = states[slot].subscribers
+        for (place, connection) in subscribers.enumerated() {
+            guard place == 0 || !sessions.clientMemory.throttlesDelivery else {
+                // The remaining subscribers come first in the next turn.
+                states[slot].subscribers = Array(subscribers[place...] + subscribers[..<place])
+                return groups.markDirty(slot)
+            }
+            deliver(slot, to: connection)
+        }
+    }
+
+    private func deliver(_ slot: Int, to connection: ConnectionID) {
+        let id = groups[slot].id
+        guard let session = sessions[connection], session.unwritableSince == nil,
+            let place = session.subscriptions.firstIndex(where: { $0.group == id })
+        else { return }
+        let subscription = session.subscriptions[place]
+        var next = subscription.next
+        defer { if let reader = subscription.reader { endBatch(reader, next, slot, connection) } }
+        guard subscription.readToken == nil, next < groups[slot].topic.appliedNextSequence else {
+            return
+        }
+        var budget = shard.limits.deliveryBytesPerTurn
+        var isWaiting = false
+        let end = groups[slot].topic.appliedNextSequence
+        while budget > 0 {
+            next = groups.withTopic(slot) { $0.firstKept(from: next) }
+            guard next < end else { break }
+            switch groups.locate(of: next, slot) {
+            case .chunk(let chunk):
+                budget -= write(chunk, for: subscription, to: connection, slot, &next)
+            case .plan(let plan):
+                budget = 0
+                // One at a time: what is read goes out, whether the client takes it or not.
+                isWaiting = session.readToken.map { diskReads.isRunning($0) } ?? false
+                guard !isWaiting else { continue }
+                let token = diskReads.start(plan, .trimmable) {
+                    [unowned self, id = subscription.id] in
+                    handle($0, for: id, of: connection)
+                }
+                sessions[connection]?.subscriptions[place].readToken = token
+                sessions[connection]?.readToken = token
+            case .gap(let sequence): next = max(sequence, next.next)
+            case .end: budget = 0
+            }
+        }
+        sessions[connection]?.subscriptions[place].next = next
+        clients.touch(connection)
+        if next < end, !isWaiting, sessions[connection]?.subscriptions[place].readToken == nil {
+            groups.markDirty(slot)
+        }
+    }
+
+    /// Releases what a time entry has made due, and tells the client where it could resume.
+    private func endBatch(
+        _ reader: OrderedReader,
+        _ unread: Sequence,
+        _ slot: Int,
+        _ connection: ConnectionID
+    ) {
+        let end = groups[slot].topic.committed
+        sessions.withOut(of: connection) { out in
+            reader.update { delivery in
+                if unread >= end.nextSequence {
+                    delivery.advance(to: end.lastTime, unread: unread, into: &out)
+                }
+                delivery.writeCursor(topic: groups[slot].nameBytes, unread: unread, into: &out)
+            }
+        }
+        clients.touch(connection)
+    }
+
+    /// A read from disk has ended: the next one of what the connection follows has its turn.
+    private func deliveryReadEnded(_ connection: ConnectionID) {
+        // Who has no room goes on with all of it once there is some.
+        guard let session = sessions[connection], session.unwritableSince == nil else { return }
+        let subscriptions = session.subscriptions
+        for subscription in subscriptions {
+            guard subscription.readToken == nil, let slot = groups.slotOfGroup[subscription.group],
+                subscription.next < groups[slot].topic.appliedNextSequence
+            else { continue }
+            deliver(slot, to: connection)
+            if let token = sessions[connection]?.readToken, diskReads.isRunning(token) { return }
+        }
+    }
+
+    /// What was read for has its next turn after all others, also if the connection has no room meanwhile.
+    private func putBehindOthers(_ place: Int, of connection: ConnectionID) {
+        if let served = sessions[connection]?.subscriptions.remove(at: place) {
+            sessions[connection]?.subscriptions.append(served)
+        }
+    }
+
+    /// Writes the part of a chunk from `next` on; returns the bytes.
+    private func write(
+        _ chunk: Chunk,
+        for subscription: Session.Subscription,
+        to connection: ConnectionID,
+        _ slot: Int,
+        _ next: inout Sequence
+    ) -> Int {
+        let start = next
+        let name = groups[slot].nameBytes
+        let subject = groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
+        let contents = groups[slot].topic.contents
+        let (format, reader) = (subscription.format, subscription.reader)
+        func line(_ message: Message, _ isLate: Bool?, _ out: inout [UInt8]) {
+            switch format {
+            case .text:
+                if isLate == true { LineWriter.late(topic: name, message.sequence, into: &out) }
+                LineWriter.message(topic: name, message, into: &out)
+            case .json:
+                LineWriter.jsonMessage(
+                    topic: name,
+                    subject: subject,
+                    message,
+                    isLate: isLate,
+                    into: &out
+                )
+            }
+        }
+        var written = 0
+        var delivered: UInt64 = 0
+        var reached = next
+        func forEachMessage(_ visit: (Message) -> Void) {
+            chunk.forEachMessage(from: start) { message in
+                guard !contents.isRemoved(message.sequence) else { return true }
+                visit(message)
+                reached = message.sequence.next
+                delivered += 1
+                return true
+            }
+        }
+        sessions.withOut(of: connection) { out in
+            let before = out.count
+            if let reader {
+                reader.update { delivery in
+                    forEachMessage { message in
+                        delivery.add(message, into: &out) { line(message, $0, &$1) }
+                    }
+                }
+            } else {
+                forEachMessage { line($0, nil, &out) }
+            }
+            written = out.count - before
+        }
+        sessions.counters.delivered += delivered
+        sessions.clientMemory.deliveredBytes += written
+        if sessions[connection]?.isRelayed == true {
+            sessions.counters.relayedDeliveries += delivered
+        }
+        next = max(reached, chunk.header.nextSequence, next.next)
+        guard reader != nil else { return max(1, written) }
+        if reorderMemory.byteCount > shard.limits.reorderBytes {
+            dropOrderedSubscriber(connection)
+        }
+        return max(chunk.bytes.count, written)  // Holding a message is work too.
+    }
+
+    private func dropOrderedSubscriber(_ connection: ConnectionID) {
+        guard let session = sessions[connection], session.unwritableSince == nil else { return }
+        session.unwritableSince = shard.now  // Nothing more is delivered until it is closed.
+        shard.trace(
+            .warning,
+            "event-time subscriber disconnected: out of memory",
+            [("client", session.address)]
+        )
+        shard.emit(.close(connection, reason: "event-time subscriptions hold too much memory"))
+    }
+
+    /// Where a connection's subscription is; `nil` once it has ended, or its topic is followed anew.
+    private func subscription(_ id: UInt64, of connection: ConnectionID) -> Int? {
+        sessions[connection]?.subscriptions.firstIndex { $0.id == id }
+    }
+
+    private func continueDelivery(_ connection: ConnectionID, _ subscription: UInt64, _ chunks: [Chunk]) {
+        guard let place = self.subscription(subscription, of: connection),
+            let current = sessions[connection]?.subscriptions[place],
+            let slot = groups.slotOfGroup[current.group]
+        else { return deliveryReadEnded(connection) }
+        var next = current.next
+        sessions[connection]?.subscriptions[place].readToken = nil
+        let before = next
+        for chunk in chunks where chunk.header.nextSequence > next {
+            guard chunk.header.count > 0 else { continue }
+            _ = write(chunk, for: current, to: connection, slot, &next)
+        }
+        guard next > before else {
+            return shard.emit(.close(connection, reason: "cannot read a message from disk"))
+        }
+        sessions[connection]?.subscriptions[place].next = next
+        putBehindOthers(place, of: connection)
+        clients.touch(connection)
+        groups.markDirty(slot)
+        deliveryReadEnded(connection)
+    }
+
+    /// Sends `OK` at once, because `MSG` lines do not wait their turn among the replies.
+    func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at replySlot: UInt64) {
+        clients.complete(connection, replySlot, Array("OK subscribed to ".utf8) + topic + [13, 10])
+        sessions.withOut(of: connection) { out in clients[connection]?.replies.drain(into: &out) }
+    }
+
+    /// Tells a client that follows a topic that nothing will come any more.
+    func announceEnd(of name: String, to connection: ConnectionID) {
+        guard router.nats.clients[connection] == nil else { return }
+        sessions.withOut(of: connection) { out in
+            clients[connection]?.replies.drain(into: &out)
+            out += Array("INFO {\"topic_deleted\":\"\(name)\"}\r\n".utf8)
+        }
+        clients.touch(connection)
+    }
+
+    /// Forgets the state of a slot, which now holds another group or none.
+    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    /// Takes an event of the disk read for a subscription, which may have ended meanwhile.
+    private func handle(_ event: ReadEvent, for id: UInt64, of connection: ConnectionID) {
+        let place = subscription(id, of: connection)
+        switch event {
+        case .done(let chunks, _): continueDelivery(connection, id, chunks)
+        case .failed:
+            guard place != nil else { return deliveryReadEnded(connection) }
+            shard.emit(.close(connection, reason: "cannot read a message from disk"))
+        case .trimmed:
+            // Delivery continues at the topic's new first message.
+            if let place {
+                sessions[connection]?.subscriptions[place].readToken = nil
+                putBehindOthers(place, of: connection)
+            }
+            deliveryReadEnded(connection)
+        case .waitingForRepair: deliveryReadEnded(connection)
+        case .reissued(let token):
+            if let place { sessions[connection]?.subscriptions[place].readToken = token }
+        }
+    }
+
+    /// The connections on this node that are subscribed to a topic.
+    package func subscribers(_ slot: Int) -> [ConnectionID] { states[slot].subscribers }
+
+    /// Ends all subscriptions of a connection that has closed.
+    func removeAll(of session: Session) {
+        for subscription in session.subscriptions {
+            guard let slot = groups.slotOfGroup[subscription.group] else { continue }
+            states[slot].subscribers.removeAll { $0 == session.connection }
+        }
+        waitingSubscriptions.removeAll(of: session.connection)
+    }
+
+    var metrics: [Metric] {
+        [
+            .counter(
+                "wiber_delivered_total",
+                "Text protocol MSG lines sent.",
+                sessions.counters.delivered
+            ),
+            .gauge(
+                "wiber_reorder_held_bytes",
+                "Memory of the messages that event-time subscriptions hold.",
+                reorderMemory.byteCount
+            ),
+            .counter(
+                "wiber_reorder_late_total",
+                "Messages that event-time subscriptions flagged as late or dropped.",
+                reorderMemory.lateCount
+            ),
+        ]
+    }
+}

@@ -1,0 +1,184 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberFrontend
+import WiberLog
+import WiberMeta
+import WiberRaft
+import WiberReplica
+import WiberShard
+import WiberStorage
+import WiberTopic
+import WiberTransport
+
+/// Passes each committed metadata change to the components. The order of the calls is behaviour.
+///
+/// Topics that change or end, as the meta log says.
+final class MetaApplier {
+    private let shard: ShardContext
+    private let storage: Storage
+    private let transport: Transport
+    private let replicas: Replicas
+    private let cluster: Cluster
+    private let broker: Broker
+    private let frontend: Frontend
+
+    init(_ lower: NodeDependencies) {
+        shard = lower.shard
+        storage = lower.storage
+        transport = lower.transport
+        replicas = lower.replicas
+        cluster = lower.cluster
+        broker = lower.broker
+        frontend = lower.frontend
+    }
+
+    /// Removes a replica that has moved to other nodes, where its readers continue.
+    private func handReplicaOver(_ slot: Int) {
+        frontend.proxyReads(slot)
+        broker.messages.redirectReads(slot)
+        let text = "The topic moved to other nodes. Run the backup again."
+        broker.backups.failWaiting(of: replicas.groups[slot].id, text)
+        replicas.readIndex.dropReads(slot)
+        replicas.lifecycle.removeMovedReplica(slot)
+    }
+
+    private func perform(_ change: MetaChange, at index: LogIndex) {
+        switch change {
+        case .formed(let cluster): self.cluster.formation.formed(cluster)
+        case .storeBound(let node, let store):
+            if node == shard.selfID, store == storage.log.store.superblock.storeID,
+                let id = self.cluster.meta.state.clusterID
+            {
+                self.cluster.formation.bind(id)
+                for slot in replicas.groups.indices { replicas.lifecycle.openReplica(slot) }
+            }
+            self.cluster.membership.nodesChanged()
+        case .topicCreated(let group): openTopic(group)
+        case .topicDeleted(let record): closeTopic(record, at: index)
+        case .topicUpdated(let group, let before): topicUpdated(group, before)
+        case .topicMoved(let group): topicMoved(group, at: index)
+        case .topicClaimed(let group):
+            if let slot = replicas.groups.slotOfGroup[group] { replicas.groups.markDirty(slot) }
+        case .nodeAdded(let node), .nodeMoved(let node), .nodeLeaving(let node):
+            self.cluster.membership.nodesChanged()
+            self.cluster.membership.logNodeChange(node)
+        case .nodeForgotten(let record): self.cluster.membership.nodeForgotten(record)
+        case .nodeTagged(let node): self.cluster.membership.logTags(of: node)
+        case .nodeAnnounced: break
+        case .levelRaised(let level): self.cluster.levels.activate(level)
+        case .drained(let node):
+            replicas.groups.markAllActive()
+            shard.trace(
+                .info,
+                "node drain state changed",
+                [
+                    ("node", transport.peers.name(of: node)),
+                    ("drained", "\(self.cluster.meta.state.node(node)?.isDrained ?? false)"),
+                ]
+            )
+        }
+    }
+
+    /// Starts this node's part of a topic.
+    private func openTopic(_ id: GroupID) {
+        guard let record = cluster.meta.state.topic(id), replicas.groups.slotOfGroup[id] == nil
+        else { return }
+        let isReplica = record.replicas.contains { $0.node == shard.selfID }
+        let slot = replicas.lifecycle.addGroup(
+            id,
+            record.configuration,
+            replicas: record.replicas,
+            first: record.firstReplicas
+        )
+        replicas.groups[slot].placedAt = LogIndex(id.rawValue)
+        replicas.lifecycle.openReplica(slot)
+        frontend.router.capture(id, record.configuration.subjects)
+        if isReplica, replicas.groups[slot].raft?.lastIndex == .zero,
+            record.firstLeader == shard.selfID
+        {
+            replicas.consensus.step(slot, .campaign)
+        }
+        shard.trace(
+            .info,
+            "topic opened",
+            [("topic", record.configuration.name), ("group", "\(id)"), ("replica", "\(isReplica)")]
+        )
+        replicas.groups.invalidateNameCaches()
+        frontend.startWaitingSubscriptions(slot)
+        broker.autoCreation.topicCreated(replicas.groups[slot].nameBytes, slot)
+    }
+
+    /// Meta's log says at `index` who holds a topic.
+    ///
+    /// A node that starts reads old decisions again: what a later one has brought here stays.
+    private func topicMoved(_ id: GroupID, at index: LogIndex) {
+        guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
+        else { return }
+        replicas.groups[slot].placedAt = index
+        replicas.groups.markActive(slot)
+        replicas.groups[slot].replicas = record.replicas
+        replicas.groups[slot].configuration.replicas = record.configuration.replicas
+        let nodes = (record.move?.target ?? record.replicas).map { transport.peers.name(of: $0) }
+            .sorted()
+        shard.trace(
+            .info,
+            record.move == nil ? "topic move ended" : "topic move started",
+            [("topic", record.configuration.name), ("to", nodes.joined(separator: ","))]
+        )
+        let isNews =
+            storage.log.store.placement(of: id) <= index || Mutant.oldDecisionCarriedOut.isOn
+        if storage.log.store.isRegistered(id), isNews,
+            !record.replicas.contains(replicas.lifecycle.ownMember(of: id))
+        {
+            handReplicaOver(slot)
+        }
+        replicas.lifecycle.openReplica(slot)
+        cluster.reassigner.placementChanged(slot)
+    }
+
+    private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
+        guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
+        else { return }
+        replicas.groups[slot].configuration = record.configuration
+        replicas.groups[slot].topic.configure(
+            replicas.lifecycle.withLongestWindow(record.configuration, id)
+        )
+        replicas.groups.markActive(slot)
+        if before.isRestoring, !record.configuration.isRestoring {
+            // What it holds may be old: the time without use begins now.
+            broker.idle.markUsed(slot)
+            shard.trace(.info, "topic restored", [("topic", record.configuration.name)])
+        }
+        if before.subjects != record.configuration.subjects {
+            frontend.router.endCapture(id)
+            frontend.router.capture(id, record.configuration.subjects)
+            replicas.groups.invalidateNameCaches()
+        }
+        shard.trace(.info, "topic updated", [("topic", record.configuration.name)])
+    }
+
+    /// Ends this node's part of a topic: everybody who waits for it is told.
+    private func closeTopic(_ record: TopicRecord, at index: LogIndex) {
+        let id = record.group
+        let name = record.configuration.name
+        cluster.topicSync.noteDeleted(name)
+        guard let slot = replicas.groups.slotOfGroup[id] else { return }
+        let text = "Topic '\(name)' was deleted. List the topics with TOPICS."
+        replicas.lifecycle.retire(slot)
+        broker.publisher.refuseQueued(slot, text)
+        broker.publisher.failForwards(of: id, exceptTo: .zero)
+        replicas.readIndex.cancelReads(slot)
+        broker.messages.endReads(of: id, .missing(text))
+        broker.backups.failWaiting(of: id, text)
+        frontend.topicDeleted(slot, text)
+        replicas.groups.invalidateNameCaches()
+        replicas.lifecycle.deleteGroup(slot, at: index)
+        shard.trace(.info, "topic deleted", [("topic", name), ("group", "\(id)")])
+    }
+
+    /// Applies a committed entry of the meta log.
+    func apply(_ chunk: Chunk) {
+        for change in cluster.meta.apply(chunk) { perform(change, at: chunk.header.index) }
+    }
+}

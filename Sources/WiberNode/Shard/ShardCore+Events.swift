@@ -1,0 +1,58 @@
+import WiberBroker
+import WiberFrontend
+import WiberLog
+import WiberRaft
+import WiberRepair
+import WiberReplica
+import WiberShard
+import WiberStorage
+import WiberTransport
+
+extension ShardCore {
+    func logCompleted(_ job: LogJob) {
+        storage.disk.jobSucceeded(.log)
+        let completions = storage.log.complete(job)
+        // Record all repaired groups first, because activating the meta group opens topics.
+        for case .whole(let group) in completions { repair.walRepair.didRepair(group) }
+        for completion in completions { handle(completion) }
+        broker.publisher.resumePostponed()
+        if !storage.log.hasFlushJob, !storage.log.store.isOutOfRoom {
+            storage.disk.jobSucceeded(.flush)
+        }
+        storage.disk.checkQuota()
+    }
+
+    private func handle(_ completion: LogCompletion) {
+        switch completion {
+        case .log(let group, let through, let tag):
+            replicas.consensus.step(group: group, .logDurable(through: through, term: tag))
+        case .hardState(let group, let term, let votedFor):
+            replicas.consensus.step(
+                group: group,
+                .hardStateDurable(HardState(term: term, votedFor: votedFor))
+            )
+        case .superblock: break
+        case .whole(let group): replicas.lifecycle.activate(group: group)
+        case .installed(let group, _): repair.snapshots.didInstall(group)
+        case .removed(let group): replicas.lifecycle.didRemove(group)
+        }
+    }
+
+    func flushCompleted(_ job: FlushJob) {
+        storage.log.complete(job)
+        if !storage.log.store.isOutOfRoom { storage.disk.jobSucceeded(.flush) }
+        repair.flushCompleted(job)
+    }
+
+    func writable(_ connection: ConnectionID, _ isWritable: Bool) {
+        guard let place = transport.links.peerIndex(of: connection) else {
+            return frontend.writable(connection, isWritable)
+        }
+        transport.peers[place].isWritable = isWritable
+        if isWritable {
+            replicas.consensus.resumeReplication(to: place)
+            broker.publisher.retryQueued()
+        }
+        frontend.router.resumeStalled()
+    }
+}

@@ -1,0 +1,117 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberFrontend
+import WiberRepair
+import WiberReplica
+import WiberShard
+import WiberStorage
+import WiberTopic
+import WiberTransport
+
+extension ShardCore {
+    /// Goes on with each topic whose turn it is.
+    private func sweepTopic(_ slot: Int) {
+        broker.publisher.expireQueued(slot)
+        replicas.readIndex.expire(slot)
+        broker.retention.deleteExpiredFiles(slot)
+        broker.purger.advance(slot)
+        broker.indexer.sweepRollups(slot)
+        broker.retention.sweep(slot)
+        broker.timeEntries.sweep(slot)
+        cluster.reassigner.sweepMove(slot)
+        broker.idle.sweep(
+            slot,
+            hasSubscribers: !frontend.subscriptions.subscribers(slot).isEmpty,
+            hasQueuedPublishes: broker.publisher.hasQueued(slot)
+        )
+        replicas.lifecycle.openReplica(slot)
+        cluster.reports.sendIfDue(slot)
+        if isBusy(slot) { replicas.groups.markActive(slot) }
+    }
+
+    /// Whether a topic has something to do at each sweep, also if nothing happens to it.
+    private func isBusy(_ slot: Int) -> Bool {
+        let isWaitedFor =
+            broker.hasWaitingRequests(slot) || replicas.readIndex.hasReads(slot)
+            || repair.eraser.isErasing(slot)
+        return isWaitedFor || replicas.groups[slot].configuration.deleteAfterIdle != nil
+            || replicas.groups[slot].configuration.isArchived
+            || replicas.groups[slot].isLeader
+                && replicas.groups.withTopic(slot) { $0.isBusy || $0.tail.awaitsTimeEntry }
+    }
+
+    /// Runs the work that depends on time and not on an event.
+    func runTimers() {
+        let now = shard.now
+        if transport.detector.takeDueRound() {
+            replicas.clocks.updateClock()
+            transport.detector.runRound()
+            // An idle node should not wake up twice for work that can be done at once.
+            if shard.nextSweep <= now + .milliseconds(25) { shard.requestSweep() }
+        }
+        if shard.nextSweep <= now {
+            shard.nextSweep = now + .milliseconds(hasWork ? 20 : 100)
+            transport.links.dialPeers()
+            sweep()
+        } else if transport.links.nextDial <= now {
+            transport.links.dialPeers()
+        }
+        storage.log.sealIfDue()
+        if replicas.consensus.nextDeadline <= now { replicas.consensus.runDeadlines() }
+    }
+
+    /// Whether a retry or a timeout is pending, so that the sweep runs every 20 ms instead of every 100.
+    private var hasWork: Bool {
+        replicas.groups.hasRetries || replicas.readIndex.hasUnasked || frontend.proxy.hasRetries
+            || repair.hasWork
+            || broker.autoCreation.isWaiting || broker.messages.isReading
+            || cluster.membership.joining != nil || shard.isStopping
+            || cluster.topicSync.holdsRequests
+    }
+
+    /// Goes on with what waits for somebody (``hasWork``), and at times with everything else.
+    private func sweep() {
+        replicas.groups.retryNow()
+        broker.publisher.resumePostponed()
+        cluster.topicSync.releaseRequests()
+        frontend.router.resumeStalled()
+        frontend.router.sweepRoutes()
+        replicas.readIndex.retry()
+        frontend.proxy.retry()
+        repair.sweep()
+        broker.publisher.expireForwards()
+        broker.autoCreation.sweep()
+        broker.publisher.retryActive()
+        broker.indexer.sweep()
+        broker.messages.sweep()
+        if shard.nextTopicSweep <= shard.now {
+            shard.nextTopicSweep = shard.now + .milliseconds(100)
+            sweepAll()
+        }
+        cluster.leadership.handOver()
+        cluster.leadership.handOverAsOutlier()
+        cluster.membership.finishJoining()
+        stop.advanceLameDuck()
+        stop.advanceShutdown()
+    }
+
+    /// Goes on with what nobody waits for, ten times a second.
+    private func sweepAll() {
+        storage.log.flushIfOverBudget()
+        cluster.topicSync.requestConfirmation()
+        repair.scrubber.sweep()
+        cluster.commands.sweep()
+        broker.backups.sweep()
+        broker.archive.expireReads()
+        broker.archiver.sweep()
+        replicas.lifecycle.sweepRemovals()
+        replicas.groups.forEachDue(sweepTopic)
+        cluster.reassigner.sweepMembers()
+        cluster.controller.sweepTags()
+        frontend.sweepSessions()
+        transport.links.sweepGreetings()
+        storage.disk.checkQuota()
+        cluster.membership.warnOfUnknownNodes()
+    }
+}

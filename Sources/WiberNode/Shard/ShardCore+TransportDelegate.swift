@@ -1,0 +1,105 @@
+package import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberFrontend
+import WiberRaft
+import WiberRepair
+import WiberReplica
+package import WiberShard
+package import WiberTransport
+package import WiberWire
+
+extension ShardCore: TransportDelegate {
+    package func received(_ frame: Frame, from node: NodeID) {
+        switch frame {
+        case .hello, .helloReply: break
+        case .goodbye:
+            if let place = transport.peers.index(of: node) {
+                transport.peers[place].saidGoodbye = true
+            }
+            frontend.announcer.nodesChanged()
+        case .beat(let beat): transport.detector.receive(beat, from: node)
+        case .raft(let group, let body):
+            body.withUnsafeBytes { replicas.consensus.receive(group, $0, from: node) }
+        case .forwardPublish(let forward): broker.publisher.receive(forward, from: node)
+        case .forwardReply(let reply): broker.publisher.receive(reply, from: node)
+        case .readIndexRequest(let request):
+            replicas.readIndex.receive(request, from: node)
+        case .readIndexReply(let reply):
+            if !repair.walRepair.receive(reply) {
+                replicas.readIndex.receive(reply, from: node)
+            }
+        case .createTopic(let topic): cluster.controller.receiveCreateTopic(topic)
+        case .topicReport(let report): cluster.reports.receive(report, from: node)
+        case .repairRequest(let request):
+            repair.repairServer.receive(request, from: node)
+        case .lostEntriesRequest(let request):
+            repair.repairServer.receive(request, from: node)
+        case .repairReply(let reply): repair.receive(reply, from: node)
+        case .installSnapshot(let snapshot): repair.snapshots.receive(snapshot, from: node)
+        case .transferLeadership(let request): cluster.leadership.receive(request)
+        case .commandRequest(let request): cluster.commands.receive(request, from: node)
+        case .commandReply(let reply): cluster.commands.receive(reply, from: node)
+        case .topicUse(let group): broker.idle.noteUse(of: group)
+        case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
+        case .interest(let changes): frontend.router.receiveInterest(changes, from: node)
+        case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
+        }
+    }
+
+    package var formationStage: Beat.Formation { cluster.formation.stage }
+
+    package var featureLevel: FeatureLevel { cluster.meta.level }
+
+    package func hello(to peer: Int) -> Hello { cluster.handshake.hello(to: peer) }
+
+    package func received(_ hello: Hello, on connection: ConnectionID) {
+        cluster.handshake.receive(hello, connection)
+    }
+
+    package func received(_ reply: HelloReply, on connection: ConnectionID) {
+        cluster.handshake.receive(reply, connection)
+    }
+
+    package func peerTableGrew(to count: Int) { frontend.router.growPeers(to: count) }
+
+    package func outgoingLinkReset(_ peer: Int) {
+        replicas.consensus.dropHeldReplications(to: peer)
+        repair.catchUp.dropOffers(to: peer)
+        frontend.announcer.nodesChanged()
+    }
+
+    package func outgoingLinkEnded(_ node: NodeID) { broker.publisher.failForwards(to: node) }
+
+    package func incomingLinkEnded(_ node: NodeID) {
+        broker.publisher.failForwards(to: node)
+        frontend.router.forgetInterest(of: node)
+    }
+
+    package func linksDropped(_ peer: Int) {
+        broker.publisher.failForwards(to: transport.peers[peer].id)
+        frontend.router.forgetPeer(peer)
+    }
+
+    package func peerLeft(_ node: NodeID) {
+        // The peer has handed its leaderships over, so followers start no election.
+        replicas.consensus.stepLeaders(.laneEnded(node))
+    }
+
+    package func peerLost(_ node: NodeID) { replicas.consensus.stepAll(.laneEnded(node)) }
+
+    package func peerRefusedConnection(_ node: NodeID) {
+        // This starts elections at once, which a node with an outlier clock leaves to the others.
+        if !shard.clock.shuns(shard.selfID) { replicas.consensus.stepAll(.laneRefused(node)) }
+    }
+
+    package func peerHealthChanged(to health: PeerHealth) {
+        replicas.groups.markAllActive()  // Topic reports state which replicas are healthy.
+        // Topics that wait for a node can now be placed on it, or must go elsewhere.
+        if health != .suspect { cluster.meta.decideSoon() }
+    }
+
+    package func peerEligibilityChanged() { cluster.meta.decideSoon() }
+
+    package func peerAnnounced(_ level: FeatureLevel) { cluster.levels.activate(level) }
+}

@@ -1,0 +1,108 @@
+package import WiberBase
+import WiberRaft
+import WiberShard
+package import WiberTime
+import WiberTopic
+import WiberTransport
+package import WiberWire
+
+/// Derives the time of each topic from cluster time and from its log.
+///
+/// Connects ``NodeClock`` to the peers and the groups (docs/invariants.md, "Log time").
+package final class TopicClocks {
+    private let shard: ShardContext
+    private let peers: PeerTable
+    private let groups: GroupTable
+
+    init(_ lower: ReplicaDependencies, _ groups: GroupTable) {
+        shard = lower.shard
+        peers = lower.transport.peers
+        self.groups = groups
+    }
+
+    /// Recomputes cluster time, once per heartbeat interval.
+    package func updateClock() {
+        let voters = groups.meta.raft?.configuration.voters ?? []
+        let changed = shard.clock.update(
+            selfID: shard.selfID,
+            voters: voters.isEmpty ? peers.present.map(\.id) : voters.map(\.node),
+            newestStored: groups.lazy.map(\.topic.newestTime).max() ?? .zero
+        ) { peers.index(of: $0) == nil }
+        for node in changed {
+            let name = node == shard.selfID ? shard.configuration.nodeName : peers.name(of: node)
+            let status = shard.clock.status(of: node, named: name)
+            let offset = status.reading.map { "\($0.clusterOffset / 1_000_000)" } ?? "unknown"
+            shard.trace(
+                status.state == .warn || status.state == .outlier ? .warning : .info,
+                "clock state changed",
+                [("node", name), ("state", status.state.rawValue), ("offset_ms", offset)]
+            )
+        }
+    }
+
+    /// The earliest timestamp for a topic's next message.
+    package func messageTime(_ slot: Int) -> Timestamp { shard.clock.timestamp(for: topicClock(slot)) }
+
+    /// The time for an entry without messages.
+    ///
+    /// In a topic, it advances only by elapsed time. A wrong clock therefore reaches a topic only
+    /// through a publish to it, and never through an election or a restart.
+    package func logTime(_ slot: Int) -> Timestamp {
+        let now = agingTime(of: groups.withTopic(slot) { $0.newestTime }, slot)
+        return slot == GroupTable.metaSlot ? now : min(now, topicClock(slot).time(at: shard.now))
+    }
+
+    /// The time against which the oldest message ages.
+    ///
+    /// Later messages age at least as fast.
+    package func expiryTime(_ slot: Int) -> Timestamp {
+        if Mutant.expiryByWallClock.isOn { return shard.time.wall }
+        return agingTime(of: groups.withTopic(slot) { $0.frontTime } ?? .zero, slot)
+    }
+
+    package func agingTime(of stamp: Timestamp, _ slot: Int) -> Timestamp {
+        shard.clock.agingTime(of: stamp, in: topicClock(slot))
+    }
+
+    /// Deletes the messages whose time to live is over, and returns their number.
+    package func expireMessages(_ slot: Int) -> Int {
+        guard groups[slot].topic.deadlineCount > 0 else { return 0 }
+        let topic = topicClock(slot)
+        let latest = agingTime(of: groups[slot].topic.newestTime, slot)
+        return groups[slot].topic.expireMessages(at: latest) { [clock = shard.clock] stamp in
+            clock.agingTime(of: stamp, in: topic)
+        }
+    }
+
+    /// Brings a topic's clock up to date with its log.
+    @discardableResult
+    package func topicClock(_ slot: Int) -> TopicClock {
+        let newest = groups.withTopic(slot) { $0.newestTime }
+        let group = groups[slot]
+        group.clock.follow(newest, at: shard.now)
+        return group.clock
+    }
+
+    /// Merges the end of a topic's log into the node's logical clocks.
+    func mergeLogEnd(_ slot: Int) {
+        let tail = groups[slot].topic.tail
+        shard.clock.merge(LogicalTime(hlc: tail.lastTime, lamport: tail.nextLamport &- 1))
+        topicClock(slot)
+    }
+
+    package var timeStatus: TimeStatus {
+        var status = shard.clock.status(
+            own: shard.clock.status(of: shard.selfID, named: shard.configuration.nodeName),
+            peers: peers.present.filter { $0.id != shard.selfID }.map { peer in
+                shard.clock.status(of: peer.id, named: peer.address.name)
+            }
+        )
+        for slot in groups.indices where slot != GroupTable.metaSlot && groups[slot].raft != nil {
+            guard let lead = shard.clock.lead(of: topicClock(slot)) else { continue }
+            status.topicsAhead.append((groups[slot].configuration.name, lead))
+        }
+        return status
+    }
+
+    var metrics: [Metric] { timeStatus.metrics + shard.clock.metrics }
+}

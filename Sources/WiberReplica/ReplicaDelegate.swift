@@ -1,0 +1,70 @@
+package import WiberBase
+package import WiberRaft
+
+/// Receives the events of ``Replicas``, and answers its questions about the layers above.
+///
+/// All calls are synchronous, and a method may call back into ``Replicas``.
+package protocol ReplicaDelegate: AnyObject {
+    // MARK: Elections
+
+    /// Whether this node may stand for election (docs/invariants.md, "Cluster formation").
+    var mayCampaign: Bool { get }
+    /// Whether this node may vote for another one.
+    func mayVote(for node: NodeID) -> Bool
+    /// Whether a vote from another node counts.
+    func countsVote(of node: NodeID) -> Bool
+    /// Whether a client waits for the group's next leader. Such groups campaign first.
+    func isAwaited(_ slot: Int) -> Bool
+    /// Called after each step of a group that this node does not lead, before the step's effects.
+    ///
+    /// Requests that wait for a commit must fail here, because a new leader may replace their entries.
+    func isNotLeading(_ slot: Int)
+    /// This node's role, the term or the leader has changed.
+    func roleChanged(_ change: RoleChange, in slot: Int)
+    /// A leadership transfer has succeeded or timed out.
+    func transferEnded(in slot: Int)
+
+    // MARK: The log
+
+    /// The leader is about to append a chunk of messages.
+    func didProposeMessages(at index: LogIndex, in slot: Int)
+    /// A follower has accepted entries, the last of which is a chunk of messages.
+    func didAcceptMessages(at index: LogIndex, in slot: Int)
+    /// Entries up to `index` are committed, and are about to be applied.
+    func willCommit(through index: LogIndex, in slot: Int)
+    /// Called once for each committed entry, after the topic has applied it.
+    func didApply(_ chunk: Chunk, in slot: Int)
+    /// Called after the last entry of a commit has been applied.
+    func didCommit(in slot: Int)
+    /// A majority has confirmed the commit index for a read.
+    func readIndexConfirmed(_ index: LogIndex, context: UInt64, in slot: Int)
+    /// This node cannot confirm a read, because it no longer leads.
+    func readIndexFailed(context: UInt64, in slot: Int)
+    /// A follower needs entries from before the start of the leader's log.
+    func needsSnapshot(_ node: NodeID, in slot: Int)
+    /// Whether the follower has been told to fetch these entries itself.
+    func offersSegments(for replication: Replication, in slot: Int) -> Bool
+
+    // MARK: Replicas
+
+    /// Whether the applied metadata names this node's data directory.
+    var isStoreRegistered: Bool { get }
+    /// Whether the topic list has been confirmed since the start. Until then limits delete nothing.
+    var areTopicsKnown: Bool { get }
+    /// The longest deduplication window in the meta log at the start, in nanoseconds, or 0.
+    func dedupWindowAtStart(of group: GroupID) -> UInt64
+    /// The voters of the meta group before its log has a configuration entry.
+    func firstMetaConfiguration(_ log: [Chunk]) -> Configuration
+    /// The meta group has been activated. The delegate applies the committed entries.
+    func didLoadMetaLog(committed: [Chunk], uncommitted: [Chunk])
+    /// A slot now holds another group or none, so all state for it must be reset.
+    func slotWasReset(_ slot: Int)
+    /// Entries that a replica needs for its activation could not be read.
+    func activationFailed(_ group: GroupID)
+    /// An active replica is about to be retired.
+    func willRetire(_ slot: Int)
+    /// A replica has been retired, and its topic state is empty.
+    func didRetire(_ slot: Int)
+    /// A replica is about to be removed from the disk.
+    func willRemoveReplica(of group: GroupID)
+}

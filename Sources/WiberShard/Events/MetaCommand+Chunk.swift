@@ -1,0 +1,15 @@
+package import WiberBase
+package import WiberMeta
+
+extension MetaCommand {
+    /// What an entry of the meta log says; `nil` if it is none of this version's commands.
+    package init?(_ chunk: Chunk) {
+        guard chunk.header.kind == .meta else { return nil }
+        let command = chunk.bytes.withUnsafeBytes { bytes -> MetaCommand? in
+            var reader = ByteReader(bytes, at: ChunkHeader.size)
+            return try? MetaCommand.decode(&reader)
+        }
+        guard let command else { return nil }
+        self = command
+    }
+}

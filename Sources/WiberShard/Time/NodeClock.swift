@@ -1,0 +1,162 @@
+package import WiberBase
+package import WiberTime
+package import WiberWire
+
+/// A node's cluster clock and logical clocks (docs/time.md).
+///
+/// All methods work at the time of the last ``read(_:)``.
+package final class NodeClock {
+    private var cluster: ClusterClock
+    /// Copies of what each publish reads, because a call on `cluster` would copy all of it.
+    private let policy: ClockSettings.Policy
+    package private(set) var isConfirmed = false
+    private var logical = LogicalClock()
+    private var now: Instant
+    /// Cluster time at `now`.
+    package private(set) var estimate: Timestamp
+    /// Frames whose hybrid logical clock was too far ahead to be merged.
+    private(set) var farFutureCount: UInt64 = 0
+
+    init(settings: ClockSettings, time: ShardTime) {
+        cluster = ClusterClock(settings: settings, now: time.now, wall: time.wall)
+        policy = settings.policy
+        now = time.now
+        estimate = cluster.estimate(at: now)
+    }
+
+    // MARK: Measuring
+
+    func read(_ time: ShardTime) {
+        now = time.now
+        cluster.read(now: now, wall: time.wall)
+        refresh()
+    }
+
+    private func refresh() {
+        func read(_ cluster: inout ClusterClock) -> (Timestamp, Bool) {
+            (cluster.estimate(at: now), cluster.isConfirmed)
+        }
+        (estimate, isConfirmed) = read(&cluster)
+    }
+
+    package func setKernelError(_ error: Instant.Span?) { cluster.kernelError = error }
+
+    /// Adds this node's part of a probe to a heartbeat.
+    package func fill(_ beat: inout Beat) {
+        beat.clockError = cluster.error.nanoseconds
+        beat.clusterTime = cluster.isConfirmed ? estimate : .zero
+    }
+
+    package func receive(_ beat: Beat, from node: NodeID) {
+        let probe = ClockProbe(
+            incarnation: beat.incarnation,
+            echo: Instant(nanoseconds: beat.echo),
+            echoAge: Instant.Span(nanoseconds: beat.echoAge),
+            sentAt: Instant(nanoseconds: beat.sentAt),
+            wall: beat.wall,
+            error: Instant.Span(nanoseconds: beat.clockError),
+            clusterTime: beat.clusterTime
+        )
+        cluster.receive(probe, from: node, at: now)
+        refresh()
+    }
+
+    /// Recomputes cluster time, and returns the nodes whose state changed.
+    package func update(
+        selfID: NodeID,
+        voters: [NodeID],
+        newestStored: @autoclosure () -> Timestamp,
+        hasLeft: (NodeID) -> Bool
+    ) -> [NodeID] {
+        cluster.configure(selfID: selfID, voters: voters)
+        cluster.forgetPeers(where: hasLeft)
+        if !cluster.isConfirmed { cluster.noteStored(newestStored()) }
+        cluster.update(at: now)
+        refresh()
+        return cluster.takeChanges()
+    }
+
+    // MARK: Logical clocks
+
+    /// The clocks for a frame to another node.
+    package func tick() -> LogicalTime {
+        // An unconfirmed estimate is only this node's system clock, which must not spread.
+        logical.tick(at: isConfirmed ? estimate : logical.latest.hlc)
+    }
+
+    /// Merges the clocks of frames from another node.
+    package func merge(received stamp: LogicalTime) {
+        if !Mutant.lamportNotMerged.isOn { logical.merge(lamport: stamp.lamport) }
+        guard !Mutant.hlcNotMerged.isOn else { return }
+        if !logical.merge(hlc: stamp.hlc, at: estimate), cluster.isConfirmed { farFutureCount += 1 }
+    }
+
+    /// Merges values that this node has stored, or that a client has seen.
+    package func merge(_ stamp: LogicalTime) {
+        logical.merge(lamport: stamp.lamport)
+        logical.merge(hlc: stamp.hlc, at: estimate)
+    }
+
+    var latest: LogicalTime { logical.latest }
+    package var nextLamport: UInt64 { logical.nextLamport }
+    /// The highest values that `Wiber-After` and `Wiber-Lamport` may have.
+    package var clientLimit: LogicalTime { logical.clientLimit(at: estimate) }
+
+    // MARK: Topics
+
+    /// The earliest timestamp for a topic's next message.
+    package func timestamp(for topic: TopicClock) -> Timestamp {
+        guard topic.lead(over: estimate, at: now) == nil else { return topic.time(at: now) }
+        return logical.nextTimestamp(at: estimate)
+    }
+
+    /// The time against which a message with this timestamp ages.
+    package func agingTime(of stamp: Timestamp, in topic: TopicClock) -> Timestamp {
+        cluster.agingTime(of: stamp, in: topic, at: now)
+    }
+
+    /// How far a topic's timestamps are in the future; `nil` if they are not, or if that is unknown.
+    package func lead(of topic: TopicClock) -> Instant.Span? {
+        isConfirmed ? topic.lead(over: estimate, at: now) : nil
+    }
+
+    // MARK: Policy
+
+    /// Whether publishes may be admitted.
+    ///
+    /// Just after a start, they wait for the first probes.
+    package func isReady(electedAt: Instant?) -> Bool {
+        isConfirmed || cluster.isReady(at: now, electedAt: electedAt ?? now)
+    }
+
+    /// Whether a node should not lead because of its clock.
+    package func shuns(_ node: NodeID) -> Bool {
+        policy != .observe && cluster.state(of: node) == .outlier
+    }
+
+    /// Whether the strict policy forbids this node to stamp messages.
+    package func refusesPublishes(as selfID: NodeID) -> Bool {
+        policy == .strict && (cluster.quality != .synchronized || shuns(selfID))
+    }
+
+    // MARK: Status
+
+    /// The range that contains the true time; `nil` until a majority has been measured.
+    package var bounds: ClosedRange<Timestamp>? {
+        cluster.quality == .unsynchronized ? nil : cluster.bounds(at: now)
+    }
+
+    package func reading(of node: NodeID) -> ClockReading? { cluster.reading(of: node, at: now) }
+
+    package func status(of node: NodeID, named name: String) -> TimeStatus.Node {
+        TimeStatus.Node(
+            name: name,
+            state: cluster.state(of: node),
+            reading: cluster.reading(of: node, at: now)
+        )
+    }
+
+    package func status(own: TimeStatus.Node, peers: [TimeStatus.Node]) -> TimeStatus {
+        TimeStatus(own: own, peers: peers, clock: cluster, latest: logical.latest, at: now)
+    }
+}

@@ -1,0 +1,34 @@
+package import WiberBase
+package import WiberLog
+package import WiberShard
+
+/// The components that schedule disk jobs and track the health of the disk.
+package final class Storage {
+    package let log: LogScheduler
+    package let disk: DiskHealth
+    package let diskReads: DiskReads
+
+    package init(
+        _ shard: ShardContext,
+        store: LogStore,
+        reader: @escaping (ReadPlan) throws(LogError) -> [Chunk]
+    ) {
+        let lower = StorageDependencies(shard: shard)
+        log = LogScheduler(lower, store: store, reader: reader)
+        disk = DiskHealth(lower, log)
+        diskReads = DiskReads(lower, log)
+    }
+
+    /// Sets the receiver of events. Call this once, before any other method.
+    package func connect(to delegate: any StorageDelegate) {
+        disk.delegate = delegate
+        diskReads.delegate = delegate
+    }
+
+    /// The metrics of all components.
+    package var metrics: [Metric] {
+        [
+            log.metrics, disk.metrics, diskReads.metrics,
+        ].flatMap { $0 }
+    }
+}

@@ -1,0 +1,29 @@
+extension Peer {
+    /// How well core messages reach a node, from worst to best (decision 31).
+    package enum Reach: Comparable {
+        /// There is no connection. Messages are dropped.
+        case none
+        /// The node is silent and its connection is full. Messages are dropped.
+        case frozen
+        /// The node is silent. Messages wait in the connection's buffer.
+        case silent
+        /// The node sends heartbeats, but its connection is full. Publishers wait.
+        case congested
+        /// Messages are sent at once.
+        case good
+
+        /// The states in which a node's workers can get a message, best first.
+        package static let preferred: [Reach] = [.good, .congested, .silent, .frozen]
+    }
+
+    package var reach: Reach {
+        guard openLane != nil else { return .none }
+        if health == .alive { return isWritable ? .good : .congested }
+        return isWritable ? .silent : .frozen
+    }
+
+    /// Whether a publish that is forwarded to this node can expect a reply.
+    ///
+    /// The reply comes on the connection that the other node opened.
+    package var canReply: Bool { reach >= .congested && incoming != nil }
+}

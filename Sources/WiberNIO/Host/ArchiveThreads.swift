@@ -1,6 +1,7 @@
 import Dispatch
 import NIOCore
 import WiberNode
+import WiberShard
 
 /// Runs archive writes and reads on separate threads, so that a read never waits for a write.
 ///

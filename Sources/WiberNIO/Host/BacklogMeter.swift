@@ -1,5 +1,6 @@
 import NIOCore
 import WiberNode
+import WiberShard
 
 /// Tells the shard how much of a client's output waits in NIO because the socket is full.
 ///

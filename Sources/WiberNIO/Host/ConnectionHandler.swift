@@ -1,5 +1,6 @@
 import NIOCore
 import WiberNode
+import WiberShard
 
 /// Passes a connection's bytes and events to the shard, which makes all protocol decisions.
 final class ConnectionHandler: ChannelInboundHandler {

@@ -1,6 +1,7 @@
 import NIOCore
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// Turns away connections that exceed a limit.
 ///

@@ -1,5 +1,6 @@
 import NIOCore
-public import WiberNode
+import WiberNode
+public import WiberShard
 
 /// Passes operator commands to the shard.
 extension ShardHost {

@@ -3,6 +3,7 @@ import NIOCore
 import NIOPosix
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// Accepts and dials the shard's connections.
 extension ShardHost {

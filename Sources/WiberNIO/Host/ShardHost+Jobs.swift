@@ -2,6 +2,7 @@ import NIOCore
 import NIOPosix
 import WiberLog
 import WiberNode
+import WiberShard
 
 /// Runs the shard's blocking jobs on dedicated threads.
 extension ShardHost {

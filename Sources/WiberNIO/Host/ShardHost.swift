@@ -3,6 +3,7 @@ import NIOPosix
 import WiberBase
 public import WiberLog
 public import WiberNode
+public import WiberShard
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
 // `stop`, `close` and `inspect` hop there first. The threads use only `disk` and `callbacks`.

@@ -2,6 +2,7 @@ import CWiber
 import Glibc
 import NIOCore
 import WiberNode
+import WiberShard
 
 /// A payload that several connections get, and the number of backlogs that hold it.
 final class SharedBuffer {

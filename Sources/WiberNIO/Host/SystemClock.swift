@@ -1,6 +1,7 @@
 import CWiber
 import WiberBase
-public import WiberNode
+import WiberNode
+public import WiberShard
 
 /// The machine's monotonic clock and wall clock, as the shard sees them.
 public struct SystemClock: Sendable {

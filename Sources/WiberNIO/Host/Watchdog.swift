@@ -3,6 +3,7 @@ import NIOCore
 import Synchronization
 import WiberLog
 import WiberNode
+import WiberShard
 
 /// Detects hung or lost storage and a stuck event loop (decision 29).
 ///

@@ -8,12 +8,12 @@ extension World {
     /// Whether all healthy machines have applied their entire logs, up to the same index in each
     /// group.
     var isSettled: Bool {
-        if canMove, healthyMachines.contains(where: { $0.core?.needlesslyMisplaced != nil }) {
+        if canMove, healthyMachines.contains(where: { $0.core?.inspector.needlesslyMisplaced != nil }) {
             return false
         }
         for (id, group) in checker.groups
-        where healthyMachines.contains(where: { $0.core?.knows(id) == true }) {
-            if canMove, healthyMachines.contains(where: { $0.core?.isMoving(id) == true }) {
+        where healthyMachines.contains(where: { $0.core?.inspector.knows(id) == true }) {
+            if canMove, healthyMachines.contains(where: { $0.core?.inspector.isMoving(id) == true }) {
                 return false
             }
             var ends: Set<LogIndex> = []
@@ -28,7 +28,7 @@ extension World {
             guard ends.count <= 1 else { return false }
         }
         return areLimitsKept && restoresInProgress == 0
-            && healthyMachines.allSatisfy { $0.core?.erasures ?? 0 == 0 }
+            && healthyMachines.allSatisfy { $0.core?.inspector.erasures ?? 0 == 0 }
     }
 
     /// Whether the topic `keys` has deleted every message that its limits, TTLs and rollups
@@ -37,7 +37,7 @@ extension World {
         guard let machineIndex = leader(of: "keys"), let core = machines[machineIndex].core else {
             return true
         }
-        let hold = core.keepFrom("keys")
+        let hold = core.inspector.keepFrom("keys")
         let isOverdue = history.topics["keys"]?.live.keys.contains { sequence in
             sequence < hold ?? .max && checker.expiry.isOverdue(sequence, of: "keys", at: now)
         }
@@ -46,8 +46,8 @@ extension World {
     }
 
     private func view(_ core: ShardCore, _ id: GroupID) -> GroupView? {
-        for slot in 0..<core.groupCount {
-            if let view = core.view(slot), view.id == id { return view }
+        for slot in 0..<core.inspector.groupCount {
+            if let view = core.inspector.view(slot), view.id == id { return view }
         }
         return nil
     }
@@ -57,8 +57,8 @@ extension World {
     func checkLogs() {
         for machine in machines {
             guard let core = machine.core else { continue }
-            for slot in 0..<core.groupCount {
-                guard let view = core.view(slot), let group = checker.groups[view.id],
+            for slot in 0..<core.inspector.groupCount {
+                guard let view = core.inspector.view(slot), let group = checker.groups[view.id],
                     !checker.ended.contains(view.id)
                 else { continue }
                 check(view, group, core, machine)
@@ -77,7 +77,7 @@ extension World {
         _ machine: Machine
     ) {
         do throws(LogError) {
-            let chunks = try core.entries(view.id, through: view.applied)
+            let chunks = try core.inspector.entries(view.id, through: view.applied)
             checker.require(
                 chunks.last?.header.index ?? .zero == view.applied,
                 "log",
@@ -146,7 +146,7 @@ extension World {
             let holders = healthyMachines.filter { machine in
                 canMove || voters.contains { $0.node == machine.id }
             }
-            let firsts = Set(holders.compactMap { $0.core?.view(of: topic)?.firstSequence })
+            let firsts = Set(holders.compactMap { $0.core?.inspector.view(of: topic)?.firstSequence })
             checker.require(
                 firsts.count <= 1,
                 "retention",
@@ -159,7 +159,7 @@ extension World {
     private func checkStatistics() {
         var known: [GroupID: [LogIndex: GroupView]] = [:]
         for core in healthyMachines.compactMap(\.core) {
-            for view in (0..<core.groupCount).compactMap({ core.view($0) }) {
+            for view in (0..<core.inspector.groupCount).compactMap({ core.inspector.view($0) }) {
                 let other = known[view.id]?[view.applied] ?? view
                 known[view.id, default: [:]][view.applied] = other
                 checker.require(
@@ -176,9 +176,9 @@ extension World {
     /// Checks that every replica treats the same messages as deleted.
     private func checkRemovals() {
         guard let keys = history.topics["keys"], keys.first <= keys.last else { return }
-        for machine in healthyMachines where machine.core?.view(of: "keys") != nil {
+        for machine in healthyMachines where machine.core?.inspector.view(of: "keys") != nil {
             for sequence in keys.first...keys.last {
-                let isDeleted = machine.core?.isRemoved("keys", Sequence(sequence))
+                let isDeleted = machine.core?.inspector.isRemoved("keys", Sequence(sequence))
                 checker.require(
                     isDeleted == (keys.deleted[sequence] != nil),
                     "removed",
@@ -203,7 +203,7 @@ extension World {
     /// are available.
     private func waitsForPlacement(_ client: SimClient) -> Bool {
         guard case .publish(let publish) = client.pending.first else { return false }
-        return machines.contains { $0.core?.waitsForPlace(publish.topic) ?? false }
+        return machines.contains { $0.core?.inspector.waitsForPlace(publish.topic) ?? false }
     }
 
     /// Whether a subscription has received every message in its topic.

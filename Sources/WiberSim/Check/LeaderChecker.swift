@@ -1,6 +1,7 @@
 import WiberBase
 import WiberNode
 import WiberRaft
+import WiberShard
 
 /// Checks that a leader without contact to a quorum steps down (docs/invariants.md, "Heartbeats").
 extension World {
@@ -16,8 +17,8 @@ extension World {
             guard let core = machine.core, !machine.isPaused,
                 now - machine.runningSince > Self.silenceMax
             else { continue }
-            for slot in 0..<core.groupCount {
-                guard let view = core.view(slot), view.role == .leader,
+            for slot in 0..<core.inspector.groupCount {
+                guard let view = core.inspector.view(slot), view.role == .leader,
                     let elected = checker.groups[view.id]?.elections[view.term],
                     // Skip a new leader, because a slow disk may have delayed its votes for any
                     // length of time.

@@ -4,8 +4,8 @@ import WiberNode
 /// Checks that the feature level never decreases, and is not active before all nodes support it.
 extension SafetyChecker {
     func checkLevel(of core: ShardCore, on machine: Machine, _ world: World) {
-        guard machine.levelSeen != core.levelInForce || level != core.levelInForce else { return }
-        let view = core.levels
+        guard machine.levelSeen != core.inspector.levelInForce || level != core.inspector.levelInForce else { return }
+        let view = core.inspector.levels
         defer { machine.levelSeen = view.inForce }
         require(
             view.inForce >= machine.levelSeen,
@@ -50,11 +50,11 @@ extension SafetyChecker {
     /// An older release relies on that level to refuse the disk.
     func startedAtLevel(_ core: ShardCore, on machine: Machine, _ world: World) {
         guard world.settings.levelsVary, !world.settings.network.losesFrames else { return }
-        let needed = core.levelOfLog
+        let needed = core.inspector.levelOfLog
         require(
-            core.levels.onDisk >= needed,
+            core.inspector.levels.onDisk >= needed,
             "levels",
-            "\(machine.name) starts at feature level \(core.levels.onDisk) with a log that needs"
+            "\(machine.name) starts at feature level \(core.inspector.levels.onDisk) with a log that needs"
                 + " \(needed)"
         )
     }

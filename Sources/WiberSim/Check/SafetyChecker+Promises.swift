@@ -3,6 +3,7 @@ import WiberLog
 import WiberNode
 import WiberRaft
 import WiberWire
+import WiberReplica
 
 /// Tracks each node's durable state after every disk job, and checks it at each start and before
 /// each send.
@@ -222,7 +223,7 @@ extension SafetyChecker {
         _ world: World
     ) {
         for other in world.machines where other.index != machine.index {
-            let match = other.core?.match(view.id, of: machine.id, incarnation: incarnation)
+            let match = other.core?.inspector.match(view.id, of: machine.id, incarnation: incarnation)
             require(
                 match ?? .zero <= view.durable,
                 "match after a restart",

@@ -2,7 +2,9 @@ import WiberBase
 import WiberLog
 import WiberNode
 import WiberRaft
+import WiberReplica
 import WiberWire
+import WiberShard
 
 /// A failed check of the simulator.
 package struct Violation: Error, Equatable, Sendable {
@@ -66,7 +68,7 @@ final class SafetyChecker {
 
     /// Without `--force-bootstrap`, the `form` entry names the store of every founder.
     private func checkFounders(of core: ShardCore, _ settings: Settings) {
-        guard !settings.forcesBootstrap, let stores = core.storesInLog else { return }
+        guard !settings.forcesBootstrap, let stores = core.inspector.storesInLog else { return }
         let absent = stores.filter { $0.key.rawValue <= settings.nodes && $0.value == .zero }
         require(
             absent.isEmpty,
@@ -81,34 +83,34 @@ final class SafetyChecker {
         now = world.now
         let machine = world.machines[machineIndex]
         guard let core = machine.core else { return }
-        if core.isFormed {
+        if core.inspector.isFormed {
             if !machine.hasFormed { checkFounders(of: core, world.settings) }
             machine.hasFormed = true
-            machine.id = core.nodeNumber
+            machine.id = core.inspector.nodeNumber
         }
-        if !core.isClockConfirmed { machine.unconfirmedAt = now }
+        if !core.inspector.isClockConfirmed { machine.unconfirmedAt = now }
         checkLevel(of: core, on: machine, world)
-        let total = core.totalStepCount
+        let total = core.inspector.totalStepCount
         if total != machine.seenInTotal { inspect(at: core, on: machine, world) }
         machine.seenInTotal = total
         if world.statistics.turns % 64 == 0 {
             ClockChecker(world: world).checkBounds(of: core, on: machine)
-            let queue = core.queueOverLimit
+            let queue = core.inspector.queueOverLimit
             require(queue == nil, "limits", "\(machine.name): \(queue ?? "")")
         }
     }
 
     private func inspect(at core: ShardCore, on machine: Machine, _ world: World) {
-        for slot in 0..<core.groupCount {
+        for slot in 0..<core.inspector.groupCount {
             if slot >= machine.seen.count { machine.seen.append(Machine.Seen()) }
-            let count = core.stepCount(slot)
-            guard count != machine.seen[slot].stepCount, let view = core.view(slot) else {
+            let count = core.inspector.stepCount(slot)
+            guard count != machine.seen[slot].stepCount, let view = core.inspector.view(slot) else {
                 continue
             }
             if view.id != machine.seen[slot].id { machine.seen[slot] = Machine.Seen() }
             if machine.impaired.remove(view.id) != nil {
-                healed(view, core.recoveredHardState(view.id), on: machine, world)
-                checkMatches(view, of: machine, core.incarnation, world)
+                healed(view, core.inspector.recoveredHardState(view.id), on: machine, world)
+                checkMatches(view, of: machine, core.inspector.incarnation, world)
             }
             inspect(at: view, slot, core, machine, world)
             machine.seen[slot] = Machine.Seen(
@@ -185,7 +187,7 @@ final class SafetyChecker {
         guard let last = group.entries.lastIndex(where: { $0.committedIn < view.term })
         else { return }
         let index = LogIndex(UInt64(last) + 1)
-        let own = core.term(slot, at: index)
+        let own = core.inspector.term(slot, at: index)
         require(
             own == nil && index < view.last.index || own == group.entries[last].term,
             "leader completeness",
@@ -231,7 +233,7 @@ final class SafetyChecker {
             defer { index = index.next }
             let position = Int(index.rawValue) - 1
             let known = groups[view.id]?.entries.count ?? 0
-            guard let chunk = core.chunk(view.id, at: index) ?? coldChunk(core, view.id, index)
+            guard let chunk = core.inspector.chunk(view.id, at: index) ?? coldChunk(core, view.id, index)
             else {
                 require(position < known, "log", "entry \(index) of \(view.name) cannot be read")
                 continue
@@ -255,7 +257,7 @@ final class SafetyChecker {
     }
 
     private func coldChunk(_ core: ShardCore, _ group: GroupID, _ index: LogIndex) -> Chunk? {
-        guard let found = try? core.entries(group, through: index) else { return nil }
+        guard let found = try? core.inspector.entries(group, through: index) else { return nil }
         return found.last { $0.header.index == index }
     }
 

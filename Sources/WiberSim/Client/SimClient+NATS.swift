@@ -16,7 +16,7 @@ extension SimClient {
 
     /// Whether the replies that are missing will never come, because their outcome is unknown.
     func hasOnlyUnknownOutcomes(_ world: World) -> Bool {
-        speaksNATS && server(world)?.core?.owesNATSReplies == false
+        speaksNATS && server(world)?.core?.inspector.owesNATSReplies == false
     }
 
     func sendNATSHandshake(_ world: World) {

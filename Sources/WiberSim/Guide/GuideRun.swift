@@ -3,6 +3,7 @@ import WiberLog
 import WiberNode
 import WiberTime
 import WiberWire
+import WiberShard
 
 /// The failure of a script or a sandbox command, with a message for the reader.
 package struct GuideError: Error, CustomStringConvertible {
@@ -220,7 +221,7 @@ final class GuideRun {
 
     /// Notes what a node has measured of another node's clock.
     func noteMeasurement(on nodeIndex: Int) {
-        guard let peer = world.machines[nodeIndex].core?.timeStatus.peers.first,
+        guard let peer = world.machines[nodeIndex].core?.inspector.timeStatus.peers.first,
             let reading = peer.reading
         else { return }
         let text =

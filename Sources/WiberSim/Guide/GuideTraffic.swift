@@ -2,6 +2,7 @@ import WiberBase
 import WiberNode
 import WiberRaft
 import WiberWire
+import WiberReplica
 
 /// A frame between two nodes, as the viewer draws it.
 ///

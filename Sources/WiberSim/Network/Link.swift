@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// A simulated TCP connection, with its two ends and the data in flight between them.
 final class Link {

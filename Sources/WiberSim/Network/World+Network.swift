@@ -1,6 +1,7 @@
 import WiberBase
 import WiberNode
 import WiberWire
+import WiberShard
 
 /// The simulated network: ordered connections with delays, stalls and resets.
 ///

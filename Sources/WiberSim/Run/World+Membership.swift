@@ -9,7 +9,7 @@ extension World {
     ///
     /// The cluster refuses it until the node is replaced.
     func isForeign(_ machineIndex: Int) -> Bool {
-        guard let own = machines[machineIndex].core?.storeID, machines[machineIndex].id != .zero
+        guard let own = machines[machineIndex].core?.inspector.storeID, machines[machineIndex].id != .zero
         else {
             return false
         }
@@ -25,16 +25,16 @@ extension World {
     /// One of them must have a log that is at least as up to date as those of a quorum, and that
     /// names the stores of that quorum.
     func canElect(_ machineIndexes: [Int]) -> Bool {
-        let isFormed = machines.contains { $0.core?.isFormed == true }
+        let isFormed = machines.contains { $0.core?.inspector.isFormed == true }
         let mayForm = settings.mayForm(among: machineIndexes.count, machines)
         return machineIndexes.contains { candidate in
-            guard let core = machines[candidate].core, let own = core.view(0) else { return false }
-            guard let stores = core.storesInLog else { return !isFormed && mayForm }
+            guard let core = machines[candidate].core, let own = core.inspector.view(0) else { return false }
+            guard let stores = core.inspector.storesInLog else { return !isFormed && mayForm }
             let voters = machineIndexes.filter { machineIndex in
-                guard let core = machines[machineIndex].core, let view = core.view(0) else {
+                guard let core = machines[machineIndex].core, let view = core.inspector.view(0) else {
                     return false
                 }
-                return stores[machines[machineIndex].id] == core.storeID
+                return stores[machines[machineIndex].id] == core.inspector.storeID
                     && (view.last.term, view.last.index) <= (own.last.term, own.last.index)
             }
             let ids = voters.map { machines[$0].id }
@@ -47,6 +47,6 @@ extension World {
 extension Settings {
     /// Whether `present` founders without a `form` entry are certain to form a cluster.
     fileprivate func mayForm(among present: Int, _ machines: [Machine]) -> Bool {
-        forcesBootstrap || present >= nodes && machines.allSatisfy { $0.core?.storesInLog == nil }
+        forcesBootstrap || present >= nodes && machines.allSatisfy { $0.core?.inspector.storesInLog == nil }
     }
 }

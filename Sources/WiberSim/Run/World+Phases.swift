@@ -100,7 +100,7 @@ extension World {
         var outliers: Set<Int> = []
         _ = run(within: Simulation.stablePeriod) {
             outliers.formUnion(
-                quorum.filter { machines[$0].core?.timeStatus.own.state == .outlier }
+                quorum.filter { machines[$0].core?.inspector.timeStatus.own.state == .outlier }
             )
             return false
         }
@@ -133,8 +133,8 @@ extension World {
         var voters: [GroupID: Int] = [:]
         for machine in machines {
             guard let node = machine.core else { continue }
-            for slot in 0..<node.groupCount {
-                guard let view = node.view(slot) else { continue }
+            for slot in 0..<node.inspector.groupCount {
+                guard let view = node.inspector.view(slot) else { continue }
                 newest[view.id] = max(newest[view.id] ?? .zero, view.term)
                 guard quorum.contains(machine.index) else { continue }
                 voters[view.id, default: 0] += 1
@@ -195,12 +195,12 @@ extension World {
         guard let id = checker.id(named: topic), let group = checker.groups[id] else {
             // A topic with placement rules is not created until enough matching nodes are
             // available.
-            let isWaiting = machines.contains { $0.core?.waitsForPlace(topic) ?? false }
+            let isWaiting = machines.contains { $0.core?.inspector.waitsForPlace(topic) ?? false }
             return quorum.count == machines.count && !isWaiting
         }
         let committed = LogIndex(UInt64(group.entries.count))
         func hasAll(_ machineIndex: Int) -> Bool {
-            machines[machineIndex].core?.view(of: topic)?.last.index ?? .zero >= committed
+            machines[machineIndex].core?.inspector.view(of: topic)?.last.index ?? .zero >= committed
         }
         func isPresent(_ node: NodeID) -> Bool {
             machines.contains { machine in
@@ -214,7 +214,7 @@ extension World {
             }
         }
         // During a membership change, a new leader uses the configuration in its own log.
-        let views = quorum.compactMap { machines[$0].core?.view(of: topic) }
+        let views = quorum.compactMap { machines[$0].core?.inspector.view(of: topic) }
         return Configuration(voters: group.replicas).isQuorum(isPresent)
             && views.allSatisfy { view in
                 view.configuration.voters.isEmpty || view.configuration.isQuorum(isPresent)
@@ -235,7 +235,7 @@ extension World {
             _ = run(within: Simulation.recoveryTimeout) { !areNodesChanging }
             // Under load, a new replica's fetches are throttled, so a long log needs more time
             // (decision 17).
-            if machines.contains(where: { $0.core?.isCatchingUp == true }) {
+            if machines.contains(where: { $0.core?.inspector.isCatchingUp == true }) {
                 _ = run(within: Simulation.recoveryTimeout) { !areNodesChanging }
             }
             checker.require(!areNodesChanging, "nodes", "\(nodesText): \(unsettled)")
@@ -260,12 +260,12 @@ extension World {
                 parts.append("\(machine.name) is down: \(machine.refusal ?? "")")
                 continue
             }
-            for slot in 0..<core.groupCount {
-                guard let view = core.view(slot) else { continue }
+            for slot in 0..<core.inspector.groupCount {
+                guard let view = core.inspector.view(slot) else { continue }
                 parts.append(
                     "\(machine.name) \(view.name) \(view.role) term \(view.term) last \(view.last)"
                         + " applied \(view.applied) of \(view.configuration)"
-                        + (core.isMoving(view.id) ? " (moves)" : "")
+                        + (core.inspector.isMoving(view.id) ? " (moves)" : "")
                 )
             }
         }

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberShard
 
 /// The mix of faults in a run.
 ///

@@ -2,6 +2,7 @@ import WiberBase
 import WiberLog
 import WiberNode
 import WiberTime
+import WiberShard
 
 /// The parameters that a seed chooses before the run: the cluster, the network, the disks and the
 /// workload.

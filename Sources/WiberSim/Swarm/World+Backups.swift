@@ -2,6 +2,7 @@ import WiberBackup
 import WiberBase
 import WiberNode
 import WiberTopic
+import WiberShard
 
 /// A backup in progress, with the state of the topic when it was requested.
 final class SimBackup {

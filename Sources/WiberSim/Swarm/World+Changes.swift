@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// Admin commands that operators send at random times.
 extension World {
@@ -106,7 +107,7 @@ extension World {
 
     /// Purges some or all messages of the topic `short`.
     func purge(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
-        guard let view = leader(of: "short").flatMap({ machines[$0].core?.view(of: "short") })
+        guard let view = leader(of: "short").flatMap({ machines[$0].core?.inspector.view(of: "short") })
         else {
             return
         }

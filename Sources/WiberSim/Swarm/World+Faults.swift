@@ -1,6 +1,7 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberShard
 
 /// Injects the planned faults.
 ///

@@ -32,8 +32,8 @@ extension World {
     /// nodes.
     func loseFounder(until end: UInt64) {
         let late = machines.first { machine in
-            guard let core = machine.core, !core.isFormed else { return false }
-            return core.storesInLog != nil && core.view(0)?.role != .leader
+            guard let core = machine.core, !core.inspector.isFormed else { return false }
+            return core.inspector.storesInLog != nil && core.inspector.view(0)?.role != .leader
         }
         guard let late else {
             guard now < end else { return }

@@ -14,7 +14,7 @@ extension World {
             group.replicas.contains { $0.node == machine.id }
         }
         let ends = replicas.map { machine -> LogIndex in
-            guard let view = machine.core?.view(of: topic) else { return .zero }
+            guard let view = machine.core?.inspector.view(of: topic) else { return .zero }
             return min(view.commit, machine.sealed[id]?.through ?? .zero)
         }
         guard let end = ends.min() else { return }
@@ -60,7 +60,7 @@ extension World {
         var details = random
         after(random.draw(280_000_000...350_000_000)) { world in
             let machine = world.machines[machineIndex]
-            guard !world.areFaultsOver, let view = machine.core?.view(of: topic),
+            guard !world.areFaultsOver, let view = machine.core?.inspector.view(of: topic),
                 machine.damageCount == 0, world.mayDamage(machine)
             else { return }
             let last = min(view.last.index, machine.sealed[id]?.through ?? .zero)
@@ -83,7 +83,7 @@ extension World {
     /// The locations of an entry in a machine's WAL.
     private func locations(_ id: GroupID, _ index: LogIndex, _ machine: Machine) -> [EntryLocation]
     {
-        guard let chunk = machine.core?.chunk(id, at: index) else { return [] }
+        guard let chunk = machine.core?.inspector.chunk(id, at: index) else { return [] }
         return machine.disk.paths.filter { $0.hasPrefix("wal/") }.flatMap { path in
             PatternSearch.ranges(of: chunk.bytes, in: machine.disk.file(path)?.bytes ?? []).map {
                 EntryLocation(path: path, range: $0)
@@ -128,12 +128,12 @@ extension World {
     /// would find.
     private func isIntact(_ machine: Machine) -> Bool {
         guard let core = machine.core, machine.damageCount == 0, machine.impaired.isEmpty,
-            core.recoveryReadiness == nil, !machine.isWiped,
-            !core.isRepairing  // A replica under repair has no view.
+            core.inspector.recoveryReadiness == nil, !machine.isWiped,
+            !core.inspector.isRepairing  // A replica under repair has no view.
         else { return false }
-        for slot in 0..<core.groupCount {
-            guard let view = core.view(slot) else { continue }
-            let last = try? core.entries(view.id, through: view.applied).last?.header.index
+        for slot in 0..<core.inspector.groupCount {
+            guard let view = core.inspector.view(slot) else { continue }
+            let last = try? core.inspector.entries(view.id, through: view.applied).last?.header.index
             guard last ?? .zero == view.applied else { return false }
         }
         return true

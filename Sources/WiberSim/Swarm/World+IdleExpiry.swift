@@ -1,6 +1,7 @@
 import WiberBase
 import WiberMeta
 import WiberNode
+import WiberShard
 
 /// Topics that are deleted when idle, and a client that uses them around their deadline.
 extension World {

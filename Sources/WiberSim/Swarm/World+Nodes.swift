@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// Membership changes: nodes join, leave, are replaced and are lost.
 extension World {
@@ -15,7 +16,7 @@ extension World {
         guard settings.spares > 0 else { return machines }
         let there = machines.filter { !$0.isUnusedSpare && !$0.isGone }
         guard let core = newestCore else { return there.filter { $0.id != .zero } }
-        return there.filter { core.hasNode($0.id) }
+        return there.filter { core.inspector.hasNode($0.id) }
     }
 
     private var newestCore: ShardCore? {
@@ -33,13 +34,13 @@ extension World {
 
     /// Whether the cluster has registered the machine's store for one of its nodes.
     func isBound(_ machine: Machine) -> Bool {
-        guard let store = machine.core?.storeID else { return false }
-        return newestCore?.hasStore(store) == true
+        guard let store = machine.core?.inspector.storeID else { return false }
+        return newestCore?.inspector.hasStore(store) == true
     }
 
     /// Whether a machine's node has joined and is not leaving.
     func isStaying(_ machine: Machine) -> Bool {
-        settings.spares == 0 || newestCore?.isStaying(machine.id) == true
+        settings.spares == 0 || newestCore?.inspector.isStaying(machine.id) == true
     }
 
     /// Whether a founder never learned that the cluster formed, and all other founders have since
@@ -47,7 +48,7 @@ extension World {
     ///
     /// An operator would have to update its configuration file.
     func isStranded(_ machine: Machine) -> Bool {
-        settings.spares > 0 && machine.index < settings.nodes && machine.core?.isFormed == false
+        settings.spares > 0 && machine.index < settings.nodes && machine.core?.inspector.isFormed == false
             && !members.contains { $0 !== machine && $0.index < settings.nodes }
     }
 
@@ -62,15 +63,15 @@ extension World {
     var areNodesChanging: Bool {
         guard let core = newestCore else { return false }
         // Ignore a leaving node while it waits for an added node that is never started.
-        return core.hasLeavingNode && canMove && !core.expectsNode
-            || machines.contains { $0.id == .zero && $0.core != nil && core.expects($0.name) }
+        return core.inspector.hasLeavingNode && canMove && !core.inspector.expectsNode
+            || machines.contains { $0.id == .zero && $0.core != nil && core.inspector.expects($0.name) }
     }
 
     /// A description of the nodes in the newest meta log, for failure messages.
     var nodesText: String {
         guard let core = newestCore else { return "no node is up" }
         let gone = machines.filter(\.isGone).map { "\($0.name)#\($0.id)" }
-        return core.nodesText + "; gone: \(gone.joined(separator: ", "))"
+        return core.inspector.nodesText + "; gone: \(gone.joined(separator: ", "))"
     }
 
     /// Requests a membership change.
@@ -126,8 +127,8 @@ extension World {
     /// No lost node may still be waiting for its replacement, and no topic may have two replicas.
     var canSpareOne: Bool {
         // The only running node may be one that has not joined yet and knows no members.
-        guard let core = newestCore, core.isFormed else { return false }
-        return !machines.contains { $0.isGone && core.hasNode($0.id) }
+        guard let core = newestCore, core.inspector.isFormed else { return false }
+        return !machines.contains { $0.isGone && core.inspector.hasNode($0.id) }
             && checker.groups.values.allSatisfy { $0.replicas.count != 2 }
     }
 
@@ -135,7 +136,7 @@ extension World {
     ///
     /// All members must be up and undamaged, and every earlier loss must have been replaced.
     private func mayLose(_ victim: Machine) -> Bool {
-        guard let core = newestCore, !core.areNodesChanging else { return false }
+        guard let core = newestCore, !core.inspector.areNodesChanging else { return false }
         return members.allSatisfy { $0.hasFormed && $0.core != nil }
             && damagedMachines.isEmpty && canSpareOne
     }

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// A machine's two clocks.
 ///

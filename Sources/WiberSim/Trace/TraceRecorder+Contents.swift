@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// Adds the contents of a node's output to the trace hash.
 ///

@@ -2,6 +2,7 @@ import WiberBase
 import WiberLog
 import WiberNode
 import WiberRaft
+import WiberShard
 
 /// A simulated machine, with a persistent disk and at most one running process.
 final class Machine {

@@ -1,6 +1,7 @@
 import WiberBackup
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// A simulated archive that never loses data, but is slow and sometimes fails or hangs.
 ///

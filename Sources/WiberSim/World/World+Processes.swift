@@ -1,6 +1,7 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberShard
 import WiberTopic
 
 /// Starting, stopping, crashing and pausing processes.

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberShard
 
 /// The simulated host, which feeds events to a node and performs its effects.
 ///

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberNode
 import WiberRaft
+import WiberShard
 
 /// A cluster that runs in one thread on simulated time.
 ///
@@ -164,7 +165,7 @@ package final class World {
     func leader(of topic: String) -> Int? {
         var best: (index: Int, term: Term)?
         for machine in machines {
-            guard let view = machine.core?.view(of: topic), view.role == .leader,
+            guard let view = machine.core?.inspector.view(of: topic), view.role == .leader,
                 view.term > best?.term ?? .zero
             else { continue }
             best = (machine.index, view.term)

@@ -60,7 +60,7 @@ struct CausalityChecker {
     private mutating func saw(_ stamp: LogicalTime, on machine: Machine) {
         var past = past(of: machine)
         // A node that does not know cluster time yet cannot tell which values are plausible.
-        let hlc = machine.core?.isClockConfirmed == true ? stamp.hlc : .zero
+        let hlc = machine.core?.inspector.isClockConfirmed == true ? stamp.hlc : .zero
         past.merge(LogicalTime(hlc: hlc, lamport: stamp.lamport))
         seen[machine.index] = (machine.epoch, past)
     }

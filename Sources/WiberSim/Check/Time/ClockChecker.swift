@@ -20,12 +20,12 @@ struct ClockChecker {
     ///
     /// Call it right after the node's turn.
     func checkBounds(of core: ShardCore, on machine: Machine) {
-        guard core.isFormed else { return }
+        guard core.inspector.isFormed else { return }
         let now = world.now
         let start = now - min(now, Self.readingAgeMax)
         let own = machine.clock.error(at: now)
         for peer in world.machines where peer.id != machine.id && peer.id != .zero {
-            guard let reading = core.clockReading(of: peer.id) else { continue }
+            guard let reading = core.inspector.clockReading(of: peer.id) else { continue }
             // Before the cluster has formed, a replacement has the number of the lost machine.
             let offsets = world.machines.filter { $0.id == peer.id }
                 .flatMap { $0.clock.errors(at: now, since: start) }.map { $0 - own }
@@ -36,7 +36,7 @@ struct ClockChecker {
                     + " but the true offset is in \(offsets)"
             )
         }
-        guard let bounds = core.clusterTimeBounds, world.isMajorityRight else { return }
+        guard let bounds = core.inspector.clusterTimeBounds, world.isMajorityRight else { return }
         world.checker.require(
             bounds.contains(Timestamp(MachineClock.epoch + now)),
             "clock bounds",

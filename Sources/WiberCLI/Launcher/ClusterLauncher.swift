@@ -9,6 +9,7 @@ import WiberConsole
 import WiberHTTP
 import WiberNIO
 import WiberNode
+import WiberShard
 
 /// Runs every node of a cluster as a child process, and reports their state changes.
 final class ClusterLauncher: Sendable {

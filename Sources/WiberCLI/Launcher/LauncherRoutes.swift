@@ -8,6 +8,7 @@ import WiberConfig
 import WiberConsole
 import WiberHTTP
 import WiberNode
+import WiberShard
 import WiberWire
 
 /// The console of `wiber cluster up`.

@@ -1,5 +1,6 @@
 import Glibc
 import WiberNode
+import WiberShard
 
 /// Configured ports that another program is using.
 struct PortInUse: Error, CustomStringConvertible {

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import WiberConfig
 import WiberNode
+import WiberShard
 
 /// The command `wiber cluster`.
 struct ClusterCommand: AsyncParsableCommand {

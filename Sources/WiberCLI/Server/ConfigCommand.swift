@@ -2,6 +2,7 @@ import ArgumentParser
 import WiberBase
 import WiberConfig
 import WiberNode
+import WiberShard
 
 /// The command `wiber config`.
 struct ConfigCommand: ParsableCommand {

@@ -5,6 +5,7 @@ import WiberBase
 import WiberConfig
 import WiberNode
 import WiberServer
+import WiberShard
 
 /// The command `wiber serve`.
 struct Serve: AsyncParsableCommand {

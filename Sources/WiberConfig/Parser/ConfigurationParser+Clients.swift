@@ -1,6 +1,7 @@
 import WiberBase
-package import WiberNode
+import WiberNode
 import Yams
+import WiberShard
 
 /// The limits on clients, and the record of the other settings that a reload compares.
 extension ConfigurationParser {

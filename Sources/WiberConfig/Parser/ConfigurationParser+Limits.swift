@@ -1,6 +1,7 @@
 import WiberBase
 import WiberNode
 import Yams
+import WiberShard
 
 /// Tags, placement, quotas and memory limits.
 extension ConfigurationParser {

@@ -3,6 +3,7 @@ import WiberNode
 import WiberTime
 import WiberWire
 import Yams
+import WiberShard
 
 /// Converts a YAML tree into a ``ClusterConfiguration``.
 struct ConfigurationParser {

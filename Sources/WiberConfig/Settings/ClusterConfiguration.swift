@@ -1,8 +1,9 @@
 package import Foundation
 package import WiberBase
-package import WiberNode
+import WiberNode
 package import WiberTime
 import Yams
+package import WiberShard
 
 /// The contents of a cluster's YAML configuration file.
 package struct ClusterConfiguration: Sendable {

@@ -1,7 +1,8 @@
 package import Foundation
 package import WiberBase
-package import WiberNode
+import WiberNode
 import Yams
+package import WiberShard
 
 /// Parses topics from JSON request bodies, which use the keys and values of the configuration.
 package enum TopicRequest {

@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
-package import WiberNode
+import WiberNode
+package import WiberShard
 
 /// The kernel's statistics for this process, under Prometheus's standard metric names.
 package enum ProcessMetrics {

@@ -4,7 +4,8 @@ import NIOCore
 import WiberBase
 import WiberConfig
 import WiberNIO
-package import WiberNode
+import WiberNode
+package import WiberShard
 
 /// The HTTP routes that change the cluster.
 ///

@@ -7,6 +7,7 @@ import WiberBase
 import WiberConfig
 import WiberNIO
 import WiberNode
+import WiberShard
 
 /// The HTTP routes for backup and restore.
 ///

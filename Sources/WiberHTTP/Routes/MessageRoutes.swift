@@ -4,6 +4,7 @@ import WiberAdminClient
 import WiberBase
 import WiberNIO
 import WiberNode
+import WiberShard
 
 /// The HTTP routes that read single messages by sequence, subject or time.
 struct MessageRoutes: Sendable {

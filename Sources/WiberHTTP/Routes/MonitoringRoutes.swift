@@ -3,6 +3,7 @@ import Hummingbird
 import Synchronization
 import WiberNIO
 import WiberNode
+import WiberFrontend
 
 /// The number of requests for each monitoring page.
 final class RequestCounts: Sendable {

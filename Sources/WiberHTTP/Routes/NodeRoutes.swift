@@ -1,5 +1,5 @@
 import Foundation
-package import HTTPTypes
+import HTTPTypes
 package import Hummingbird
 import NIOCore
 package import WiberAdminClient
@@ -7,7 +7,8 @@ import WiberBase
 package import WiberConfig
 import WiberConsole
 package import WiberNIO
-package import WiberNode
+import WiberNode
+package import WiberShard
 
 /// Everything that a node serves on its HTTP port.
 package struct NodeRoutes: Sendable {

@@ -4,6 +4,7 @@ import NIOCore
 import WiberAdminClient
 import WiberNIO
 import WiberNode
+import WiberShard
 import WiberWire
 
 /// Publishing and browsing over HTTP.

@@ -3,6 +3,7 @@ import Glibc
 import Synchronization
 import WiberAdminClient
 import WiberNode
+import WiberShard
 
 /// An archive in a directory, such as a network file system that all nodes mount.
 ///

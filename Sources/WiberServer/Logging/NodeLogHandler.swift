@@ -2,6 +2,7 @@ import CWiber
 import Logging
 import WiberBase
 import WiberNode
+import WiberShard
 
 /// Writes log lines to a ``LogSink``.
 struct NodeLogHandler: LogHandler {

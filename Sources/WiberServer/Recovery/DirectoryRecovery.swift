@@ -5,6 +5,7 @@ import WiberBase
 import WiberLog
 import WiberNIO
 package import WiberNode
+import WiberShard
 
 /// Replaces the contents of a data directory with a one-node cluster, safely across crashes.
 ///

@@ -3,6 +3,7 @@ import WiberBackup
 import WiberBase
 import WiberNIO
 package import WiberNode
+import WiberShard
 
 /// Writes the topics of a stopped node as a backup.
 package enum ExportRun {

@@ -6,7 +6,8 @@ import WiberBase
 package import WiberConfig
 import WiberLog
 import WiberNIO
-package import WiberNode
+import WiberNode
+package import WiberShard
 
 /// Runs one node until it is asked to stop.
 package struct NodeRunner: Sendable {

@@ -2,6 +2,7 @@ import Logging
 import WiberConfig
 import WiberNIO
 import WiberNode
+import WiberShard
 
 /// A request that a running node handles without stopping.
 enum MaintenanceRequest: Sendable {

@@ -5,6 +5,7 @@ import WiberConfig
 import WiberHTTP
 import WiberNIO
 import WiberNode
+import WiberShard
 
 /// How a node is asked to stop.
 enum StopRequest: Sendable {

@@ -15,7 +15,7 @@ extension World {
         }
         let id = machines[machineIndex].id
         return machines.contains { machine in
-            guard let named = machine.core?.storesInLog?[id] else { return false }
+            guard let named = machine.core?.inspector.storesInLog?[id] else { return false }
             return named != .zero && named != own
         }
     }

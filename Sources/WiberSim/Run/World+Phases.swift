@@ -88,10 +88,9 @@ extension World {
         // A leader rightly transfers its leadership during a move, or if its disk is full.
         let moving = Set(
             before.filter { id, leader in
-                machines[leader.index].core?.isDiskFull == true
-                    || machines.contains {
-                        $0.core?.isMoving(id) == true || $0.core?.hasDrainedNode == true
-                            || $0.core?.hasCommands == true
+                machines[leader.index].core?.inspector.isDiskFull == true
+                    || machines.compactMap(\.core?.inspector).contains {
+                        $0.isMoving(id) || $0.hasDrainedNode || $0.hasCommands
                     }
             }.keys
         )

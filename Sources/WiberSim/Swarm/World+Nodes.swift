@@ -21,7 +21,7 @@ extension World {
 
     private var newestCore: ShardCore? {
         machines.compactMap(\.core).max { one, other in
-            (one.view(0)?.applied ?? .zero) < (other.view(0)?.applied ?? .zero)
+            (one.inspector.view(0)?.applied ?? .zero) < (other.inspector.view(0)?.applied ?? .zero)
         }
     }
 

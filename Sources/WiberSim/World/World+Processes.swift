@@ -1,6 +1,7 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberReplica
 import WiberShard
 import WiberTopic
 
@@ -58,7 +59,7 @@ extension World {
     private func attachReference(_ machineIndex: Int) {
         guard settings.usesReference else { return }
         references.started(machineIndex)
-        machines[machineIndex].core?.raftWatcher = { [unowned self] step in
+        machines[machineIndex].core?.inspector.watchRaft { [unowned self] step in
             let refusal = references.observe(machineIndex, step)
             checker.require(
                 refusal == nil,

@@ -80,17 +80,77 @@ let package = Package(
         pure("WiberWire", ["WiberBase", "WiberTime"]),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         pure(
+            "WiberShard",
+            [
+                "WiberBackup", "WiberBase", "WiberLog", "WiberMeta", "WiberSubject",
+                "WiberTime", "WiberTopic", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberStorage",
+            [
+                "WiberBase", "WiberLog", "WiberShard",
+            ]
+        ),
+        pure(
+            "WiberTransport",
+            [
+                "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberShard",
+                "WiberStorage", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberReplica",
+            [
+                "WiberBase", "WiberLog", "WiberRaft", "WiberShard", "WiberStorage",
+                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberRepair",
+            [
+                "WiberBase", "WiberLog", "WiberRaft", "WiberReplica", "WiberShard",
+                "WiberStorage", "WiberTopic", "WiberTransport", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberCluster",
+            [
+                "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair",
+                "WiberReplica", "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic",
+                "WiberTransport", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberBroker",
+            [
+                "WiberBackup", "WiberBase", "WiberCluster", "WiberLog", "WiberMeta",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
+                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberFrontend",
+            [
+                "WiberBase", "WiberBroker", "WiberCluster", "WiberLog", "WiberMeta",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
+                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+            ]
+        ),
+        pure(
             "WiberNode",
             [
-                "WiberBase", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic", "WiberMeta",
-                "WiberBackup", "WiberTime", "WiberWire",
+                "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster", "WiberFrontend",
+                "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica",
+                "WiberShard", "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberWire",
             ]
         ),
         .target(
             name: "WiberSim",
             dependencies: [
-                "WiberBackup", "WiberBase", "WiberRaft", "WiberLog", "WiberTopic", "WiberMeta",
-                "WiberTime", "WiberWire", "WiberNode",
+                "WiberBackup", "WiberBase", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft",
+                "WiberReplica", "WiberShard", "WiberTime", "WiberTopic", "WiberWire",
             ],
             // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
             // Test builds keep the checks.
@@ -105,7 +165,7 @@ let package = Package(
         .target(
             name: "WiberNIO",
             dependencies: [
-                "CWiber", "WiberBase", "WiberLog", "WiberNode", "WiberTime", "WiberTopic",
+                "CWiber", "WiberBase", "WiberLog", "WiberNode", "WiberShard", "WiberTopic",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -116,7 +176,7 @@ let package = Package(
         .target(
             name: "WiberConfig",
             dependencies: [
-                "WiberBase", "WiberNode", "WiberTime", "WiberWire",
+                "WiberBase", "WiberNode", "WiberShard", "WiberTime", "WiberWire",
                 .product(name: "Yams", package: "Yams"),
             ],
             swiftSettings: settings
@@ -152,7 +212,8 @@ let package = Package(
             name: "WiberHTTP",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
-                "WiberConsole", "WiberNIO", "WiberNode", "WiberWire",
+                "WiberConsole", "WiberFrontend", "WiberNIO", "WiberNode", "WiberShard",
+                "WiberWire",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -166,7 +227,7 @@ let package = Package(
             name: "WiberServer",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
-                "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode",
+                "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode", "WiberShard",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -177,8 +238,9 @@ let package = Package(
             name: "WiberCLI",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench",
-                "WiberConfig", "WiberConsole", "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode",
-                "WiberServer", "WiberSim", "WiberSimRunner", "WiberTime", "WiberWire",
+                "WiberConfig", "WiberConsole", "WiberHTTP", "WiberLog", "WiberNIO",
+                "WiberNode", "WiberServer", "WiberShard", "WiberSim", "WiberSimRunner",
+                "WiberTime", "WiberWire",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -234,8 +296,7 @@ let package = Package(
         tests(
             "WiberSimTests",
             [
-                "WiberBase", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft", "WiberSim",
-                "WiberTopic", "WiberWire",
+                "WiberBase", "WiberLog", "WiberSim",
             ],
             exclude: ["World/golden-traces.txt"]
         ),
@@ -268,9 +329,19 @@ let package = Package(
             "WiberCLITests",
             ["WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode"]
         ),
-        tests("WiberWireTests", ["WiberBase", "WiberTime", "WiberWire"]),
+        tests(
+            "WiberWireTests",
+            [
+                "WiberBase", "WiberWire",
+            ]
+        ),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
-        tests("WiberBackupTests", ["WiberBackup", "WiberBase", "WiberMeta", "WiberTopic"]),
+        tests(
+            "WiberBackupTests",
+            [
+                "WiberBackup", "WiberBase", "WiberTopic",
+            ]
+        ),
     ]
 )
 

@@ -84,7 +84,7 @@ package final class Broker {
 
     /// Continues the work that waited for a commit.
     package func didCommit(in slot: Int) {
-        if groups[slot].isLeader { retention.loadFront(slot) }
+        if groups[slot].isLeader { retention.loadHead(slot) }
         commits.answerWaiters(slot)
         purger.answerPurges(slot)
     }

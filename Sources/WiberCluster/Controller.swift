@@ -28,7 +28,7 @@ package final class Controller {
     private var wantedTopics = RingBuffer<TopicConfiguration>()
     private var namesOfWantedTopics: Set<String> = []
     /// When this node may tell its tags again.
-    private var nextTagWord = Instant.zero
+    private var nextTagReport = Instant.zero
 
     init(
         _ lower: ClusterDependencies,
@@ -127,7 +127,7 @@ package final class Controller {
             return true
         }
         guard let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLane != nil
+            peers[place].openLink != nil
         else { return false }
         links.send(.createTopic(MetaCommand.encode(topic)), to: place)
         return true
@@ -185,11 +185,11 @@ package final class Controller {
 
     /// Tells the meta leader this node's tags, if the log says something else.
     package func sweepTags() {
-        guard nextTagWord <= shard.now, !shard.isStopping, meta.isCurrent,
+        guard nextTagReport <= shard.now, !shard.isStopping, meta.isCurrent,
             let own = meta.state.node(shard.selfID), own.storeID == log.store.superblock.storeID,
             own.tags != shard.configuration.tags, !own.isLeaving
         else { return }
-        nextTagWord = shard.now + Self.tagPause
+        nextTagReport = shard.now + Self.tagPause
         let command = MetaCommand.tagNode(shard.selfID, tags: shard.configuration.tags)
         commands.send(command.encoded, .meta)
     }

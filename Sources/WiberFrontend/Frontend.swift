@@ -256,7 +256,7 @@ package final class Frontend {
         {
             var start = options
             start.from = options.from ?? Sequence(1)
-            if groups[slot].relaysReads {
+            if groups[slot].proxiesReads {
                 proxy.follow(slot, start, for: connection)
             } else {
                 subscriptions.subscribe(connection, slot, start)

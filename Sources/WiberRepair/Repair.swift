@@ -19,7 +19,12 @@ package final class Repair {
     package let eraser: Eraser
     private let compactor: Compactor
 
-    package init(_ shard: ShardContext, _ storage: Storage, _ transport: Transport, _ replicas: Replicas) {
+    package init(
+        _ shard: ShardContext,
+        _ storage: Storage,
+        _ transport: Transport,
+        _ replicas: Replicas
+    ) {
         let lower = RepairDependencies(
             shard: shard,
             storage: storage,
@@ -95,7 +100,7 @@ package final class Repair {
 
     /// Whether ``sweep()`` should run at the short interval.
     package var hasWork: Bool {
-        segmentRepair.isRepairing || walRepair.isRepairing || compactor.isRewriting
+        segmentRepair.isRepairing || walRepair.isRepairing || compactor.isCompacting
             || eraser.isErasing || fetcher.isFetching || catchUp.hasWaitingOffers
     }
 

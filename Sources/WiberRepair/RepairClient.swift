@@ -33,7 +33,7 @@ final class RepairClient {
         let replicas = groups.slotOfGroup[group].map { groups[$0].replicas } ?? []
         return peers.indices.filter { place in
             let id = peers[place].id
-            return id != shard.selfID && peers[place].openLane != nil
+            return id != shard.selfID && peers[place].openLink != nil
                 && (replicas.isEmpty || replicas.contains { $0.node == id })
         }
     }

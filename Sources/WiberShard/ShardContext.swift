@@ -20,7 +20,7 @@ package final class ShardContext {
     package var nextTopicSweep = Instant.zero
     package private(set) var pendingEffects: [ShardEffect] = []
     /// Whether anything but beats has come since the last turn ended.
-    package var hasNews = false
+    package var hasPendingWork = false
     /// The monotonic clock at the last event.
     package private(set) var now: Instant
     /// Whether the shutdown has begun.

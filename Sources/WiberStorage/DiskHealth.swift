@@ -114,7 +114,9 @@ package final class DiskHealth {
     }
 
     /// What clients are told.
-    package var refusalText: String { fullDisk?.refusal(shard.configuration, reserve: diskReserve) ?? "" }
+    package var refusalText: String {
+        fullDisk?.refusal(shard.configuration, reserve: diskReserve) ?? ""
+    }
 
     var metrics: [Metric] {
         [

@@ -60,9 +60,10 @@ package final class DiskReads {
 
     /// Whether what is damaged can only be had from another replica, and does not fit in its place.
     private func isForOthers(_ error: LogError) -> Bool {
-        guard case .damaged(let list) = error, let damage = list.first, case .entry? = damage.cure
+        guard case .damaged(let list) = error, let damage = list.first,
+            case .entry? = damage.repairAction
         else { return false }
-        return LogStore.isRewritten(damage.path)
+        return LogStore.isCompacted(damage.path)
     }
 
     /// Starts a read, and reports each of its events to `handler`.
@@ -78,8 +79,11 @@ package final class DiskReads {
     }
 
     /// Starts a read, and calls `completion` once with the chunks, or with `nil` if it fails.
-    package func read(_ plan: ReadPlan, _ kind: ReadKind = .plain, completion: @escaping ([Chunk]?) -> Void)
-    {
+    package func read(
+        _ plan: ReadPlan,
+        _ kind: ReadKind = .plain,
+        completion: @escaping ([Chunk]?) -> Void
+    ) {
         start(plan, kind) { event in
             switch event {
             case .done(let chunks, _): completion(chunks)

@@ -98,7 +98,9 @@ package final class LogScheduler {
     }
 
     /// Recomputes ``sealAt`` at the end of a turn.
-    package func updateSealDeadline() { sealAt = min(sealDeadline, withStore { $0.durableMark.deadline }) }
+    package func updateSealDeadline() {
+        sealAt = min(sealDeadline, withStore { $0.durableMark.deadline })
+    }
 
     /// Flushes to segments if memory is over budget.
     ///

@@ -2,7 +2,7 @@ import WiberLog
 import WiberShard
 
 extension LogStatistics {
-    var metrics: [Metric] { fileMetrics + rewriteMetrics }
+    var metrics: [Metric] { fileMetrics + compactionMetrics }
 
     private var fileMetrics: [Metric] {
         [
@@ -51,17 +51,17 @@ extension LogStatistics {
         ]
     }
 
-    private var rewriteMetrics: [Metric] {
+    private var compactionMetrics: [Metric] {
         [
             .counter(
                 "wiber_segment_rewrites_total",
                 "Segments rewritten to drop deleted messages or to compress them.",
-                rewrites
+                compactions
             ),
             .counter(
                 "wiber_segment_rewritten_bytes_total",
                 "Bytes of segments that were rewritten.",
-                rewrittenBytes
+                compactedBytes
             ),
             .counter(
                 "wiber_segment_freed_bytes_total",

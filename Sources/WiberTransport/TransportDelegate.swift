@@ -7,7 +7,7 @@ package import WiberWire
 /// All calls are synchronous. An `Int` is an index into the ``PeerTable``.
 package protocol TransportDelegate: AnyObject {
     /// This node's progress in forming a cluster, for heartbeats.
-    var formationStage: Beat.Formation { get }
+    var formationStage: Heartbeat.Formation { get }
     /// The cluster's feature level, for heartbeats.
     var featureLevel: FeatureLevel { get }
     /// The handshake to send on a new connection to a peer.

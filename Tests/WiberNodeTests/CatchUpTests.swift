@@ -6,106 +6,108 @@ import WiberLog
 
 @Suite("A replica that lacks closed segments fetches them")
 struct CatchUpTests {
-    private func lab(
+    private func harness(
         seed: UInt64 = 1,
         catchUpBytes: Int = 1,
         stepBytes: Int = 1 << 20
-    ) -> NodeLab {
-        var options = NodeLab.Options()
+    ) -> NodeHarness {
+        var options = NodeHarness.Options()
         options.seed = seed
         options.topics = [TopicConfiguration(name: "news", replicas: 3)]
         options.log.segmentSize = 4 << 10
         options.limits.catchUpBytes = catchUpBytes
         options.limits.catchUpPatience = .seconds(1)
         options.limits.catchUpStepBytes = stepBytes
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") })
-        return lab
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        return harness
     }
 
     /// Takes a node out while others fill some segments; says who led then.
-    private func leaveBehind(_ lab: NodeLab, _ place: Int, rounds: Int = 40) throws -> Int {
-        lab.fill("news", rounds: 5)
-        lab.kill(place)
-        lab.fill("news", rounds: rounds)
-        #expect(lab.run { lab.leader("news") != nil })
-        return try #require(lab.leader("news"))
+    private func leaveBehind(_ harness: NodeHarness, _ place: Int, rounds: Int = 40) throws -> Int {
+        harness.fill("news", rounds: 5)
+        harness.kill(place)
+        harness.fill("news", rounds: rounds)
+        #expect(harness.run { harness.leader("news") != nil })
+        return try #require(harness.leader("news"))
     }
 
-    private func expectEqual(_ lab: NodeLab) {
-        #expect(lab.machines.compactMap(\.failure) == [])
-        #expect(lab.run(within: .seconds(60)) { lab.isSettled("news") })
-        for place in 1..<3 { #expect(lab.history("news", place) == lab.history("news", 0)) }
-        #expect(lab.publish(node: 2, "news", "more") != nil)
+    private func expectEqual(_ harness: NodeHarness) {
+        #expect(harness.machines.compactMap(\.failure) == [])
+        #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") })
+        for place in 1..<3 { #expect(harness.history("news", place) == harness.history("news", 0)) }
+        #expect(harness.publish(node: 2, "news", "more") != nil)
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `from a replica that does not lead, while the leader goes on`(seed: UInt64) throws {
-        let lab = lab(seed: seed)
-        let leader = try leaveBehind(lab, 2)
+        let harness = harness(seed: seed)
+        let leader = try leaveBehind(harness, 2)
         let other = 1 - leader
-        lab.start(2)
-        expectEqual(lab)
-        #expect(lab.counters(2).catchUps >= 1)
-        #expect(lab.counters(2).catchUpBytes > 4 << 10)
-        #expect(lab.counters(other).repairsServed > 0)
-        #expect(lab.counters(leader).repairsServed == 0)
+        harness.start(2)
+        expectEqual(harness)
+        #expect(harness.counters(2).catchUps >= 1)
+        #expect(harness.counters(2).catchUpBytes > 4 << 10)
+        #expect(harness.counters(other).repairsServed > 0)
+        #expect(harness.counters(leader).repairsServed == 0)
         // It is on its own disk.
-        lab.cutPower(2)
-        lab.start(2)
-        expectEqual(lab)
+        harness.cutPower(2)
+        harness.start(2)
+        expectEqual(harness)
     }
 
     @Test func `who lacks little is sent it`() throws {
-        let lab = lab(catchUpBytes: 1 << 20)
-        _ = try leaveBehind(lab, 2)
-        lab.start(2)
-        expectEqual(lab)
-        #expect(lab.counters(2).catchUps == 0)
+        let harness = harness(catchUpBytes: 1 << 20)
+        _ = try leaveBehind(harness, 2)
+        harness.start(2)
+        expectEqual(harness)
+        #expect(harness.counters(2).catchUps == 0)
     }
 
     @Test func `from the leader if the other replica is not there`() throws {
-        let lab = lab()
-        let leader = try leaveBehind(lab, 2)
-        lab.start(2)
-        lab.kill(1 - leader)
+        let harness = harness()
+        let leader = try leaveBehind(harness, 2)
+        harness.start(2)
+        harness.kill(1 - leader)
         #expect(
-            lab.run(within: .seconds(60)) { lab.applied("news", 2) == lab.applied("news", leader) }
+            harness.run(within: .seconds(60)) {
+                harness.applied("news", 2) == harness.applied("news", leader)
+            }
         )
-        #expect(lab.counters(2).catchUps >= 1)
-        lab.start(1 - leader)
-        expectEqual(lab)
+        #expect(harness.counters(2).catchUps >= 1)
+        harness.start(1 - leader)
+        expectEqual(harness)
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
     func `in parts while others publish, and at once when nobody does`(seed: UInt64) throws {
-        let lab = lab(seed: seed, stepBytes: 2 << 10)
-        _ = try leaveBehind(lab, 2, rounds: 300)
-        lab.start(2)
-        lab.fill("news", rounds: 200)
-        #expect((0..<2).contains { lab.counters($0).catchUpPacedOffers > 0 })
-        expectEqual(lab)
-        #expect(lab.counters(2).catchUpBytes > 0)
-        lab.kill(2)
-        lab.fill("news", rounds: 80)
-        lab.run(for: .seconds(2))
-        let paced = (0..<2).map { lab.counters($0).catchUpPacedOffers }
-        lab.start(2)
-        expectEqual(lab)
-        #expect((0..<2).map { lab.counters($0).catchUpPacedOffers } == paced)
+        let harness = harness(seed: seed, stepBytes: 2 << 10)
+        _ = try leaveBehind(harness, 2, rounds: 300)
+        harness.start(2)
+        harness.fill("news", rounds: 200)
+        #expect((0..<2).contains { harness.counters($0).catchUpPacedOffers > 0 })
+        expectEqual(harness)
+        #expect(harness.counters(2).catchUpBytes > 0)
+        harness.kill(2)
+        harness.fill("news", rounds: 80)
+        harness.run(for: .seconds(2))
+        let paced = (0..<2).map { harness.counters($0).catchUpPacedOffers }
+        harness.start(2)
+        expectEqual(harness)
+        #expect((0..<2).map { harness.counters($0).catchUpPacedOffers } == paced)
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
     func `who was away in the middle of it goes on to fetch`(seed: UInt64) throws {
-        let lab = lab(seed: seed)
-        _ = try leaveBehind(lab, 2, rounds: 300)
-        lab.start(2)
-        #expect(lab.run { lab.counters(2).catchUpBytes > 3_000 })
-        lab.kill(2)
-        lab.run(for: .seconds(2))  // Longer than a leader waits for one that gets no further.
-        lab.start(2)
-        expectEqual(lab)
-        #expect(lab.counters(2).catchUps > 0)
+        let harness = harness(seed: seed)
+        _ = try leaveBehind(harness, 2, rounds: 300)
+        harness.start(2)
+        #expect(harness.run { harness.counters(2).catchUpBytes > 3_000 })
+        harness.kill(2)
+        harness.run(for: .seconds(2))  // Longer than a leader waits for one that gets no further.
+        harness.start(2)
+        expectEqual(harness)
+        #expect(harness.counters(2).catchUps > 0)
     }
 
     @Test func `the parts grow as long as commits hardly feel it, and the pauses when they do`() {
@@ -164,28 +166,28 @@ struct CatchUpTests {
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func `a leader that goes meanwhile is followed by another one`(seed: UInt64) throws {
-        let lab = lab(seed: seed)
-        let leader = try leaveBehind(lab, 2, rounds: 80)
-        lab.start(2)
-        _ = lab.run { lab.counters(2).catchUpBytes > 0 }
-        lab.kill(leader)
-        #expect(lab.run(within: .seconds(20)) { lab.leader("news") == 1 - leader })
-        lab.start(leader)
-        expectEqual(lab)
+        let harness = harness(seed: seed)
+        let leader = try leaveBehind(harness, 2, rounds: 80)
+        harness.start(2)
+        _ = harness.run { harness.counters(2).catchUpBytes > 0 }
+        harness.kill(leader)
+        #expect(harness.run(within: .seconds(20)) { harness.leader("news") == 1 - leader })
+        harness.start(leader)
+        expectEqual(harness)
     }
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func `a power cut while it fetches loses nothing that it has acknowledged`(
         seed: UInt64
     ) throws {
-        let lab = lab(seed: seed)
-        _ = try leaveBehind(lab, 2, rounds: 80)
+        let harness = harness(seed: seed)
+        _ = try leaveBehind(harness, 2, rounds: 80)
         for round in 1...4 as ClosedRange<UInt64> {
-            lab.start(2)
-            _ = lab.run { lab.counters(2).catchUpBytes > round * 3_000 }
-            lab.cutPower(2)
+            harness.start(2)
+            _ = harness.run { harness.counters(2).catchUpBytes > round * 3_000 }
+            harness.cutPower(2)
         }
-        lab.start(2)
-        expectEqual(lab)
+        harness.start(2)
+        expectEqual(harness)
     }
 }

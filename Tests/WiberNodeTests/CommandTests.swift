@@ -14,11 +14,11 @@ struct CommandTests {
     func `a leader that is cut off does not say that nothing is there to remove`(
         command: AdminCommand
     ) throws {
-        let lab = NodeLab(NodeLab.Options())
-        #expect(lab.publish(node: 0, "news", "first") == 1)
-        lab.run(for: .seconds(2))
-        let leader = try #require(lab.leader("news"))
-        lab.isolate(leader)
-        #expect(lab.administer(at: leader, command) == .late(ShardCore.commandUnknown))
+        let harness = NodeHarness(NodeHarness.Options())
+        #expect(harness.publish(node: 0, "news", "first") == 1)
+        harness.run(for: .seconds(2))
+        let leader = try #require(harness.leader("news"))
+        harness.isolate(leader)
+        #expect(harness.administer(at: leader, command) == .late(ShardCore.commandUnknown))
     }
 }

@@ -8,16 +8,16 @@ import WiberWire
 @Suite("Bytes from anybody")
 struct HostileTests {
     @Test func `what a web page lets a browser send is not stored`() {
-        let lab = NodeLab.news()
-        let client = lab.connect(to: 0)
-        lab.send(client, Array("POST / HTTP/1.1\r\nHost: a\r\n\r\nPUB news evil\r\n".utf8))
-        #expect(lab.run { client.isClosed })
-        #expect(lab.publish(node: 1, "news", "good") == 1)
+        let harness = NodeHarness.news()
+        let client = harness.connect(to: 0)
+        harness.send(client, Array("POST / HTTP/1.1\r\nHost: a\r\n\r\nPUB news evil\r\n".utf8))
+        #expect(harness.run { client.isClosed })
+        #expect(harness.publish(node: 1, "news", "good") == 1)
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `garbage from clients never stops a node`(seed: UInt64) {
-        let lab = NodeLab(nodes: 1, seed: seed)
+        let harness = NodeHarness(nodes: 1, seed: seed)
         var random = RandomSource(seed: seed)
         let commands = [
             "PUB", "PUBID", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP", "PING", "QUIT",
@@ -28,7 +28,7 @@ struct HostileTests {
             "", "\u{0}", "news.x", "{}", "+", "é", "\"", "\\",
         ]
         for round in 0..<250 {
-            let client = lab.connect(to: 0)
+            let client = harness.connect(to: 0)
             for _ in 0..<50 {
                 var bytes: [UInt8] = []
                 if Bool.random(using: &random) {
@@ -42,44 +42,44 @@ struct HostileTests {
                     bytes += (0..<count).map { _ in UInt8.random(in: 0...255, using: &random) }
                 }
                 if UInt8.random(in: 0..<8, using: &random) > 0 { bytes += [13, 10] }
-                lab.send(client, bytes)
+                harness.send(client, bytes)
             }
-            lab.run(for: .milliseconds(3))
-            if round % 2 == 0 { lab.disconnect(client) }
+            harness.run(for: .milliseconds(3))
+            if round % 2 == 0 { harness.disconnect(client) }
         }
-        #expect(lab.machines[0].failure == nil)
-        #expect(lab.publish(node: 0, "alive", "x") != nil)
+        #expect(harness.machines[0].failure == nil)
+        #expect(harness.publish(node: 0, "alive", "x") != nil)
     }
 
     @Test func `garbage on the port of the nodes is dropped, whatever it is`() {
-        let lab = NodeLab()
-        #expect(lab.publish(node: 0, "news", "x") == 1)
-        #expect(lab.run { lab.isSettled("news") })
+        let harness = NodeHarness()
+        #expect(harness.publish(node: 0, "news", "x") == 1)
+        #expect(harness.run { harness.isSettled("news") })
         var random = RandomSource(seed: 8)
         for number in 0..<20_000 {
             let connection = ConnectionID(rawValue: UInt64(1_000_000 + 2 * number))
-            let core = lab.machines[number % 3].core
-            core?.handle(.peerAccepted(connection, address: "x"), at: lab.time(number % 3))
+            let core = harness.machines[number % 3].core
+            core?.handle(.peerAccepted(connection, address: "x"), at: harness.time(number % 3))
             var bytes: [UInt8] = []
             if number % 4 == 0 { FrameWriter.write(.goodbye, sequence: 1, into: &bytes) }
             let count = Int.random(in: 0...60, using: &random)
             bytes += (0..<count).map { _ in UInt8.random(in: 0...255, using: &random) }
-            lab.receive(number % 3, connection, bytes)
-            lab.handle(number % 3, .closed(connection, wasReset: true))
-            if number % 100 == 0 { lab.run(for: .milliseconds(5)) }
+            harness.receive(number % 3, connection, bytes)
+            harness.handle(number % 3, .closed(connection, wasReset: true))
+            if number % 100 == 0 { harness.run(for: .milliseconds(5)) }
         }
-        #expect(lab.machines.allSatisfy { $0.failure == nil })
-        #expect(lab.publish(node: 1, "news", "y") == 2)
+        #expect(harness.machines.allSatisfy { $0.failure == nil })
+        #expect(harness.publish(node: 1, "news", "y") == 2)
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `frames of a node that went mad never trap`(seed: UInt64) {
-        let lab = NodeLab(nodes: 3, seed: seed)
-        #expect(lab.publish(node: 0, "news", "x") == 1)
-        #expect(lab.run { lab.isSettled("news") })
+        let harness = NodeHarness(nodes: 3, seed: seed)
+        #expect(harness.publish(node: 0, "news", "x") == 1)
+        #expect(harness.run { harness.isSettled("news") })
         var random = RandomSource(seed: seed)
         let victim = Int(seed) % 3
-        guard let core = lab.machines[victim].core else { return }
+        guard let core = harness.machines[victim].core else { return }
         let liar = NodeID(UInt64((victim + 1) % 3 + 1))
         guard let connection = core.peers[Int(liar.rawValue) - 1].incoming else {
             Issue.record("there is no lane")
@@ -90,18 +90,19 @@ struct HostileTests {
             let frame = Self.frame(&random, core)
             FrameWriter.write(frame, sequence: UInt32(truncatingIfNeeded: number), into: &bytes)
             core.incoming[connection]?.reader = FrameReader()
-            lab.receive(victim, connection, bytes)
-            if number % 200 == 0 { lab.run(for: .milliseconds(1)) }
+            harness.receive(victim, connection, bytes)
+            if number % 200 == 0 { harness.run(for: .milliseconds(1)) }
         }
-        lab.run(for: .seconds(1))
+        harness.run(for: .seconds(1))
     }
 
     @Test func `a topic whose subjects are longer than an entry of the log is refused`() {
-        let lab = NodeLab(nodes: 3)
+        let harness = NodeHarness(nodes: 3)
         var topic = TopicConfiguration(name: "long", replicas: 1)
         topic.subjects = (0..<400).map { "\($0).\(String(repeating: "x", count: 4_000))" }
         for place in 0..<3 {
-            guard case .refused(let text)? = lab.administer(at: place, .createTopic(topic)) else {
+            guard case .refused(let text)? = harness.administer(at: place, .createTopic(topic))
+            else {
                 Issue.record("n\(place + 1) made it")
                 continue
             }
@@ -124,13 +125,13 @@ struct HostileTests {
         switch UInt8.random(in: 0..<12, using: &random) {
         case 8...11: return rareFrame(&random, group)
         case 0:
-            return .beat(
-                Beat(
+            return .heartbeat(
+                Heartbeat(
                     incarnation: small(&random),
                     sentAt: small(&random),
                     wall: Timestamp(small(&random)),
                     isDiskStalled: Bool.random(using: &random),
-                    formation: Beat.Formation.allCases.randomElement(using: &random) ?? .none,
+                    formation: Heartbeat.Formation.allCases.randomElement(using: &random) ?? .none,
                     level: FeatureLevel(rawValue: UInt16.random(in: 0...2, using: &random)),
                     echo: small(&random),
                     echoAge: small(&random)

@@ -9,233 +9,244 @@ import WiberTopic
 
 @Suite("Nodes join a cluster, leave it, and take the place of others")
 struct MembershipTests {
-    private func lab(nodes: Int = 3, seed: UInt64 = 1) -> NodeLab {
-        var options = NodeLab.Options()
+    private func harness(nodes: Int = 3, seed: UInt64 = 1) -> NodeHarness {
+        var options = NodeHarness.Options()
         options.nodes = nodes
         options.seed = seed
         options.topics = [TopicConfiguration(name: "news", replicas: min(3, nodes))]
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") })
-        return lab
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        return harness
     }
 
-    private func meta(_ lab: NodeLab, _ place: Int) -> (state: MetaState, of: Configuration)? {
-        guard let core = lab.machines[place].core, let raft = core.groups[0].raft else {
+    private func meta(
+        _ harness: NodeHarness,
+        _ place: Int
+    ) -> (state: MetaState, of: Configuration)? {
+        guard let core = harness.machines[place].core, let raft = core.groups[0].raft else {
             return nil
         }
         return (core.meta, raft.configuration)
     }
 
     /// Whether these machines, and no others, are the cluster, and all of them know it.
-    private func isCluster(_ lab: NodeLab, of places: [Int], voters: Int) -> Bool {
-        let stores = Set(places.compactMap { lab.machines[$0].core?.storeID })
+    private func isCluster(_ harness: NodeHarness, of places: [Int], voters: Int) -> Bool {
+        let stores = Set(places.compactMap { harness.machines[$0].core?.storeID })
         return stores.count == places.count
             && places.allSatisfy { place in
-                guard let (state, configuration) = meta(lab, place) else { return false }
+                guard let (state, configuration) = meta(harness, place) else { return false }
                 return Set(state.nodes.map(\.storeID)) == stores && !configuration.isJoint
                     && configuration.members == state.nodes.map(\.id)
                     && configuration.voters.count == voters
-                    && lab.machines[place].core?.readiness() == nil
+                    && harness.machines[place].core?.readiness() == nil
             }
     }
 
-    private func isHeld(_ lab: NodeLab, by places: [Int]) -> Bool {
-        lab.isSettled("news") && lab.replicas("news") == places
+    private func isHeld(_ harness: NodeHarness, by places: [Int]) -> Bool {
+        harness.isSettled("news") && harness.replicas("news") == places
     }
 
-    private func failures(_ lab: NodeLab) -> [String] { lab.machines.compactMap(\.failure) }
+    private func failures(_ harness: NodeHarness) -> [String] {
+        harness.machines.compactMap(\.failure)
+    }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `a new node joins, wherever its name stands in the list, and takes topics`(
         seed: UInt64
     ) throws {
-        let lab = lab(seed: seed)
-        let new = lab.addMachine(seed.isMultiple(of: 2) ? "n4" : "a0")
-        let name = lab.machines[new].name
-        if seed < 3 { lab.start(new) }  // It may wait for the command.
-        lab.run(for: .seconds(2))
-        #expect(lab.administer(at: 1, .addNode(lab.address(new))) == .done)
-        lab.start(new)
-        #expect(lab.run { isCluster(lab, of: [0, 1, 2, 3], voters: 3) })
-        #expect(lab.publish(node: new, "news", "from the new one") != nil)
+        let harness = harness(seed: seed)
+        let new = harness.addMachine(seed.isMultiple(of: 2) ? "n4" : "a0")
+        let name = harness.machines[new].name
+        if seed < 3 { harness.start(new) }  // It may wait for the command.
+        harness.run(for: .seconds(2))
+        #expect(harness.administer(at: 1, .addNode(harness.address(new))) == .done)
+        harness.start(new)
+        #expect(harness.run { isCluster(harness, of: [0, 1, 2, 3], voters: 3) })
+        #expect(harness.publish(node: new, "news", "from the new one") != nil)
         let move = AdminCommand.moveTopic(name: "news", nodes: ["n2", "n3", name])
-        #expect(lab.administer(at: new, move) == .done)
-        #expect(lab.run(within: .seconds(30)) { isHeld(lab, by: [1, 2, 3]) })
-        #expect(lab.publish(node: 0, "news", "from an old one") != nil)
-        for place in lab.machines.indices { lab.kill(place) }
-        for place in lab.machines.indices { lab.start(place) }
-        #expect(lab.run { isCluster(lab, of: [0, 1, 2, 3], voters: 3) })
-        #expect(lab.run { isHeld(lab, by: [1, 2, 3]) })
-        #expect(lab.messages("news", new).count == 2)
-        #expect(failures(lab) == [])
+        #expect(harness.administer(at: new, move) == .done)
+        #expect(harness.run(within: .seconds(30)) { isHeld(harness, by: [1, 2, 3]) })
+        #expect(harness.publish(node: 0, "news", "from an old one") != nil)
+        for place in harness.machines.indices { harness.kill(place) }
+        for place in harness.machines.indices { harness.start(place) }
+        #expect(harness.run { isCluster(harness, of: [0, 1, 2, 3], voters: 3) })
+        #expect(harness.run { isHeld(harness, by: [1, 2, 3]) })
+        #expect(harness.messages("news", new).count == 2)
+        #expect(failures(harness) == [])
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
     func `a node leaves: what it holds goes elsewhere, it stops, and nobody lets it in again`(
         seed: UInt64
     ) throws {
-        let lab = lab(nodes: 4, seed: seed)
-        #expect(lab.publish(node: 0, "news", "a") != nil)
-        let leaving = try #require(lab.replicas("news").first { $0 < 3 })
-        let name = lab.machines[leaving].name
-        #expect(lab.administer(at: 0, .removeNode(name)) == .done)
+        let harness = harness(nodes: 4, seed: seed)
+        #expect(harness.publish(node: 0, "news", "a") != nil)
+        let leaving = try #require(harness.replicas("news").first { $0 < 3 })
+        let name = harness.machines[leaving].name
+        #expect(harness.administer(at: 0, .removeNode(name)) == .done)
         let rest = [0, 1, 2, 3].filter { $0 != leaving }
-        #expect(lab.run(within: .seconds(30)) { isCluster(lab, of: rest, voters: 3) })
-        #expect(isHeld(lab, by: rest))
-        #expect(lab.run { lab.machines[leaving].failure?.contains("was removed") == true })
-        lab.start(leaving)
-        #expect(lab.run { lab.machines[leaving].failure?.contains("was removed") == true })
-        #expect(lab.publish(node: rest[0], "news", "b") != nil)
-        #expect(lab.run { lab.messages("news", rest[2]).count == 2 })
+        #expect(harness.run(within: .seconds(30)) { isCluster(harness, of: rest, voters: 3) })
+        #expect(isHeld(harness, by: rest))
+        #expect(harness.run { harness.machines[leaving].failure?.contains("was removed") == true })
+        harness.start(leaving)
+        #expect(harness.run { harness.machines[leaving].failure?.contains("was removed") == true })
+        #expect(harness.publish(node: rest[0], "news", "b") != nil)
+        #expect(harness.run { harness.messages("news", rest[2]).count == 2 })
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `an empty disk takes the place of a lost one, under the same name`(seed: UInt64) throws {
-        let lab = lab(seed: seed)
-        for number in 1...30 { #expect(lab.publish(node: 1, "news", "a\(number)") != nil) }
+        let harness = harness(seed: seed)
+        for number in 1...30 { #expect(harness.publish(node: 1, "news", "a\(number)") != nil) }
         let lost = Int(seed % 3)
-        let name = lab.machines[lost].name
-        lab.wipe(lost)
-        lab.start(lost)
-        #expect(lab.run { lab.machines[lost].failure?.contains("replace-node \(name)") == true })
+        let name = harness.machines[lost].name
+        harness.wipe(lost)
+        harness.start(lost)
+        #expect(
+            harness.run { harness.machines[lost].failure?.contains("replace-node \(name)") == true }
+        )
         let other = (lost + 1) % 3
-        #expect(lab.administer(at: other, .replaceNode(name, by: nil)) == .done)
-        lab.start(lost)
-        #expect(lab.run(within: .seconds(30)) { isCluster(lab, of: [0, 1, 2], voters: 3) })
-        #expect(lab.run(within: .seconds(30)) { isHeld(lab, by: [0, 1, 2]) })
-        #expect(lab.messages("news", lost).map(\.text) == (1...30).map { "a\($0)" })
+        #expect(harness.administer(at: other, .replaceNode(name, by: nil)) == .done)
+        harness.start(lost)
+        #expect(harness.run(within: .seconds(30)) { isCluster(harness, of: [0, 1, 2], voters: 3) })
+        #expect(harness.run(within: .seconds(30)) { isHeld(harness, by: [0, 1, 2]) })
+        #expect(harness.messages("news", lost).map(\.text) == (1...30).map { "a\($0)" })
         // Both have the same address, and only one of them is called there.
-        let opened = lab.story.count { $0.contains("peer connection opened node=\(name) ") }
+        let opened = harness.story.count { $0.contains("peer connection opened node=\(name) ") }
         #expect(opened < 10, "\(opened) lanes to \(name) were opened by the other two")
-        #expect(lab.machines[lost].core?.selfID == NodeID(4))
+        #expect(harness.machines[lost].core?.selfID == NodeID(4))
         // Whatever the file says of it, it is who it was.
-        lab.kill(lost)
-        lab.kill((lost + 2) % 3)
-        lab.start(lost)
-        #expect(lab.publish(node: lost, "news", "b") != nil)
+        harness.kill(lost)
+        harness.kill((lost + 2) % 3)
+        harness.start(lost)
+        #expect(harness.publish(node: lost, "news", "b") != nil)
     }
 
     @Test func `nodes that a cluster does not know yet form no other one beside it`() {
-        let lab = lab(nodes: 1)
-        #expect(lab.publish(node: 0, "news", "a") == 1)
-        let new = ["n2", "n3"].map { lab.addMachine($0) }
-        lab.kill(0)
+        let harness = harness(nodes: 1)
+        #expect(harness.publish(node: 0, "news", "a") == 1)
+        let new = ["n2", "n3"].map { harness.addMachine($0) }
+        harness.kill(0)
         for place in 0...2 {
-            lab.machines[place].listed = 3
-            lab.start(place)
+            harness.machines[place].listed = 3
+            harness.start(place)
         }
-        lab.run(for: .seconds(20))
+        harness.run(for: .seconds(20))
         for place in new {
-            #expect(lab.machines[place].core?.isFormed == false)
-            #expect(lab.machines[place].core?.readiness()?.contains("add-node") == true)
+            #expect(harness.machines[place].core?.isFormed == false)
+            #expect(harness.machines[place].core?.readiness()?.contains("add-node") == true)
         }
-        for place in new { #expect(lab.administer(at: 0, .addNode(lab.address(place))) == .done) }
-        #expect(lab.run { isCluster(lab, of: [0, 1, 2], voters: 3) })
-        #expect(lab.publish(node: 2, "news", "b") == 2)
-        #expect(failures(lab) == [])
+        for place in new {
+            #expect(harness.administer(at: 0, .addNode(harness.address(place))) == .done)
+        }
+        #expect(harness.run { isCluster(harness, of: [0, 1, 2], voters: 3) })
+        #expect(harness.publish(node: 2, "news", "b") == 2)
+        #expect(failures(harness) == [])
     }
 
     @Test func `a node whose old cluster is not that of its file says so, and ends`() {
-        let lab = lab(nodes: 1)
-        #expect(lab.publish(node: 0, "news", "a") == 1)
-        let new = ["n2", "n3"].map { lab.addMachine($0) }
-        lab.kill(0)
-        for place in 0...2 { lab.machines[place].listed = 3 }
+        let harness = harness(nodes: 1)
+        #expect(harness.publish(node: 0, "news", "a") == 1)
+        let new = ["n2", "n3"].map { harness.addMachine($0) }
+        harness.kill(0)
+        for place in 0...2 { harness.machines[place].listed = 3 }
         for place in new {
-            lab.machines[place].forcesBootstrap = true
-            lab.start(place)
+            harness.machines[place].forcesBootstrap = true
+            harness.start(place)
         }
-        #expect(lab.run { new.allSatisfy { lab.machines[$0].core?.isFormed == true } })
-        lab.start(0)
-        #expect(lab.run { lab.machines[0].failure != nil })
-        #expect(lab.machines[0].failure?.contains("the configured nodes belong to") == true)
-        #expect(lab.publish(node: 1, "news", "b") == 1)
+        #expect(harness.run { new.allSatisfy { harness.machines[$0].core?.isFormed == true } })
+        harness.start(0)
+        #expect(harness.run { harness.machines[0].failure != nil })
+        #expect(harness.machines[0].failure?.contains("the configured nodes belong to") == true)
+        #expect(harness.publish(node: 1, "news", "b") == 1)
     }
 
     @Test func `another machine takes over from one that runs`() throws {
-        let lab = lab()
-        #expect(lab.publish(node: 0, "news", "a") != nil)
-        let new = lab.addMachine("n2")
-        let address = lab.address(new)
-        #expect(lab.administer(at: 2, .replaceNode("n2", by: address)) == .done)
-        lab.start(new)
-        #expect(lab.run(within: .seconds(30)) { isCluster(lab, of: [0, 2, 3], voters: 3) })
-        #expect(lab.run(within: .seconds(30)) { isHeld(lab, by: [0, 2, 3]) })
-        #expect(lab.run { lab.machines[1].failure?.contains("was removed") == true })
-        #expect(lab.messages("news", new).count == 1)
+        let harness = harness()
+        #expect(harness.publish(node: 0, "news", "a") != nil)
+        let new = harness.addMachine("n2")
+        let address = harness.address(new)
+        #expect(harness.administer(at: 2, .replaceNode("n2", by: address)) == .done)
+        harness.start(new)
+        #expect(harness.run(within: .seconds(30)) { isCluster(harness, of: [0, 2, 3], voters: 3) })
+        #expect(harness.run(within: .seconds(30)) { isHeld(harness, by: [0, 2, 3]) })
+        #expect(harness.run { harness.machines[1].failure?.contains("was removed") == true })
+        #expect(harness.messages("news", new).count == 1)
     }
 
     @Test func `a new node joins by those who took over the names in its file`() throws {
-        let lab = lab()
+        let harness = harness()
         for name in ["n2", "n3"] {
-            let new = lab.addMachine(name)
-            #expect(lab.administer(at: 0, .replaceNode(name, by: lab.address(new))) == .done)
-            lab.start(new)
+            let new = harness.addMachine(name)
+            #expect(
+                harness.administer(at: 0, .replaceNode(name, by: harness.address(new))) == .done
+            )
+            harness.start(new)
         }
-        #expect(lab.run(within: .seconds(30)) { isCluster(lab, of: [0, 3, 4], voters: 3) })
-        #expect(lab.run(within: .seconds(30)) { isHeld(lab, by: [0, 3, 4]) })
-        let last = lab.addMachine("n4")
-        #expect(lab.administer(at: 0, .addNode(lab.address(last))) == .done)
-        lab.kill(0)  // Of the others it knows the names, and addresses where nobody is.
-        lab.start(last)
-        #expect(lab.run { lab.machines[last].core?.selfID == NodeID(6) })
-        #expect(lab.publish(node: last, "news", "a") != nil)
+        #expect(harness.run(within: .seconds(30)) { isCluster(harness, of: [0, 3, 4], voters: 3) })
+        #expect(harness.run(within: .seconds(30)) { isHeld(harness, by: [0, 3, 4]) })
+        let last = harness.addMachine("n4")
+        #expect(harness.administer(at: 0, .addNode(harness.address(last))) == .done)
+        harness.kill(0)  // Of the others it knows the names, and addresses where nobody is.
+        harness.start(last)
+        #expect(harness.run { harness.machines[last].core?.selfID == NodeID(6) })
+        #expect(harness.publish(node: last, "news", "a") != nil)
     }
 
     @Test func `a cluster grows from one node to five and shrinks to one`() throws {
-        let lab = lab(nodes: 1)
-        #expect(lab.publish(node: 0, "news", "a") != nil)
+        let harness = harness(nodes: 1)
+        #expect(harness.publish(node: 0, "news", "a") != nil)
         for place in 1...4 {
-            _ = lab.addMachine("n\(place + 1)")
-            #expect(lab.administer(at: 0, .addNode(lab.address(place))) == .done)
-            lab.start(place)
+            _ = harness.addMachine("n\(place + 1)")
+            #expect(harness.administer(at: 0, .addNode(harness.address(place))) == .done)
+            harness.start(place)
             let voters = [2, 3, 3, 5][place - 1]
-            #expect(lab.run { isCluster(lab, of: Array(0...place), voters: voters) })
+            #expect(harness.run { isCluster(harness, of: Array(0...place), voters: voters) })
         }
-        #expect(lab.administer(at: 3, .setReplicas(name: "news", 3)) == .done)
-        #expect(lab.run(within: .seconds(30)) { lab.replicas("news").count == 3 })
-        #expect(lab.run { lab.isSettled("news") })
-        #expect(lab.administer(at: 3, .setReplicas(name: "news", 1)) == .done)
+        #expect(harness.administer(at: 3, .setReplicas(name: "news", 3)) == .done)
+        #expect(harness.run(within: .seconds(30)) { harness.replicas("news").count == 3 })
+        #expect(harness.run { harness.isSettled("news") })
+        #expect(harness.administer(at: 3, .setReplicas(name: "news", 1)) == .done)
         for place in (1...4).reversed() {
-            #expect(lab.administer(at: 0, .removeNode("n\(place + 1)")) == .done)
+            #expect(harness.administer(at: 0, .removeNode("n\(place + 1)")) == .done)
             let voters = min(3, place)
             #expect(
-                lab.run(within: .seconds(30)) {
-                    isCluster(lab, of: Array(0..<place), voters: voters)
+                harness.run(within: .seconds(30)) {
+                    isCluster(harness, of: Array(0..<place), voters: voters)
                 }
             )
         }
-        #expect(lab.publish(node: 0, "news", "b") != nil)
-        #expect(lab.run { lab.messages("news", 0).count == 2 })
+        #expect(harness.publish(node: 0, "news", "b") != nil)
+        #expect(harness.run { harness.messages("news", 0).count == 2 })
     }
 
     @Test func `a node that was added and never comes does not keep others from a vote`() {
-        let lab = lab(nodes: 4)
-        let absent = lab.addMachine("n5")
-        #expect(lab.administer(at: 0, .addNode(lab.address(absent))) == .done)
-        lab.kill(2)
-        lab.run(for: .seconds(6))
-        let new = lab.addMachine("n6")
-        #expect(lab.administer(at: 0, .replaceNode("n3", by: lab.address(new))) == .done)
-        lab.start(new)
+        let harness = harness(nodes: 4)
+        let absent = harness.addMachine("n5")
+        #expect(harness.administer(at: 0, .addNode(harness.address(absent))) == .done)
+        harness.kill(2)
+        harness.run(for: .seconds(6))
+        let new = harness.addMachine("n6")
+        #expect(harness.administer(at: 0, .replaceNode("n3", by: harness.address(new))) == .done)
+        harness.start(new)
         #expect(
-            lab.run(within: .seconds(30)) {
-                guard let (state, configuration) = meta(lab, 0) else { return false }
+            harness.run(within: .seconds(30)) {
+                guard let (state, configuration) = meta(harness, 0) else { return false }
                 return !configuration.isJoint && state.node(named: "n3") == nil
                     && configuration.voters.count == 3
             }
         )
-        #expect(lab.run { lab.isSettled("news") })
+        #expect(harness.run { harness.isSettled("news") })
     }
 
     @Test func `commands that make no sense are refused with what to do`() throws {
-        let lab = lab()
+        let harness = harness()
         func refusal(_ command: AdminCommand) -> String {
-            if case .refused(let text)? = lab.administer(at: 1, command) { return text }
+            if case .refused(let text)? = harness.administer(at: 1, command) { return text }
             return "not refused"
         }
-        #expect(refusal(.addNode(lab.address(1))).contains("Node n2 already exists"))
-        var other = lab.address(1)
+        #expect(refusal(.addNode(harness.address(1))).contains("Node n2 already exists"))
+        var other = harness.address(1)
         other.name = "n9"
         #expect(refusal(.addNode(other)).contains("n2 already uses n2:5001"))
         other.host = ""
@@ -252,41 +263,41 @@ struct MembershipTests {
                 )
             )
         }
-        lab.kill(2)
-        lab.run(for: .milliseconds(100))
-        #expect(lab.administer(at: 1, .replaceNode("n3", by: nil)) == .done)
+        harness.kill(2)
+        harness.run(for: .milliseconds(100))
+        #expect(harness.administer(at: 1, .replaceNode("n3", by: nil)) == .done)
         #expect(refusal(.replaceNode("n3", by: nil)).contains("is still leaving"))
     }
 
     @Test func `an address that is none is not written down, not even once`() throws {
-        let lab = lab()
-        #expect(lab.run { isCluster(lab, of: [0, 1, 2], voters: 3) })
-        lab.run(for: .seconds(1))
-        let last = lab.machines[0].core?.groups[0].raft?.commitIndex ?? .zero
+        let harness = harness()
+        #expect(harness.run { isCluster(harness, of: [0, 1, 2], voters: 3) })
+        harness.run(for: .seconds(1))
+        let last = harness.machines[0].core?.groups[0].raft?.commitIndex ?? .zero
         for (place, host) in ["a b\r\n", String(repeating: "a", count: 254)].enumerated() {
-            lab.kill(place)
-            lab.machines[place].host = host
-            lab.start(place)
+            harness.kill(place)
+            harness.machines[place].host = host
+            harness.start(place)
         }
-        lab.run(for: .seconds(5))
-        #expect(lab.run { isCluster(lab, of: [0, 1, 2], voters: 3) })
-        let now = lab.machines[0].core?.groups[0].raft?.commitIndex ?? .zero
+        harness.run(for: .seconds(5))
+        #expect(harness.run { isCluster(harness, of: [0, 1, 2], voters: 3) })
+        let now = harness.machines[0].core?.groups[0].raft?.commitIndex ?? .zero
         #expect(now.rawValue <= last.rawValue + 20, "only elections write to the meta log")
     }
 
     @Test func `a node whose address changes says so itself`() throws {
-        let lab = lab()
-        #expect(lab.run { isCluster(lab, of: [0, 1, 2], voters: 3) })
-        let new = lab.addMachine("n2")
-        lab.kill(1)
-        lab.machines[new].disk = lab.machines[1].disk.afterProcessCrash()
-        lab.start(new)  // The same data on another machine.
+        let harness = harness()
+        #expect(harness.run { isCluster(harness, of: [0, 1, 2], voters: 3) })
+        let new = harness.addMachine("n2")
+        harness.kill(1)
+        harness.machines[new].disk = harness.machines[1].disk.afterProcessCrash()
+        harness.start(new)  // The same data on another machine.
         let isKnown = {
             [0, 2].allSatisfy { place in
-                meta(lab, place)?.state.node(named: "n2")?.rpcPort == UInt16(5_000 + new)
+                meta(harness, place)?.state.node(named: "n2")?.rpcPort == UInt16(5_000 + new)
             }
         }
-        #expect(lab.run { isKnown() })
-        #expect(lab.run { lab.isSettled("news") })
+        #expect(harness.run { isKnown() })
+        #expect(harness.run { harness.isSettled("news") })
     }
 }

@@ -5,108 +5,108 @@ import WiberBase
 
 @Suite("Clients that speak NATS")
 struct NATSTests {
-    private func lab(seed: UInt64 = 1, pendingBytes: Int = 64 << 20) -> NodeLab {
-        var options = NodeLab.Options()
+    private func harness(seed: UInt64 = 1, pendingBytes: Int = 64 << 20) -> NodeHarness {
+        var options = NodeHarness.Options()
         options.seed = seed
         options.topics = [
             TopicConfiguration(name: "news", replicas: 3),
             TopicConfiguration(name: "alone", replicas: 1),
         ]
         options.limits.clients.pendingBytes = pendingBytes
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") && lab.isSettled("alone") })
-        return lab
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") && harness.isSettled("alone") })
+        return harness
     }
 
     /// What a client has been sent of a subject, in messages.
     private func count(_ client: LabClient) -> Int { client.messages.count }
 
     @Test func `the acknowledgement of one topic waits for no other topic`() throws {
-        let lab = lab()
-        let dead = try #require(lab.replicas("alone").first)
-        let client = lab.natsClient((dead + 1) % 3)
-        #expect(lab.publish(client, "news").contains("\"seq\":1"))
-        lab.kill(dead)
-        #expect(lab.run { lab.leader("news") != nil })
-        let before = lab.now
-        lab.begin(client, "alone", [])
-        #expect(lab.publish(client, "news").contains("\"stream\":\"news\""))
-        #expect(lab.now.since(before) < .seconds(1))
+        let harness = harness()
+        let dead = try #require(harness.replicas("alone").first)
+        let client = harness.natsClient((dead + 1) % 3)
+        #expect(harness.publish(client, "news").contains("\"seq\":1"))
+        harness.kill(dead)
+        #expect(harness.run { harness.leader("news") != nil })
+        let before = harness.now
+        harness.begin(client, "alone", [])
+        #expect(harness.publish(client, "news").contains("\"stream\":\"news\""))
+        #expect(harness.now.since(before) < .seconds(1))
         // The other one is refused in its own time, and nothing gets out of step.
-        #expect(lab.run { count(client) == 3 })
+        #expect(harness.run { count(client) == 3 })
         #expect(client.replies.last?.contains("\"stream\":\"alone\"") == true)
-        #expect(lab.publish(client, "news").contains("\"seq\":3"))
+        #expect(harness.publish(client, "news").contains("\"seq\":3"))
     }
 
     @Test(arguments: 1...8 as ClosedRange<UInt64>)
     func `what a worker has left behind goes to one on another node`(seed: UInt64) {
-        let lab = lab(seed: seed)
+        let harness = harness(seed: seed)
         let workers = [1, 2].map { place in
-            let worker = lab.connect(to: place)
-            lab.send(worker, Array("CONNECT {}\r\nSUB work pool 1\r\n".utf8))
+            let worker = harness.connect(to: place)
+            harness.send(worker, Array("CONNECT {}\r\nSUB work pool 1\r\n".utf8))
             return worker
         }
-        lab.run(for: .seconds(1))
-        let client = lab.connect(to: 0)
-        lab.send(client, Array("CONNECT {}\r\n".utf8))
+        harness.run(for: .seconds(1))
+        let client = harness.connect(to: 0)
+        harness.send(client, Array("CONNECT {}\r\n".utf8))
         var sent = 0
         for _ in 0..<10 {
-            lab.send(workers[0], Array("UNSUB 1\r\n".utf8))
+            harness.send(workers[0], Array("UNSUB 1\r\n".utf8))
             for _ in 0..<8 {
-                lab.send(client, Array("PUB work 1\r\nx\r\n".utf8))
-                lab.run(for: lab.microseconds(1...400))
+                harness.send(client, Array("PUB work 1\r\nx\r\n".utf8))
+                harness.run(for: harness.microseconds(1...400))
                 sent += 1
             }
-            lab.run(for: .milliseconds(50))
-            lab.send(workers[0], Array("SUB work pool 1\r\n".utf8))
-            lab.run(for: .milliseconds(50))
+            harness.run(for: .milliseconds(50))
+            harness.send(workers[0], Array("SUB work pool 1\r\n".utf8))
+            harness.run(for: .milliseconds(50))
         }
         #expect(workers.map(count).reduce(0, +) == sent)
         #expect(count(workers[1]) > 0)
     }
 
     @Test func `who publishes faster than others read is held back for a moment`() throws {
-        let lab = lab(pendingBytes: 100_000)
-        let reader = lab.connect(to: 0)
-        lab.send(reader, Array("CONNECT {}\r\nSUB load 1\r\n".utf8))
-        let writer = lab.connect(to: 0)
-        lab.send(writer, Array("CONNECT {}\r\n".utf8))
-        lab.run(for: .milliseconds(100))
-        let pauses = lab.counters(0).readingPauses
+        let harness = harness(pendingBytes: 100_000)
+        let reader = harness.connect(to: 0)
+        harness.send(reader, Array("CONNECT {}\r\nSUB load 1\r\n".utf8))
+        let writer = harness.connect(to: 0)
+        harness.send(writer, Array("CONNECT {}\r\n".utf8))
+        harness.run(for: .milliseconds(100))
+        let pauses = harness.counters(0).readingPauses
         guard case .node(_, _, let connection)? = reader.link?.ends[1] else { return }
-        lab.handle(0, .writable(connection, false))
+        harness.handle(0, .writable(connection, false))
         let text = String(repeating: "x", count: 1_000)
-        for _ in 0..<80 { lab.send(writer, Array("PUB load 1000\r\n\(text)\r\n".utf8)) }
-        lab.run(for: .seconds(1))
-        #expect(lab.counters(0).readingPauses > pauses)
-        let ended = lab.story.last { $0.contains("reading ") }
+        for _ in 0..<80 { harness.send(writer, Array("PUB load 1000\r\n\(text)\r\n".utf8)) }
+        harness.run(for: .seconds(1))
+        #expect(harness.counters(0).readingPauses > pauses)
+        let ended = harness.story.last { $0.contains("reading ") }
         #expect(ended?.hasSuffix("true") == true, "\(ended ?? "")")
-        lab.handle(0, .writable(connection, true))
-        #expect(lab.run { count(reader) == 80 })
+        harness.handle(0, .writable(connection, true))
+        #expect(harness.run { count(reader) == 80 })
         #expect(!reader.isClosed && !writer.isClosed)
     }
 
     @Test func `what a burst brings to thousands goes out in parts`() throws {
-        let lab = lab()
+        let harness = harness()
         let names = (0..<50).map { "SUB crowd \($0)\r\n" }.joined()
         let readers = (0..<20).map { _ in
-            let reader = lab.connect(to: 0)
-            lab.send(reader, Array(("CONNECT {}\r\n" + names).utf8))
+            let reader = harness.connect(to: 0)
+            harness.send(reader, Array(("CONNECT {}\r\n" + names).utf8))
             return reader
         }
         let writers = [0, 1].map { place in
-            let writer = lab.connect(to: place)
-            lab.send(writer, Array("CONNECT {}\r\n".utf8))
+            let writer = harness.connect(to: place)
+            harness.send(writer, Array("CONNECT {}\r\n".utf8))
             return writer
         }
-        lab.run(for: .seconds(1))
+        harness.run(for: .seconds(1))
         let text = String(repeating: "x", count: 1_000)
         let burst = String(repeating: "PUB crowd 1000\r\n\(text)\r\n", count: 30)
-        for writer in writers { lab.send(writer, Array(burst.utf8)) }
+        for writer in writers { harness.send(writer, Array(burst.utf8)) }
         var most = 0
         #expect(
-            lab.run {
-                most = max(most, lab.machines[0].core?.nats.pendingBytes ?? 0)
+            harness.run {
+                most = max(most, harness.machines[0].core?.nats.pendingBytes ?? 0)
                 return readers.allSatisfy { count($0) == 2 * 30 * 50 }
             }
         )
@@ -114,68 +114,70 @@ struct NATSTests {
     }
 
     @Test func `what lines bring to thousands goes out in parts, too`() throws {
-        let lab = lab()
-        let reader = lab.connect(to: 0)
+        let harness = harness()
+        let reader = harness.connect(to: 0)
         let names = (0..<1_000).map { "SUB news \($0)\r\n" }.joined()
-        lab.send(reader, Array(("CONNECT {}\r\n" + names).utf8))
-        lab.run(for: .seconds(1))
+        harness.send(reader, Array(("CONNECT {}\r\n" + names).utf8))
+        harness.run(for: .seconds(1))
         let line = "PUB news " + String(repeating: "x", count: 1_000)
-        let writer = lab.connect(to: 0)
-        lab.ask(writer, Array(repeating: line, count: 30))
+        let writer = harness.connect(to: 0)
+        harness.ask(writer, Array(repeating: line, count: 30))
         var most = 0
         #expect(
-            lab.run {
-                most = max(most, lab.machines[0].core?.nats.pendingBytes ?? 0)
+            harness.run {
+                most = max(most, harness.machines[0].core?.nats.pendingBytes ?? 0)
                 return count(reader) == 30 * 1_000
             }
         )
         #expect(most > 8 << 20 && most < 12 << 20)
-        #expect(lab.answers(writer).count == 30)
+        #expect(harness.answers(writer).count == 30)
     }
 
     @Test func `what thousands of subscriptions wanted is forgotten, and told anew`() {
-        let lab = lab()
+        let harness = harness()
         func subscribe(_ place: Int) -> LabClient {
-            let client = lab.connect(to: place)
+            let client = harness.connect(to: place)
             let names = (0..<6_000).map { "SUB many.\($0) \($0)\r\n" }.joined()
-            lab.send(client, Array(("CONNECT {}\r\n" + names).utf8))
+            harness.send(client, Array(("CONNECT {}\r\n" + names).utf8))
             return client
         }
-        func listeners(_ place: Int) -> Int { lab.machines[place].core?.nats.listenerCount ?? 0 }
+        func listeners(_ place: Int) -> Int {
+            harness.machines[place].core?.nats.listenerCount ?? 0
+        }
         let before = listeners(0)
         let client = subscribe(1)
-        #expect(lab.run { listeners(0) == before + 6_000 })
-        lab.kill(1)
-        #expect(lab.run { listeners(0) == before && client.isClosed })
-        lab.start(1)
+        #expect(harness.run { listeners(0) == before + 6_000 })
+        harness.kill(1)
+        #expect(harness.run { listeners(0) == before && client.isClosed })
+        harness.start(1)
         let other = subscribe(2)
-        #expect(lab.run { listeners(0) == before + 6_000 && listeners(1) >= 6_000 })
-        lab.disconnect(other)
-        #expect(lab.run { listeners(0) == before && listeners(2) == before })
+        #expect(harness.run { listeners(0) == before + 6_000 && listeners(1) >= 6_000 })
+        harness.disconnect(other)
+        #expect(harness.run { listeners(0) == before && listeners(2) == before })
     }
 
     @Test func `what is published to a subject without a topic is refused, and nobody hears it`() {
-        let lab = lab()
-        let reader = lab.connect(to: 1)
-        lab.send(reader, Array("CONNECT {}\r\nSUB > 1\r\n".utf8))
-        lab.run(for: .seconds(1))
-        let client = lab.connect(to: 0)
-        lab.ask(client, "PUB lost.letters hello")
-        lab.ask(client, "PUB news hello")
-        #expect(lab.run { count(reader) > 0 })
-        lab.run(for: .seconds(1))
+        let harness = harness()
+        let reader = harness.connect(to: 1)
+        harness.send(reader, Array("CONNECT {}\r\nSUB > 1\r\n".utf8))
+        harness.run(for: .seconds(1))
+        let client = harness.connect(to: 0)
+        harness.ask(client, "PUB lost.letters hello")
+        harness.ask(client, "PUB news hello")
+        #expect(harness.run { count(reader) > 0 })
+        harness.run(for: .seconds(1))
         #expect(count(reader) == 1)
         #expect(client.replies.first?.hasPrefix("ERR NO_TOPIC") == true)
     }
 
     @Test func `what topics cannot do is refused, and a trace is no message`() {
-        let lab = lab()
-        let client = lab.natsClient(1)
-        #expect(lab.publish(client, "news", "Nats-Batch-Id: a").contains("10174"))
-        #expect(lab.publish(client, "news", "Nats-Incr: +1").contains("10168"))
-        #expect(lab.publish(client, "news", "Nats-Schedule: @at 2027-01-01").contains("10188"))
-        lab.begin(client, "news", ["Nats-Trace-Dest: there", "Nats-Trace-Only: true"])
-        #expect(lab.publish(client, "news").contains("\"seq\":1"))
+        let harness = harness()
+        let client = harness.natsClient(1)
+        #expect(harness.publish(client, "news", "Nats-Batch-Id: a").contains("10174"))
+        #expect(harness.publish(client, "news", "Nats-Incr: +1").contains("10168"))
+        #expect(harness.publish(client, "news", "Nats-Schedule: @at 2027-01-01").contains("10188"))
+        harness.begin(client, "news", ["Nats-Trace-Dest: there", "Nats-Trace-Only: true"])
+        #expect(harness.publish(client, "news").contains("\"seq\":1"))
         #expect(count(client) == 4)
     }
 }

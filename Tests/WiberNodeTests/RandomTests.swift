@@ -39,7 +39,7 @@ struct RandomTests {
         func trace() -> UInt64 {
             let story = Story(seed: 4_711, nodes: nodes)
             story.run(steps: 60)
-            return story.lab.trace
+            return story.harness.trace
         }
         #expect(trace() == trace())
     }
@@ -47,35 +47,35 @@ struct RandomTests {
 
 /// A cluster to which things happen at random.
 private final class Story {
-    let lab: NodeLab
+    let harness: NodeHarness
     private let seed: UInt64
     private var random: RandomSource
-    private let ledger = Ledger()
+    private let ledger = ClientHistory()
     private var clients: [LabClient] = []
     /// Who follows the topic from its first message.
     private var readers: [LabClient] = []
     /// Ids that were published, some often, with the sequences that were acknowledged.
     private var repeated: [(client: LabClient, place: Int, id: Int)] = []
 
-    private var nodes: Int { lab.machines.count }
+    private var nodes: Int { harness.machines.count }
 
     init(seed: UInt64, nodes: Int) {
         self.seed = seed
         var ids = TopicConfiguration(name: "ids", replicas: nodes == 1 ? 1 : 3)
         ids.dedupKey = .id
-        var options = NodeLab.Options()
+        var options = NodeHarness.Options()
         options.nodes = nodes
         options.seed = seed
         options.topics = [ids]
-        lab = NodeLab(options)
+        harness = NodeHarness(options)
         random = RandomSource(seed: seed &* 77)
-        _ = lab.publish(node: 0, "news", "first")
+        _ = harness.publish(node: 0, "news", "first")
     }
 
     func run(steps: Int) {
         for _ in 0..<steps {
             step()
-            lab.run(for: .milliseconds(UInt64.random(in: 1...80, using: &random)))
+            harness.run(for: .milliseconds(UInt64.random(in: 1...80, using: &random)))
         }
     }
 
@@ -83,16 +83,16 @@ private final class Story {
         let place = Int.random(in: 0..<nodes, using: &random)
         let other = (place + 1) % nodes
         switch UInt8.random(in: 0..<44, using: &random) {
-        case 0: lab.kill(place)
-        case 1: lab.cutPower(place)
-        case 2...5: lab.start(place)
-        case 6: lab.isolate(place)
-        case 7: if place != other { lab.cut(place, other) }
-        case 8...10: lab.heal()
-        case 11: lab.resetLinks(between: place, other)
-        case 12: lab.handle(place, .shutdown)
-        case 13: if let client = clients.popLast() { lab.disconnect(client) }
-        case 14...20: if clients.count < 12 { clients.append(lab.connect(to: place)) }
+        case 0: harness.kill(place)
+        case 1: harness.cutPower(place)
+        case 2...5: harness.start(place)
+        case 6: harness.isolate(place)
+        case 7: if place != other { harness.cut(place, other) }
+        case 8...10: harness.heal()
+        case 11: harness.resetLinks(between: place, other)
+        case 12: harness.handle(place, .shutdown)
+        case 13: if let client = clients.popLast() { harness.disconnect(client) }
+        case 14...20: if clients.count < 12 { clients.append(harness.connect(to: place)) }
         case 21...22: follow(place)
         case 23...28: publishID()
         default: publish()
@@ -102,7 +102,7 @@ private final class Story {
 
     private func publish() {
         guard let client = clients.randomElement(using: &random) else { return }
-        ledger.publish(lab, client, "news", count: Int.random(in: 1...20, using: &random))
+        ledger.publish(harness, client, "news", count: Int.random(in: 1...20, using: &random))
     }
 
     private func publishID() {
@@ -110,34 +110,42 @@ private final class Story {
         for _ in 0..<Int.random(in: 1...5, using: &random) {
             let id = Int.random(in: 0..<60, using: &random)
             repeated.append((client, client.requests.count, id))
-            lab.ask(client, "PUBID ids \(id) id-\(id)")
+            harness.ask(client, "PUBID ids \(id) id-\(id)")
         }
     }
 
     private func follow(_ place: Int) {
         guard readers.count < 10 else { return }
-        let reader = lab.connect(to: place)
-        lab.ask(reader, "SUB news 1")
+        let reader = harness.connect(to: place)
+        harness.ask(reader, "SUB news 1")
         readers.append(reader)
     }
 
     /// Heals everything; then the cluster must answer, and the logs must agree with the replies.
     func finish() {
-        lab.heal()
-        lab.run(for: .seconds(2))
-        for place in 0..<nodes { lab.start(place) }
-        let failures = lab.machines.compactMap(\.failure)
+        harness.heal()
+        harness.run(for: .seconds(2))
+        for place in 0..<nodes { harness.start(place) }
+        let failures = harness.machines.compactMap(\.failure)
         #expect(failures.isEmpty, "seed \(seed)")
-        #expect(lab.run { lab.isSettled("news") && lab.isSettled("ids") }, "seed \(seed)")
+        #expect(
+            harness.run { harness.isSettled("news") && harness.isSettled("ids") },
+            "seed \(seed)"
+        )
         for place in 0..<nodes {
-            let reply = lab.ask(node: place, "PUB news last-\(place)").first ?? "nothing"
+            let reply = harness.ask(node: place, "PUB news last-\(place)").first ?? "nothing"
             #expect(Reply(reply).sequence != nil, "seed \(seed): n\(place + 1) says \(reply)")
-            if Reply(reply).sequence == nil { print(lab.story.suffix(40).joined(separator: "\n")) }
+            if Reply(reply).sequence == nil {
+                print(harness.story.suffix(40).joined(separator: "\n"))
+            }
         }
-        lab.run(for: .seconds(12))
+        harness.run(for: .seconds(12))
         #expect(clients.allSatisfy { $0.isClosed || $0.waiting == 0 }, "seed \(seed): no answer")
-        #expect(lab.run { lab.isSettled("news") && lab.isSettled("ids") }, "seed \(seed)")
-        ledger.check(lab, "news")
+        #expect(
+            harness.run { harness.isSettled("news") && harness.isSettled("ids") },
+            "seed \(seed)"
+        )
+        ledger.check(harness, "news")
         #expect(
             nodes == 1 || ledger.acknowledged > 0,
             "seed \(seed): the story is too sad to tell anything"
@@ -147,8 +155,8 @@ private final class Story {
     }
 
     private func checkIDs() {
-        guard let replica = lab.replicas("ids").first else { return }
-        let log = lab.messages("ids", replica)
+        guard let replica = harness.replicas("ids").first else { return }
+        let log = harness.messages("ids", replica)
         #expect(Set(log.map(\.text)).count == log.count, "seed \(seed): an id is stored twice")
         var sequences: [String: UInt64] = [:]
         for message in log { sequences[message.text] = message.sequence }
@@ -160,12 +168,12 @@ private final class Story {
 
     /// Every reader saw the log from its beginning, without a hole, to where its node fell.
     private func checkReaders() {
-        guard let replica = lab.replicas("news").first else { return }
-        let log = lab.messages("news", replica)
+        guard let replica = harness.replicas("news").first else { return }
+        let log = harness.messages("news", replica)
         for reader in readers {
-            let seen = reader.messages.map { line -> NodeLab.Stored in
+            let seen = reader.messages.map { line -> NodeHarness.Stored in
                 let words = line.split(separator: " ").map(String.init)
-                return NodeLab.Stored(sequence: UInt64(words[2]) ?? 0, text: words[4])
+                return NodeHarness.Stored(sequence: UInt64(words[2]) ?? 0, text: words[4])
             }
             #expect(seen == Array(log.prefix(seen.count)), "seed \(seed): \(reader.name)")
             let isFollowing = !reader.isClosed && reader.replies.first?.hasPrefix("OK") == true

@@ -6,23 +6,23 @@ import WiberWire
 
 @Suite("Routing of NATS messages between nodes")
 struct RoutingTests {
-    private let lab = NodeLab.news()
+    private let harness = NodeHarness.news()
 
     private func client(_ place: Int, _ commands: String = "") -> LabClient {
-        let client = lab.connect(to: place)
+        let client = harness.connect(to: place)
         let connect = "CONNECT {\"headers\":true,\"no_responders\":true}\r\n"
-        lab.send(client, Array((connect + commands).utf8))
+        harness.send(client, Array((connect + commands).utf8))
         return client
     }
 
     private func workers(_ count: Int, at place: Int) -> [LabClient] {
-        defer { lab.run(for: .milliseconds(100)) }
+        defer { harness.run(for: .milliseconds(100)) }
         return (0..<count).map { _ in client(place, "SUB jobs pool 1\r\n") }
     }
 
     private func publish(_ count: Int, from client: LabClient) {
-        lab.send(client, Array(String(repeating: "PUB jobs 1\r\nx\r\n", count: count).utf8))
-        lab.run(for: .milliseconds(20))
+        harness.send(client, Array(String(repeating: "PUB jobs 1\r\nx\r\n", count: count).utf8))
+        harness.run(for: .milliseconds(20))
     }
 
     /// Publishes 200 messages per worker, and expects each worker to get about that many.
@@ -36,11 +36,11 @@ struct RoutingTests {
 
     /// Reports that the connection from the first node to another is full, or has space again.
     private func setWritable(_ isWritable: Bool, towards place: Int) throws {
-        let lane = try #require(lab.machines[0].core?.peers[place].openLane)
-        lab.handle(0, .writable(lane, isWritable))
+        let link = try #require(harness.machines[0].core?.peers[place].openLink)
+        harness.handle(0, .writable(link, isWritable))
     }
 
-    private var stalledCount: Int { lab.machines[0].core?.nats.stalled.count ?? -1 }
+    private var stalledCount: Int { harness.machines[0].core?.nats.stalled.count ?? -1 }
 
     @Test(arguments: 0...2)
     func `every worker gets an equal share, wherever the publisher is`(place: Int) {
@@ -49,11 +49,11 @@ struct RoutingTests {
 
     @Test func `shares follow workers that unsubscribe, disconnect and reach their maximum`() {
         let all = workers(1, at: 0) + workers(6, at: 1)
-        lab.send(all[3], Array("UNSUB 1\r\n".utf8))
-        lab.send(all[4], Array("UNSUB 1 1\r\n".utf8))
-        lab.disconnect(all[5])
-        lab.disconnect(all[6])
-        lab.run(for: .milliseconds(100))
+        harness.send(all[3], Array("UNSUB 1\r\n".utf8))
+        harness.send(all[4], Array("UNSUB 1 1\r\n".utf8))
+        harness.disconnect(all[5])
+        harness.disconnect(all[6])
+        harness.run(for: .milliseconds(100))
         publish(100, from: client(2))
         #expect(all[4].messages.count == 1)
         expectEqualShares(Array(all[...2]), from: 2)
@@ -61,15 +61,15 @@ struct RoutingTests {
 
     @Test func `workers are counted once when nodes reconnect while they subscribe`() {
         var all = workers(1, at: 0)
-        lab.resetLinks(between: 1, 2)
+        harness.resetLinks(between: 1, 2)
         for _ in 0..<5 { all.append(client(1, "SUB jobs pool 1\r\n")) }
         let busy = client(1)
         for number in 0..<1_000 {
-            lab.send(busy, Array("SUB other pool \(number)\r\n".utf8))
-            lab.run(for: lab.microseconds(50...150))
+            harness.send(busy, Array("SUB other pool \(number)\r\n".utf8))
+            harness.run(for: harness.microseconds(50...150))
         }
-        lab.run(for: .seconds(1))
-        #expect(lab.machines[2].core?.nats.listenerCount == 1_006)
+        harness.run(for: .seconds(1))
+        #expect(harness.machines[2].core?.nats.listenerCount == 1_006)
         expectEqualShares(all, from: 2)
     }
 
@@ -77,80 +77,82 @@ struct RoutingTests {
     func `workers on a frozen or dead node get no share`(isKilled: Bool) {
         let healthy = workers(1, at: 0) + workers(3, at: 1)
         _ = workers(8, at: 2)
-        if isKilled { lab.kill(2) } else { lab.isolate(2) }
-        lab.run(for: .milliseconds(600))
+        if isKilled { harness.kill(2) } else { harness.isolate(2) }
+        harness.run(for: .milliseconds(600))
         expectEqualShares(healthy, from: 0)
     }
 
     @Test func `a frozen node loses its messages and stalls nobody`() throws {
         let (healthy, frozen) = (client(1, "SUB jobs 1\r\n"), client(2, "SUB jobs 1\r\n"))
         let publisher = client(0)
-        lab.run(for: .milliseconds(100))
-        lab.isolate(2)
+        harness.run(for: .milliseconds(100))
+        harness.isolate(2)
         try setWritable(false, towards: 2)
         publish(1, from: publisher)
-        #expect(lab.run(within: .milliseconds(600)) { stalledCount == 0 })
-        lab.send(publisher, Array("SUB more 1\r\n".utf8))
+        #expect(harness.run(within: .milliseconds(600)) { stalledCount == 0 })
+        harness.send(publisher, Array("SUB more 1\r\n".utf8))
         publish(10, from: publisher)
         #expect(stalledCount == 0 && healthy.messages.count == 11)
-        #expect(lab.counters(0).natsRoutedLost == 10)
-        #expect(lab.story.count { $0.contains("dropping core messages") } == 1)
-        lab.heal()
+        #expect(harness.counters(0).natsRoutedLost == 10)
+        #expect(harness.story.count { $0.contains("dropping core messages") } == 1)
+        harness.heal()
         try setWritable(true, towards: 2)
-        #expect(lab.run { lab.story.contains { $0.contains("again node=n3 dropped=10") } })
+        #expect(harness.run { harness.story.contains { $0.contains("again node=n3 dropped=10") } })
         publish(1, from: publisher)
         #expect(frozen.messages.count == 2)
     }
 
     @Test func `a slow node that sends heartbeats loses nothing`() throws {
         let (slow, publisher) = (client(2, "SUB jobs 1\r\n"), client(0))
-        lab.run(for: .milliseconds(100))
+        harness.run(for: .milliseconds(100))
         try setWritable(false, towards: 2)
         publish(10, from: publisher)
-        lab.run(for: .seconds(2))
+        harness.run(for: .seconds(2))
         #expect(stalledCount == 1)
         try setWritable(true, towards: 2)
         #expect(stalledCount == 0 && slow.messages.count == 10)
-        #expect(lab.counters(0).natsRoutedLost == 0)
+        #expect(harness.counters(0).natsRoutedLost == 0)
     }
 
     @Test(arguments: [false, true])
     func `an unknown outcome gets no reply, and a later publish gets 10008`(isLeader: Bool) throws {
-        let leader = try #require(lab.leader("news"))
+        let leader = try #require(harness.leader("news"))
         let place = isLeader ? leader : (leader + 1) % 3
-        let client = lab.natsClient(place)
-        #expect(lab.publish(client, "news").contains("\"seq\":1"))
-        lab.isolate(place)
-        lab.begin(client, "news", [])
-        lab.run(for: .seconds(12))
-        #expect(client.messages.count == 1 && lab.machines[place].core?.owesNATSReplies == false)
-        #expect(lab.publish(client, "news").contains("\"err_code\":10008"))
+        let client = harness.natsClient(place)
+        #expect(harness.publish(client, "news").contains("\"seq\":1"))
+        harness.isolate(place)
+        harness.begin(client, "news", [])
+        harness.run(for: .seconds(12))
+        #expect(
+            client.messages.count == 1 && harness.machines[place].core?.owesNATSReplies == false
+        )
+        #expect(harness.publish(client, "news").contains("\"err_code\":10008"))
     }
 
     @Test func `a node without a replica does not forward to a frozen leader`() throws {
-        var options = NodeLab.Options()
+        var options = NodeHarness.Options()
         options.topics = [TopicConfiguration(name: "alone", replicas: 1)]
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("alone") })
-        let holder = try #require(lab.replicas("alone").first)
-        let client = lab.natsClient((holder + 1) % 3)
-        #expect(lab.publish(client, "alone").contains("\"seq\":1"))
-        lab.isolate(holder)
-        lab.run(for: .seconds(1))
-        #expect(lab.publish(client, "alone").contains("\"err_code\":10008"))
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("alone") })
+        let holder = try #require(harness.replicas("alone").first)
+        let client = harness.natsClient((holder + 1) % 3)
+        #expect(harness.publish(client, "alone").contains("\"seq\":1"))
+        harness.isolate(holder)
+        harness.run(for: .seconds(1))
+        #expect(harness.publish(client, "alone").contains("\"err_code\":10008"))
     }
 
     @Test(arguments: [false, true])
     func `a node that restarts without a majority answers 10008`(isWiped: Bool) {
-        for place in 0..<3 { lab.kill(place) }
-        if isWiped { lab.wipe(0) }
-        lab.start(0)
+        for place in 0..<3 { harness.kill(place) }
+        if isWiped { harness.wipe(0) }
+        harness.start(0)
         let asking = client(0, "SUB inbox 1\r\nPUB news.eu inbox 1\r\nx\r\n")
-        #expect(lab.run { asking.replies.contains { $0.contains("\"err_code\":10008") } })
+        #expect(harness.run { asking.replies.contains { $0.contains("\"err_code\":10008") } })
         #expect(!asking.replies.contains { $0.contains("NATS/1.0 503") })
-        #expect(lab.ask(node: 0, "PUB news.eu x").first?.hasPrefix("ERR NO_LEADER") == true)
-        lab.send(asking, Array("PUB nobody inbox 1\r\nx\r\n".utf8))
-        #expect(lab.run { asking.replies.contains { $0.contains("NATS/1.0 503") } })
+        #expect(harness.ask(node: 0, "PUB news.eu x").first?.hasPrefix("ERR NO_LEADER") == true)
+        harness.send(asking, Array("PUB nobody inbox 1\r\nx\r\n".utf8))
+        #expect(harness.run { asking.replies.contains { $0.contains("NATS/1.0 503") } })
     }
 
     @Test func `errors other than a missing leader have their own codes`() {

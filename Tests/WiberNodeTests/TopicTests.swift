@@ -6,27 +6,30 @@ import WiberWire
 
 @Suite("Topics across failover and restart")
 struct TopicTests {
-    private func lab(_ change: (inout TopicConfiguration) -> Void, seed: UInt64 = 1) -> NodeLab {
-        NodeLab.news(seed: seed, change)
+    private func harness(
+        _ change: (inout TopicConfiguration) -> Void,
+        seed: UInt64 = 1
+    ) -> NodeHarness {
+        NodeHarness.news(seed: seed, change)
     }
 
     @Test func `a repeat of an id is a duplicate on every node, after failover and restart`() throws
     {
-        let lab = lab { $0.dedupKey = .id }
+        let harness = harness { $0.dedupKey = .id }
         for place in 0..<3 {
-            let reply = lab.ask(node: place, "PUBID news a hello").first.map { Reply($0) }
+            let reply = harness.ask(node: place, "PUBID news a hello").first.map { Reply($0) }
             #expect(reply == (place == 0 ? .stored(1) : .duplicate(1)))
         }
-        let leader = try #require(lab.leader("news"))
-        lab.kill(leader)
-        #expect(lab.run { lab.leader("news") != nil })
-        let reply = lab.ask(node: (leader + 1) % 3, "PUBID news a hello", "PUBID news b hello")
+        let leader = try #require(harness.leader("news"))
+        harness.kill(leader)
+        #expect(harness.run { harness.leader("news") != nil })
+        let reply = harness.ask(node: (leader + 1) % 3, "PUBID news a hello", "PUBID news b hello")
         #expect(reply.map { Reply($0) } == [.duplicate(1), .stored(2)])
-        for place in 0..<3 { lab.cutPower(place) }
-        for place in 0..<3 { lab.start(place) }
-        #expect(lab.run { lab.isSettled("news") })
+        for place in 0..<3 { harness.cutPower(place) }
+        for place in 0..<3 { harness.start(place) }
+        #expect(harness.run { harness.isSettled("news") })
         for place in 0..<3 {
-            let replies = lab.ask(node: place, "PUBID news a x", "PUBID news b y")
+            let replies = harness.ask(node: place, "PUBID news a x", "PUBID news b y")
             #expect(replies.map { Reply($0) } == [.duplicate(1), .duplicate(2)])
         }
     }
@@ -35,51 +38,51 @@ struct TopicTests {
     func `a publish that is faster than the configuration gets the topic as configured`(
         seed: UInt64
     ) {
-        var options = NodeLab.Options()
+        var options = NodeHarness.Options()
         options.seed = seed
         options.topics = (1...6).map { TopicConfiguration(name: "topic-\($0)", replicas: 3) }
         options.topics[5].dedupKey = .content
-        let lab = NodeLab(options)
-        let clients = (0..<3).map { lab.connect(to: $0) }
-        for client in clients { lab.ask(client, "PUB topic-6 hello") }
-        let replies = clients.flatMap { lab.answers($0) }.map { Reply($0) }
+        let harness = NodeHarness(options)
+        let clients = (0..<3).map { harness.connect(to: $0) }
+        for client in clients { harness.ask(client, "PUB topic-6 hello") }
+        let replies = clients.flatMap { harness.answers($0) }.map { Reply($0) }
         #expect(replies.count { $0 == .stored(1) } == 1)
         #expect(replies.count { $0 == .duplicate(1) } == 2)
     }
 
     @Test func `hundreds of topics that are published to at once are made at once`() {
-        let lab = NodeLab(nodes: 3)
-        _ = lab.run(within: .seconds(2)) { false }
-        let clients = (0..<3).map { lab.connect(to: $0) }
+        let harness = NodeHarness(nodes: 3)
+        _ = harness.run(within: .seconds(2)) { false }
+        let clients = (0..<3).map { harness.connect(to: $0) }
         for (place, client) in clients.enumerated() {
-            lab.ask(client, (0..<100).map { "PUB topic-\(place)-\($0) hello" })
+            harness.ask(client, (0..<100).map { "PUB topic-\(place)-\($0) hello" })
         }
-        let replies = clients.flatMap { lab.answers($0) }.map { Reply($0) }
+        let replies = clients.flatMap { harness.answers($0) }.map { Reply($0) }
         #expect(replies.count { $0 == .stored(1) } == 300)
     }
 
     @Test func `a topic that rests is reported once in a while, and its replicas are known`() {
-        let lab = lab { _ in }
-        let group = lab.machines[0].core?.slotOfName[Array("news".utf8)] ?? 0
-        #expect(lab.ask(node: 0, "PUB news hello").first == "OK 1")
-        _ = lab.run(within: .seconds(15)) { false }
-        for machine in lab.machines {
+        let harness = harness { _ in }
+        let group = harness.machines[0].core?.slotOfName[Array("news".utf8)] ?? 0
+        #expect(harness.ask(node: 0, "PUB news hello").first == "OK 1")
+        _ = harness.run(within: .seconds(15)) { false }
+        for machine in harness.machines {
             #expect(machine.core?.isAwake(group) == false)
             let report = machine.core?.currentReport(group)
             #expect(report?.messages == 1)
             #expect(report?.replicas.allSatisfy { $0.isCurrent } == true)
         }
-        #expect(lab.ask(node: 1, "PUB news again").first == "OK 2")
+        #expect(harness.ask(node: 1, "PUB news again").first == "OK 2")
     }
 
     @Test func `a repeat of the text is a duplicate where the topic looks at contents`() throws {
-        let lab = lab { $0.dedupKey = .content }
-        let replies = lab.ask(node: 1, "PUB news same", "PUB news same", "PUB news other")
+        let harness = harness { $0.dedupKey = .content }
+        let replies = harness.ask(node: 1, "PUB news same", "PUB news same", "PUB news other")
         #expect(replies.map { Reply($0) } == [.stored(1), .duplicate(1), .stored(2)])
-        lab.kill(try #require(lab.leader("news")))
-        #expect(lab.run { lab.leader("news") != nil })
-        let living = try #require((0..<3).first { lab.machines[$0].core != nil })
-        let later = lab.ask(node: living, "PUB news other", "PUB news same", "PUB news third")
+        harness.kill(try #require(harness.leader("news")))
+        #expect(harness.run { harness.leader("news") != nil })
+        let living = try #require((0..<3).first { harness.machines[$0].core != nil })
+        let later = harness.ask(node: living, "PUB news other", "PUB news same", "PUB news third")
         #expect(later.map { Reply($0) } == [.duplicate(2), .duplicate(1), .stored(3)])
     }
 
@@ -87,89 +90,89 @@ struct TopicTests {
     func `a start finds what it must remember among long messages in segments`(
         key: TopicConfiguration.DedupKey
     ) {
-        let lab = lab { $0.dedupKey = key }
+        let harness = harness { $0.dedupKey = key }
         let lines = (1...60).map { number in
             (number % 10 == 3 ? "PUBID news id-\(number)" : "PUB news") + " \(number)"
                 + String(repeating: ".", count: 6_000)
         }
-        for line in lines { _ = lab.ask(node: 0, line) }
-        for place in 0..<3 { lab.cutPower(place) }
-        for place in 0..<3 { lab.start(place) }
-        #expect(lab.run { lab.isSettled("news") })
+        for line in lines { _ = harness.ask(node: 0, line) }
+        for place in 0..<3 { harness.cutPower(place) }
+        for place in 0..<3 { harness.start(place) }
+        #expect(harness.run { harness.isSettled("news") })
         for (number, line) in zip(1..., lines) where key == .content || line.hasPrefix("PUBID") {
-            #expect(lab.ask(node: 1, line) == ["OK \(number) duplicate"])
+            #expect(harness.ask(node: 1, line) == ["OK \(number) duplicate"])
         }
-        #expect(lab.ask(node: 2, "PUB news new") == ["OK 61"])
+        #expect(harness.ask(node: 2, "PUB news new") == ["OK 61"])
     }
 
     @Test func `an id is taken again once its window has passed`() {
-        let lab = lab {
+        let harness = harness {
             $0.dedupKey = .id
             $0.dedupWindow = 5_000_000_000
         }
-        #expect(lab.ask(node: 0, "PUBID news a x").map { Reply($0) } == [.stored(1)])
-        lab.run(for: .seconds(3))
-        #expect(lab.ask(node: 1, "PUBID news a x").map { Reply($0) } == [.duplicate(1)])
-        lab.run(for: .seconds(4))
-        #expect(lab.ask(node: 2, "PUBID news a x").map { Reply($0) } == [.stored(2)])
+        #expect(harness.ask(node: 0, "PUBID news a x").map { Reply($0) } == [.stored(1)])
+        harness.run(for: .seconds(3))
+        #expect(harness.ask(node: 1, "PUBID news a x").map { Reply($0) } == [.duplicate(1)])
+        harness.run(for: .seconds(4))
+        #expect(harness.ask(node: 2, "PUBID news a x").map { Reply($0) } == [.stored(2)])
     }
 
     @Test(arguments: [false, true])
     func `max_messages is exact and alike on all replicas`(restarts: Bool) {
-        let lab = lab { $0.retention.maxMessages = 10 }
-        let client = lab.connect(to: 0)
-        lab.ask(client, (1...50).map { "PUB news \($0)" })
-        #expect(lab.answers(client).count == 50)
-        lab.run(for: .seconds(1))
+        let harness = harness { $0.retention.maxMessages = 10 }
+        let client = harness.connect(to: 0)
+        harness.ask(client, (1...50).map { "PUB news \($0)" })
+        #expect(harness.answers(client).count == 50)
+        harness.run(for: .seconds(1))
         if restarts {
-            for place in 0..<3 { lab.kill(place) }
-            for place in 0..<3 { lab.start(place) }
+            for place in 0..<3 { harness.kill(place) }
+            for place in 0..<3 { harness.start(place) }
         }
-        #expect(lab.run { lab.isSettled("news") })
+        #expect(harness.run { harness.isSettled("news") })
         for place in 0..<3 {
-            #expect(lab.firstSequence("news", place) == 41)
-            #expect(lab.ask(node: place, "HISTORY news 1").first?.contains("\"41\"") == true)
+            #expect(harness.firstSequence("news", place) == 41)
+            #expect(harness.ask(node: place, "HISTORY news 1").first?.contains("\"41\"") == true)
         }
     }
 
     @Test func `max_bytes moves the first sequence alike on all replicas`() throws {
-        let lab = lab { $0.retention.maxBytes = 5_000 }
+        let harness = harness { $0.retention.maxBytes = 5_000 }
         let text = String(repeating: "z", count: 90)
-        let client = lab.connect(to: 1)
-        lab.ask(client, (0..<200).map { _ in "PUB news \(text)" })
-        #expect(lab.answers(client).count == 200)
-        lab.kill(try #require(lab.leader("news")))
-        #expect(lab.run { lab.leader("news") != nil })
-        let living = try #require((0..<3).first { lab.machines[$0].core != nil })
-        #expect(lab.publish(node: living, "news", text) == 201)
-        for place in 0..<3 { lab.start(place) }
-        #expect(lab.run { lab.isSettled("news") })
-        lab.run(for: .seconds(5))
-        let first = try #require(lab.firstSequence("news", 0))
+        let client = harness.connect(to: 1)
+        harness.ask(client, (0..<200).map { _ in "PUB news \(text)" })
+        #expect(harness.answers(client).count == 200)
+        harness.kill(try #require(harness.leader("news")))
+        #expect(harness.run { harness.leader("news") != nil })
+        let living = try #require((0..<3).first { harness.machines[$0].core != nil })
+        #expect(harness.publish(node: living, "news", text) == 201)
+        for place in 0..<3 { harness.start(place) }
+        #expect(harness.run { harness.isSettled("news") })
+        harness.run(for: .seconds(5))
+        let first = try #require(harness.firstSequence("news", 0))
         #expect((140...180).contains(first))
-        for place in 1..<3 { #expect(lab.firstSequence("news", place) == first) }
+        for place in 1..<3 { #expect(harness.firstSequence("news", place) == first) }
     }
 
     @Test func `max_age ends messages alike on all replicas, without a publish`() throws {
-        let lab = lab { $0.retention.maxAge = 3_000_000_000 }
-        #expect(lab.publish(node: 0, "news", "old") == 1)
-        lab.run(for: .seconds(2))
-        #expect(lab.publish(node: 1, "news", "new") == 2)
-        lab.run(for: .milliseconds(1_800))
-        for place in 0..<3 { #expect(lab.firstSequence("news", place) == 2) }
-        lab.run(for: .seconds(3))
-        for place in 0..<3 { #expect(lab.firstSequence("news", place) == 3) }
-        #expect(lab.publish(node: 2, "news", "next") == 3)
+        let harness = harness { $0.retention.maxAge = 3_000_000_000 }
+        #expect(harness.publish(node: 0, "news", "old") == 1)
+        harness.run(for: .seconds(2))
+        #expect(harness.publish(node: 1, "news", "new") == 2)
+        harness.run(for: .milliseconds(1_800))
+        for place in 0..<3 { #expect(harness.firstSequence("news", place) == 2) }
+        harness.run(for: .seconds(3))
+        for place in 0..<3 { #expect(harness.firstSequence("news", place) == 3) }
+        #expect(harness.publish(node: 2, "news", "next") == 3)
     }
 
     @Test func `a leader whose clock is a year ahead ends no message early`() throws {
-        let lab = lab { $0.retention.maxAge = 3_600_000_000_000 }
-        #expect(lab.publish(node: 0, "news", "kept") == 1)
-        let leader = try #require(lab.leader("news"))
-        lab.machines[leader].clockAhead = 31_536_000_000_000_000
-        lab.run(for: .seconds(5))
-        #expect(lab.publish(node: leader, "news", "next") == 2)
-        lab.run(for: .seconds(5))
-        for place in 0..<3 { #expect(lab.firstSequence("news", place) == 1) }
+        let harness = harness { $0.retention.maxAge = 3_600_000_000_000 }
+        #expect(harness.publish(node: 0, "news", "kept") == 1)
+        let leader = try #require(harness.leader("news"))
+        harness.machines[leader].clockAhead = 31_536_000_000_000_000
+        harness.run(for: .seconds(5))
+        #expect(harness.publish(node: leader, "news", "next") == 2)
+        harness.run(for: .seconds(5))
+        for place in 0..<3 { #expect(harness.firstSequence("news", place) == 1) }
     }
 }

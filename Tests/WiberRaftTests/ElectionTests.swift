@@ -73,8 +73,8 @@ struct ElectionTests {
 
     @Test func `stickiness ends when the link closes, and resumes with the next append`() {
         var node = follower(of: 2)
-        _ = node.step(.laneEnded(NodeID(2)))
-        _ = node.step(.laneOpened(NodeID(2), isSameIncarnation: true))
+        _ = node.step(.linkEnded(NodeID(2)))
+        _ = node.step(.linkOpened(NodeID(2), isSameIncarnation: true))
         let granted = node.receive(request(preVote: true), from: 3)
         #expect(isGranted(granted) == true)
         _ = node.append(from: 2, term: 1, previous: (1, 1), [])
@@ -84,27 +84,27 @@ struct ElectionTests {
 
     @Test func `stickiness resumes when the leader's link reopens without lost messages`() {
         var node = follower(of: 2)
-        _ = node.step(.laneEnded(NodeID(2)))
-        _ = node.step(.laneOpened(NodeID(3), isSameIncarnation: true, isNothingMissed: true))
+        _ = node.step(.linkEnded(NodeID(2)))
+        _ = node.step(.linkOpened(NodeID(3), isSameIncarnation: true, isNothingMissed: true))
         #expect(isGranted(node.receive(request(preVote: true), from: 3)) == true)
-        _ = node.step(.laneOpened(NodeID(2), isSameIncarnation: true, isNothingMissed: true))
+        _ = node.step(.linkOpened(NodeID(2), isSameIncarnation: true, isNothingMissed: true))
         #expect(isGranted(node.receive(request(preVote: true), from: 3)) == false)
     }
 
     @Test func `a refused connection to the leader starts a pre-vote at once`() {
         var node = follower(of: 2)
-        let other = node.step(.laneRefused(NodeID(3)))
+        let other = node.step(.linkRefused(NodeID(3)))
         #expect(other == [])
-        _ = node.step(.laneRefused(NodeID(2)))
+        _ = node.step(.linkRefused(NodeID(2)))
         #expect(node.raft.role == .preCandidate)
         #expect(node.raft.currentTerm == Term(1))
     }
 
     @Test func `a node that just granted a pre-vote defers to that candidate`() {
         var node = follower(of: 2)
-        _ = node.step(.laneEnded(NodeID(2)))
+        _ = node.step(.linkEnded(NodeID(2)))
         _ = node.receive(request(preVote: true), from: 3)
-        _ = node.step(.laneRefused(NodeID(2)))
+        _ = node.step(.linkRefused(NodeID(2)))
         #expect(node.raft.role == .follower)
         #expect(node.raft.nextDeadline <= node.now + .milliseconds(400))
     }

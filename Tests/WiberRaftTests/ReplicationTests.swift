@@ -99,8 +99,8 @@ struct ReplicationTests {
         _ = node.acknowledge(from: 2, match: 9)
         #expect(node.raft.commitIndex == LogIndex(9))
         _ = node.step(.compacted(through: LogIndex(8)))
-        _ = node.step(.laneEnded(NodeID(3)))
-        _ = node.step(.laneOpened(NodeID(3), isSameIncarnation: false))
+        _ = node.step(.linkEnded(NodeID(3)))
+        _ = node.step(.linkOpened(NodeID(3), isSameIncarnation: false))
         let empty = AppendResponse(
             term: Term(1),
             isRejected: true,
@@ -162,11 +162,11 @@ struct ReplicationTests {
     @Test func `the match index survives a reconnect but not a restart`() {
         var node = SingleNode()
         node.lead()
-        _ = node.step(.laneEnded(NodeID(2)))
-        _ = node.step(.laneOpened(NodeID(2), isSameIncarnation: true))
+        _ = node.step(.linkEnded(NodeID(2)))
+        _ = node.step(.linkOpened(NodeID(2), isSameIncarnation: true))
         #expect(node.raft.progress(of: NodeID(2))?.match == LogIndex(1))
-        _ = node.step(.laneEnded(NodeID(2)))
-        _ = node.step(.laneOpened(NodeID(2), isSameIncarnation: false))
+        _ = node.step(.linkEnded(NodeID(2)))
+        _ = node.step(.linkOpened(NodeID(2), isSameIncarnation: false))
         #expect(node.raft.progress(of: NodeID(2))?.match == .zero)
         #expect(node.raft.progress(of: NodeID(2))?.state == .probe)
     }
@@ -174,8 +174,8 @@ struct ReplicationTests {
     @Test func `rejecting an acknowledged entry causes no probe before the next retry`() {
         var node = SingleNode()
         node.lead()
-        _ = node.step(.laneEnded(NodeID(2)))
-        #expect(!node.step(.laneOpened(NodeID(2), isSameIncarnation: true)).isEmpty)
+        _ = node.step(.linkEnded(NodeID(2)))
+        #expect(!node.step(.linkOpened(NodeID(2), isSameIncarnation: true)).isEmpty)
         let denial = AppendResponse(
             term: node.raft.currentTerm,
             isRejected: true,

@@ -75,7 +75,7 @@ package struct BackupSource {
         // A topic's file has the same bytes as a stream that was interrupted after its first topic.
         // Only the name tells them apart. A long name ends in `~` and the topic's position.
         let name = URL(filePath: path).lastPathComponent
-        let expected = BackupFile.name(of: check.topics[0].name, place: 0)
+        let expected = BackupFile.name(of: check.topics[0].name, index: 0)
         guard name.prefix(while: { $0 != "~" }) == expected.prefix(while: { $0 != "~" }) else {
             throw ClientError.file(
                 path: path,
@@ -94,7 +94,7 @@ package struct BackupSource {
     ) throws {
         let contents = try contents(of: folder)
         for (index, entry) in contents.topics.enumerated() where topic ?? entry.name == entry.name {
-            let path = folder + "/" + BackupFile.name(of: entry.name, place: index)
+            let path = folder + "/" + BackupFile.name(of: entry.name, index: index)
             do {
                 var check = BackupCheck()
                 try Self.open(path) { try Self.visit($0, path, &check, visit) }

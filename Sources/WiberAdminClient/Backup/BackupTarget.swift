@@ -44,7 +44,7 @@ package final class BackupTarget {
     package func begin(_ topic: String) throws {
         guard case .folder(let folder) = location else { return }
         file = try OutputFile(
-            BackupFile.name(of: topic, place: count),
+            BackupFile.name(of: topic, index: count),
             in: folder,
             temporarySuffix: BackupFile.temporarySuffix
         )

@@ -12,7 +12,7 @@ public enum BackupFile {
     /// Lowercase letters, digits, `_` and `-` are kept, and all other bytes become `%XX`. A name
     /// therefore cannot be a path, or collide with another on a case-insensitive file system. A
     /// name that is too long is truncated and gets the index as a suffix.
-    public static func name(of topic: String, place index: Int) -> String {
+    public static func name(of topic: String, index: Int) -> String {
         var name = "topic-"
         for byte in topic.utf8 {
             switch byte {

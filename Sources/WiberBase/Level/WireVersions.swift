@@ -13,7 +13,7 @@ public struct WireVersions: Hashable, Sendable, CustomStringConvertible {
     ///
     /// It never changes, so that any two releases can negotiate. Later releases may only append
     /// fields to these frames.
-    public static let greeting: UInt8 = 5
+    public static let handshake: UInt8 = 5
 
     /// Creates a range.
     ///

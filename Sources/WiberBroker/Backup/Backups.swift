@@ -64,7 +64,7 @@ package final class Backups {
                     + " has finished."
             )
         }
-        guard !groups[slot].relaysReads else {
+        guard !groups[slot].proxiesReads else {
             return shard.emit(
                 .adminDone(token, groups.redirect(slot) ?? .refused(groups.unreadableText(slot)))
             )
@@ -216,7 +216,9 @@ package final class Backups {
     }
 
     /// Whether a backup of the topic is in progress.
-    package func isBackedUp(_ group: GroupID) -> Bool { sessions.values.contains { $0.group == group } }
+    package func isBackedUp(_ group: GroupID) -> Bool {
+        sessions.values.contains { $0.group == group }
+    }
 
     var queueLimits: [QueueLimit] {
         [QueueLimit("backups", sessions.count, limit: Self.backupsMax)]

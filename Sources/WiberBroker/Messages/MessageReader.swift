@@ -176,7 +176,7 @@ package final class MessageReader {
                 + " Try again in a moment, or use another node."
             return shard.emit(.adminDone(token, .busy(text)))
         }
-        guard !groups[slot].relaysReads else {
+        guard !groups[slot].proxiesReads else {
             return shard.emit(
                 .adminDone(token, groups.redirect(slot) ?? .late(groups.unreadableText(slot)))
             )

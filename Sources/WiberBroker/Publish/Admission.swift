@@ -105,7 +105,7 @@ final class Admission {
         do throws(PublishHeaders.Refusal) {
             let headers = try headers(of: body, slot)
             conditions = headers.conditions
-            body.timeToLive = try headers.life(in: groups[slot].configuration)
+            body.timeToLive = try headers.resolvedTimeToLive(in: groups[slot].configuration)
             try applyTimeHeaders(&body, slot)
         } catch {
             return .refused(error.outcome)
@@ -191,18 +191,18 @@ final class Admission {
             commits.answer(slot, sequence, to: connection, byteCount: length)
         case .duplicate(let first, let index):
             counters.duplicates += 1
-            let replySlot = clients.reservePublishReply(to: connection, byteCount: 0)
+            let ticket = clients.reservePublishReply(to: connection, byteCount: 0)
             let fence = Mutant.duplicateBeforeCommit.isOn ? .zero : index
-            commits.wait(slot, .duplicate(connection, slot: replySlot, of: first), fence)
+            commits.wait(slot, .duplicate(connection, slot: ticket, of: first), fence)
         case .conflict(let last, let kind):
-            let replySlot = clients.reserveReply(for: connection)
-            let answer = CommitWaiter.Answer.conflict(connection, slot: replySlot, with: last, kind)
+            let ticket = clients.reserveReply(for: connection)
+            let answer = CommitWaiter.Answer.conflict(connection, slot: ticket, with: last, kind)
             commits.wait(slot, answer, commits.logEnd(slot))
         case .refused(let kind):
             counters.refusedPublishes += 1
-            let replySlot = clients.reserveReply(for: connection)
+            let ticket = clients.reserveReply(for: connection)
             let outcome = BatchState.Outcome(first: .zero, count: 1, kind: kind)
-            clients.complete(connection, replySlot, [commits.reply(outcome, 1, slot)])
+            clients.complete(connection, ticket, [commits.reply(outcome, 1, slot)])
         }
         groups.markDirty(slot)
     }

@@ -47,9 +47,11 @@ extension CommitQueue {
                 + " stored. Try again in a moment."
             return .failed(.overloaded, text, count: count)
         case .subjectInvalid: return .failed(.badArguments, Self.badSubjectText, count: count)
-        case .timeToLiveRefused: return .failed(.timeToLive, noLifeText(name), count: count)
-        case .timeToLiveInvalid: return .failed(.timeToLiveInvalid, Self.badLifeText, count: count)
-        case .timesToLiveFull: return .failed(.limit, Self.livesFullText, count: count)
+        case .timeToLiveRefused:
+            return .failed(.timeToLive, timeToLiveRefusedText(name), count: count)
+        case .timeToLiveInvalid:
+            return .failed(.timeToLiveInvalid, Self.invalidTimeToLiveText, count: count)
+        case .timesToLiveFull: return .failed(.limit, Self.timeToLiveTableFullText, count: count)
         case .kept: return .failed(.kept, keptText(groups[slot].configuration), count: count)
         case .rollupRefused:
             let text =
@@ -92,15 +94,15 @@ extension CommitQueue {
             + " edit \(name) --quota-\(what)`."
     }
 
-    private static let badLifeText =
+    private static let invalidTimeToLiveText =
         "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
         + " minimum is one second. The message was not stored."
 
-    private static let livesFullText =
+    private static let timeToLiveTableFullText =
         "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
         + " Nats-TTL, or wait for messages to expire."
 
-    private func noLifeText(_ topic: String) -> String {
+    private func timeToLiveRefusedText(_ topic: String) -> String {
         "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
             + " run `wiber topic edit \(topic) --message-ttl`."
     }

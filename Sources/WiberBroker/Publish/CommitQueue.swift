@@ -72,13 +72,13 @@ package final class CommitQueue {
         {
             states[slot].waiters.popFirst()
             switch waiter.answer {
-            case .run(let connection, let replySlot, let first):
-                clients.complete(connection, replySlot, storedFrom: first)
-            case .duplicate(let connection, let replySlot, let first):
-                clients.complete(connection, replySlot, [.duplicate(first: first, count: 1)])
-            case .conflict(let connection, let replySlot, let last, let kind):
+            case .run(let connection, let ticket, let first):
+                clients.complete(connection, ticket, storedFrom: first)
+            case .duplicate(let connection, let ticket, let first):
+                clients.complete(connection, ticket, [.duplicate(first: first, count: 1)])
+            case .conflict(let connection, let ticket, let last, let kind):
                 let outcome = BatchState.Outcome(first: last, count: 1, kind: kind)
-                clients.complete(connection, replySlot, [reply(outcome, 1, slot)])
+                clients.complete(connection, ticket, [reply(outcome, 1, slot)])
             case .batch(let id): finishBatch(id, slot)
             case .command(let origin): commands.answer(origin, .done, at: waiter.fence)
             }
@@ -107,12 +107,12 @@ package final class CommitQueue {
     func answer(_ runs: [PublishBatch.Run], _ outcomes: [BatchState.Outcome], of slot: Int) {
         var rest = outcomes[...]
         for run in runs {
-            let (connection, replySlot) = (run.connection, run.slot)
+            let (connection, ticket) = (run.connection, run.slot)
             if let first = rest.first, first.count == run.count, first.kind == .stored,
                 first.stamp == nil
             {
                 rest.removeFirst()
-                clients.complete(connection, replySlot, storedFrom: first.first)
+                clients.complete(connection, ticket, storedFrom: first.first)
                 continue
             }
             var replies: [PublishReply] = []
@@ -128,7 +128,7 @@ package final class CommitQueue {
                 }
                 if rest[rest.startIndex].count == 0 { rest.removeFirst() }
             }
-            clients.complete(connection, replySlot, replies)
+            clients.complete(connection, ticket, replies)
         }
     }
 
@@ -136,11 +136,11 @@ package final class CommitQueue {
     func failWaiters(_ slot: Int) {
         while let waiter = states[slot].waiters.popFirst() {
             switch waiter.answer {
-            case .run(let connection, let replySlot, _),
-                .duplicate(let connection, let replySlot, _),
-                .conflict(let connection, let replySlot, _, _):
+            case .run(let connection, let ticket, _),
+                .duplicate(let connection, let ticket, _),
+                .conflict(let connection, let ticket, _, _):
                 let code = Mutant.unknownCalledRefused.isOn ? LineErrorCode.noLeader : .unknown
-                clients.fail(connection, replySlot, code, Self.outcomeUnknown)
+                clients.fail(connection, ticket, code, Self.outcomeUnknown)
             case .command(let origin): commands.answer(origin, .unknown)
             case .batch(let id):
                 guard let state = batches.removeValue(forKey: id) else { continue }
@@ -161,8 +161,8 @@ package final class CommitQueue {
     /// Tells every client of a batch the same failure.
     func fail(_ runs: [PublishBatch.Run], _ code: LineErrorCode, _ text: String) {
         for run in runs {
-            let (connection, replySlot) = (run.connection, run.slot)
-            clients.fail(connection, replySlot, code, text)
+            let (connection, ticket) = (run.connection, run.slot)
+            clients.fail(connection, ticket, code, text)
         }
     }
 
@@ -186,16 +186,16 @@ package final class CommitQueue {
         byteCount: Int
     ) {
         if let last = states[slot].waiters.last, last.fence == CommitWaiter.open,
-            case .run(connection, let replySlot, _) = last.answer,
-            clients[connection]?.replies.isNewest(replySlot) == true
+            case .run(connection, let ticket, _) = last.answer,
+            clients[connection]?.replies.isNewest(ticket) == true
         {
-            clients[connection]?.replies.extend(replySlot, byteCount: byteCount)
+            clients[connection]?.replies.extend(ticket, byteCount: byteCount)
         } else {
-            let replySlot = clients.reservePublishReply(to: connection, byteCount: byteCount)
+            let ticket = clients.reservePublishReply(to: connection, byteCount: byteCount)
             states[slot].waiters.append(
                 CommitWaiter(
                     fence: CommitWaiter.open,
-                    answer: .run(connection, slot: replySlot, first: sequence)
+                    answer: .run(connection, slot: ticket, first: sequence)
                 )
             )
         }

@@ -39,7 +39,7 @@ package struct PublishHeaders {
     }
 
     /// How long the message stays in a topic, in nanoseconds; `nil`: it has no such end.
-    func life(in topic: TopicConfiguration) throws(Refusal) -> UInt64? {
+    func resolvedTimeToLive(in topic: TopicConfiguration) throws(Refusal) -> UInt64? {
         guard hasTimeToLive else { return topic.timeToLiveDefault }
         guard topic.allowsTimeToLive else { throw Refusal(.timeToLiveRefused) }
         switch timeToLive {

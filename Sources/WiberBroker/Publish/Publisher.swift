@@ -115,16 +115,16 @@ package final class Publisher {
             states[slot].outbox.append(PublishBatch(order: shard.token(), since: shard.now))
         }
         let newest = states[slot].outbox.count - 1
-        let replySlot: UInt64
+        let ticket: UInt64
         if let run = states[slot].outbox[newest].newestRun, run.connection == connection,
             clients[connection]?.replies.isNewest(run.slot) == true
         {
             clients[connection]?.replies.extend(run.slot, byteCount: length)
-            replySlot = run.slot
+            ticket = run.slot
         } else {
-            replySlot = clients.reservePublishReply(to: connection, byteCount: length)
+            ticket = clients.reservePublishReply(to: connection, byteCount: length)
         }
-        states[slot].outbox[newest].append(body, connection: connection, slot: replySlot)
+        states[slot].outbox[newest].append(body, connection: connection, slot: ticket)
         states[slot].outboxBytes += length
         groups.markDirty(slot)
     }

@@ -118,11 +118,11 @@ package final class TopicAutoCreation {
     package func topicCreated(_ name: [UInt8], _ slot: Int) {
         guard let pending = pendingTopics.removeValue(forKey: name) else { return }
         var batch = PublishBatch(order: shard.token(), since: shard.now)
-        for (connection, replySlot, bytes) in pending.publishes {
+        for (connection, ticket, bytes) in pending.publishes {
             bytes.withUnsafeBytes { raw in
                 guard let body = try? MessageBody.decode(raw) else { return }
 
-                batch.append(body, connection: connection, slot: replySlot)
+                batch.append(body, connection: connection, slot: ticket)
             }
             if batch.isFull {
                 publisher.enqueue(batch, slot)

@@ -106,7 +106,7 @@ package final class IdleExpiry {
         guard states[slot].lastUse + Self.useInterval <= shard.now else { return }
         states[slot].lastUse = shard.now
         guard !groups[slot].isLeader, let leader = groups[slot].leader,
-            let place = peers.index(of: leader), peers[place].openLane != nil
+            let place = peers.index(of: leader), peers[place].openLink != nil
         else { return }
         links.send(.topicUse(groups[slot].id), to: place)
     }

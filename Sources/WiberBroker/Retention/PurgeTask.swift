@@ -7,7 +7,7 @@ import WiberTopic
 struct PurgeTask {
     enum Work {
         /// What is before a message.
-        case front(Sequence)
+        case head(Sequence)
         /// One message; it is being read from disk, to know how large it is.
         case message(Sequence, isRead: Bool)
         /// One message, whose body each replica is to erase.

@@ -134,7 +134,7 @@ package final class Purger {
 
     private func work(for command: TopicCommand, _ slot: Int) -> PurgeTask.Work {
         switch command {
-        case .purge, .keep, .importBlock: return .front(groups[slot].topic.purge(command))
+        case .purge, .keep, .importBlock: return .head(groups[slot].topic.purge(command))
         case .remove(let sequence): return .message(sequence, isRead: false)
         case .erase(let sequence): return .erasure(sequence, .waiting)
         case .purgeSubject(var purge):
@@ -152,7 +152,7 @@ package final class Purger {
         refuseKeptPurges(slot)
         for place in states[slot].purges.indices {
             switch states[slot].purges[place].work {
-            case .front, .refused: break
+            case .head, .refused: break
             case .message(let sequence, let isRead):
                 guard !isRead, groups[slot].topic.isLive(sequence) else { continue }
                 switch groups.locate(of: sequence, slot) {
@@ -213,7 +213,7 @@ package final class Purger {
         func isKept(_ task: PurgeTask) -> Bool {
             let topic = groups[slot].topic
             switch task.work {
-            case .front(let target): return topic.reachesFloor(.purge(before: target))
+            case .head(let target): return topic.reachesFloor(.purge(before: target))
             case .message(let sequence, _):
                 return topic.isLive(sequence) && topic.reachesFloor(.remove(sequence))
             case .erasure(let sequence, let stage):
@@ -227,7 +227,7 @@ package final class Purger {
         states[slot].purges = tasks.filter { !isKept($0) }
         groups[slot].topic.endPurge()
         for task in states[slot].purges {
-            guard case .front(let target) = task.work else { continue }
+            guard case .head(let target) = task.work else { continue }
             _ = groups[slot].topic.purge(.purge(before: target))
         }
         for task in kept { commands.answer(task.origin, .refused, text: keptText(slot)) }
@@ -258,7 +258,7 @@ package final class Purger {
                 else { continue }
                 groups[slot].topic.erase(sequence, length: length)
                 states[slot].purges[place].work = .erasure(sequence, .decided)
-            case .front, .message, .erasure, .subject, .refused: continue
+            case .head, .message, .erasure, .subject, .refused: continue
             }
         }
     }
@@ -292,7 +292,7 @@ package final class Purger {
         guard purge.confirmation == nil else { return false }
         let topic = groups[slot].topic
         switch purge.work {
-        case .front(let target): return target <= topic.firstSequence
+        case .head(let target): return target <= topic.firstSequence
         case .message(let sequence, _):
             return topic.isRemoved(sequence)
         case .erasure(let sequence, let stage):

@@ -30,7 +30,7 @@ package final class Retention {
 
     private final class State {
         /// Whether the oldest chunks are being read.
-        var isReadingFront = false
+        var isReadingHead = false
         /// Every replica holds the log up to here, as the leader announced in the log.
         var replicatedTo = LogIndex.zero
         var announcedFirst = Sequence(1)
@@ -74,7 +74,7 @@ package final class Retention {
                 || groups[slot].topic.removalQueueCount > 0
                 || groups[slot].topic.firstSequence > states[slot].announcedFirst
         else { return }
-        loadFront(slot)
+        loadHead(slot)
         archiver.exportIfDue(slot)
         guard groups[slot].raft?.refusal == nil else { return }
         if groups[slot].topic.firstSequence > states[slot].announcedFirst,
@@ -146,28 +146,28 @@ package final class Retention {
 
     /// Gives the topic the oldest messages' sizes and times, as its leader; goes on with each commit and
     /// each read, so that as much can leave as comes.
-    func loadFront(_ slot: Int) {
+    func loadHead(_ slot: Int) {
         // Many small chunks, or some large ones.
         var budget = 16 << 20
-        while budget > 0, !states[slot].isReadingFront,
-            let sequence = groups.withTopic(slot, { $0.frontNeeds })
+        while budget > 0, !states[slot].isReadingHead,
+            let sequence = groups.withTopic(slot, { $0.headNeeds })
         {
             budget -= 4 << 10
             switch groups.locate(of: sequence, slot) {
             case .chunk(let chunk):
                 budget -= chunk.bytes.count
-                groups[slot].topic.feedFront(chunk)
+                groups[slot].topic.feedHead(chunk)
             case .plan(let plan):
-                readFront(plan, slot)
+                readHead(plan, slot)
             case .gap, .end: return
             }
         }
     }
 
-    private func feedFront(_ chunks: [Chunk], _ slot: Int) {
-        states[slot].isReadingFront = false
-        for chunk in chunks where chunk.header.count > 0 { groups[slot].topic.feedFront(chunk) }
-        if groups[slot].isLeader, !chunks.isEmpty { loadFront(slot) }
+    private func feedHead(_ chunks: [Chunk], _ slot: Int) {
+        states[slot].isReadingHead = false
+        for chunk in chunks where chunk.header.count > 0 { groups[slot].topic.feedHead(chunk) }
+        if groups[slot].isLeader, !chunks.isEmpty { loadHead(slot) }
     }
 
     /// Applies what the leader announced, and deletes the files that nobody needs any more.
@@ -200,15 +200,15 @@ package final class Retention {
     /// Forgets the state of a slot, which now holds another group or none.
     func reset(_ slot: Int) { states.store(State(), at: slot) }
 
-    private func readFront(_ plan: ReadPlan, _ slot: Int) {
+    private func readHead(_ plan: ReadPlan, _ slot: Int) {
         let id = groups[slot].id
-        states[slot].isReadingFront = true
+        states[slot].isReadingHead = true
         diskReads.start(plan) { [unowned self] event in
             guard let slot = groups.slotOfGroup[id] else { return }
             switch event {
-            case .done(let chunks, _): feedFront(chunks, slot)
-            case .failed, .trimmed: states[slot].isReadingFront = false
-            case .reissued: states[slot].isReadingFront = true
+            case .done(let chunks, _): feedHead(chunks, slot)
+            case .failed, .trimmed: states[slot].isReadingHead = false
+            case .reissued: states[slot].isReadingHead = true
             case .waitingForRepair: break
             }
         }
@@ -217,7 +217,7 @@ package final class Retention {
     /// Forgets the progress of a retired replica.
     func didRetire(_ slot: Int) {
         states[slot].replicatedTo = .zero
-        states[slot].isReadingFront = false
+        states[slot].isReadingHead = false
     }
 
     var metrics: [Metric] {

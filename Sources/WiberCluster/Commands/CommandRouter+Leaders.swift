@@ -147,7 +147,9 @@ extension CommandRouter {
     }
 
     /// Adds missing replicas and spreads replicas and leaders, for `wiber cluster balance`.
-    package func balanceReplicas(_ token: UInt64) { balance(token, .balancingMoves, within: .seconds(5)) }
+    package func balanceReplicas(_ token: UInt64) {
+        balance(token, .balancingMoves, within: .seconds(5))
+    }
 
     /// The number of admin commands in progress.
     package var taskCount: Int { adminTasks.count }

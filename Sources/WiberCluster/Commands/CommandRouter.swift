@@ -56,14 +56,16 @@ package final class CommandRouter {
         guard let slot = groups.slotOfGroup[group] else { return }
         if groups[slot].isLeader { return take(command, slot, .nobody) }
         guard let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLane != nil
+            peers[place].openLink != nil
         else { return }
         let request = CommandRequest(request: shard.token(), group: group, command: command)
         links.send(.commandRequest(request), to: place)
     }
 
     /// Begins a command that a person waits for.
-    package func begin(_ token: UInt64, _ command: MetaCommand) { begin(token, command.encoded, .meta) }
+    package func begin(_ token: UInt64, _ command: MetaCommand) {
+        begin(token, command.encoded, .meta)
+    }
 
     package func begin(_ token: UInt64, _ command: [UInt8], _ group: GroupID) {
         adminTasks[token] = AdminTask(
@@ -108,7 +110,7 @@ package final class CommandRouter {
             return take(command, slot, .local(token: token))
         }
         guard let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLane != nil, peers[place].isWritable,
+            peers[place].openLink != nil, peers[place].isWritable,
             peers[place].incoming != nil  // The answer comes on the lane that it opened.
         else { return }
         let request = shard.token()

@@ -42,10 +42,10 @@ struct Bootstrap {
     ) -> Obstacles {
         var obstacles = Obstacles()
         for peer in others {
-            let isHeard = peer.lastBeat.map { now.since($0.heardAt) <= presence } ?? false
+            let isHeard = peer.lastHeartbeat.map { now.since($0.heardAt) <= presence } ?? false
             if peer.formation == .committed || peer.formation == .inLog && isLogEmpty && !isForced {
                 obstacles.notEmpty.append(peer.address.name)
-            } else if !isForced, !isHeard || peer.openLane == nil {
+            } else if !isForced, !isHeard || peer.openLink == nil {
                 obstacles.missing.append(peer.address.name)
             }
         }

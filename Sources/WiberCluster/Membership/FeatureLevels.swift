@@ -34,10 +34,10 @@ package final class FeatureLevels {
         guard level > log.store.superblock.level else { return }
         if let conflict = ownConflict(with: level) { return shard.emit(.fatal("\(conflict)")) }
         log.store.raise(to: level)
-        detector.sendBeats()
+        detector.sendHeartbeats()
         // A node that does not know it has no part in the cluster any more.
         for place in peers.indices where peers[place].isPresent && peers[place].id != shard.selfID {
-            if let levels = peers[place].levels, levels.max < level { links.endLanes(place) }
+            if let levels = peers[place].levels, levels.max < level { links.closeLinks(place) }
         }
         shard.trace(.info, "feature level raised", [("level", "\(level)")])
     }

@@ -39,7 +39,7 @@ package final class Formation {
     }
 
     /// What this node tells others in its beats.
-    package var stage: Beat.Formation {
+    package var stage: Heartbeat.Formation {
         if log.store.superblock.clusterID != .zero { return .committed }
         return meta.stateInLog.isFormed ? .inLog : .none
     }

@@ -33,7 +33,7 @@ package final class Handshake {
     /// know, or they speak no common version of the protocol between nodes.
     private(set) var versionRefusal: String?
     /// Nodes of the configuration that belong to another cluster than this one.
-    private var foreignGreeters: Set<String> = []
+    private var foreignNodes: Set<String> = []
 
     init(
         _ lower: ClusterDependencies,
@@ -91,7 +91,7 @@ package final class Handshake {
         if peers[place].incoming != connection {
             links.closeIncoming(from: place, reason: "the node reconnected")
         }
-        foreignGreeters.remove(hello.node)
+        foreignNodes.remove(hello.node)
         formation.bootstrap.greeted(by: peers[place].id, hasOwnStore: true)
         peers[place].incoming = connection
         if peers[place].incarnation != hello.incarnation {
@@ -121,10 +121,10 @@ package final class Handshake {
             meta.state.node(named: hello.node)?.storeID != .zero,
             // Names that this cluster does not have count only for a node that is alone.
             meta.state.node(named: hello.node) != nil
-                || !peers.contains(where: { $0.openLane != nil })
+                || !peers.contains(where: { $0.openLink != nil })
         else { return }
-        foreignGreeters.insert(hello.node)
-        guard foreignGreeters.count > others.count / 2 else { return }
+        foreignNodes.insert(hello.node)
+        guard foreignNodes.count > others.count / 2 else { return }
         shard.emit(
             .fatal(
                 "The data directory of \(shard.configuration.nodeName) belongs to cluster"
@@ -137,7 +137,7 @@ package final class Handshake {
     /// Whether this node is accepted where its configuration has others: then its data are the right ones.
     private func isAtHome(_ others: [NodeAddress]) -> Bool {
         peers.contains { peer in
-            peer.openLane != nil
+            peer.openLink != nil
                 && others.contains { other in
                     other.name == peer.address.name && other.host == peer.address.host
                         && other.rpcPort == peer.address.rpcPort
@@ -258,7 +258,7 @@ package final class Handshake {
 
     package func receive(_ reply: HelloReply, _ connection: ConnectionID) {
         guard let place = links.peerIndex(of: connection),
-            case .greeting(connection, _) = peers[place].lane
+            case .handshake(connection, _) = peers[place].link
         else { return }
         let node = peers[place].id
         if let refusal = reply.refusal {
@@ -271,7 +271,7 @@ package final class Handshake {
         versionRefusal = nil
         membership.learn(reply.cluster, reply.nodes)
         guard membership.joining == nil, place < peers.count,
-            peers[place].laneConnection == connection
+            peers[place].linkConnection == connection
         else {
             return
         }
@@ -299,20 +299,20 @@ package final class Handshake {
         peers[place].formation = reply.cluster == .zero ? .none : .committed
         take(reply.wire, reply.levels, reply.software, from: place)
         levels.activate(reply.level)
-        laneOpened(place, connection, isSame: isSame)
+        linkOpened(place, connection, isSame: isSame)
     }
 
-    private func laneOpened(_ place: Int, _ connection: ConnectionID, isSame: Bool) {
+    private func linkOpened(_ place: Int, _ connection: ConnectionID, isSame: Bool) {
         let node = peers[place].id
 
         peers[place].refusedAsForeign = false
         formation.bootstrap.refusedSince = nil
         links.open(place, connection, isSameIncarnation: isSame)
-        detector.sendBeat(to: place)
+        detector.sendHeartbeat(to: place)
         delegate?.linkOpened(to: place)
         let kept = peers[place].incomingKept
         consensus.stepAll(
-            .laneOpened(
+            .linkOpened(
                 node,
                 isSameIncarnation: isSame,
                 isNothingMissed: kept != nil && kept == peers[place].incoming
@@ -353,14 +353,14 @@ package final class Handshake {
             peers[place].refusedAsForeign = true
             let others = peers.present.filter { $0.id != shard.selfID }
             let isMajority = others.count(where: \.refusedAsForeign) > others.count / 2
-            let isAccepted = others.contains { $0.openLane != nil }
+            let isAccepted = others.contains { $0.openLink != nil }
             let since = isAccepted ? shard.now : formation.bootstrap.refusedSince ?? shard.now
             formation.bootstrap.refusedSince = since
             if isMajority || shard.now.since(since) > Self.refusalWait { shard.emit(.fatal(text)) }
         case .unknownNode, .otherNodes: joinRefusal = text  // Somebody may be about to mend it.
         case .level: noteConflict(with: reply.level)
         case .version:
-            if !peers.contains(where: { $0.openLane != nil }) { versionRefusal = text }
+            if !peers.contains(where: { $0.openLink != nil }) { versionRefusal = text }
         case .otherReceiver, .unknown: break
         }
     }

@@ -87,7 +87,7 @@ package final class Membership {
         let nodes = knownNodes
         guard let last = nodes.last else { return }
         while peers.last?.isGuess == true {
-            links.endLanes(peers.count - 1)
+            links.closeLinks(peers.count - 1)
             peers.removeGuess()
         }
         peers.growPeers(to: Int(last.id.rawValue))
@@ -95,11 +95,11 @@ package final class Membership {
             let record = nodes.first { $0.id == peers[place].id }
             let isOther = peers[place].id != shard.selfID
             if isOther, record == nil || record?.name != peers[place].address.name {
-                links.endLanes(place)
+                links.closeLinks(place)
             } else if isOther, let record, hasOtherStore(peers[place], record) {
                 // It was let in before this was known: it greets again, and is told.
                 peers[place].storeID = .zero
-                links.endLanes(place)
+                links.closeLinks(place)
             }
             guard let record else {
                 peers[place].isPresent = false
@@ -222,7 +222,7 @@ package final class Membership {
     package func finishJoining() {
         guard let (cluster, id) = joining, !log.hasLogJob, !log.store.hasUnwritten else { return }
         joining = nil
-        for place in peers.indices where peers[place].id != shard.selfID { links.endLanes(place) }
+        for place in peers.indices where peers[place].id != shard.selfID { links.closeLinks(place) }
         log.store.bind(clusterID: cluster, nodeID: id)
         shard.selfID = id
         nodesChanged()

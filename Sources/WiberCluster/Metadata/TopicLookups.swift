@@ -40,7 +40,8 @@ package final class TopicLookups {
     /// Waits until the topic list is current, and calls `completion` once.
     ///
     /// `isCommand` makes the lookup count in ``commandLookupCount``.
-    package func lookUp(isCommand: Bool = false, completion: @escaping (TopicLookupResult) -> Void) {
+    package func lookUp(isCommand: Bool = false, completion: @escaping (TopicLookupResult) -> Void)
+    {
         let id = shard.token()
         guard pending.count < Self.lookupsMax else {
             let text =

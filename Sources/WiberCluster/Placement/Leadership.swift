@@ -87,13 +87,13 @@ package final class Leadership {
     /// Another voter that is well and has most of the log, and is not drained.
     ///
     /// A node whose clock is an outlier is the last choice.
-    func heir(_ slot: Int, among nodes: [NodeID]) -> NodeID? {
+    func transferee(_ slot: Int, among nodes: [NodeID]) -> NodeID? {
         guard let raft = groups[slot].raft else { return nil }
         let well = nodes.filter { node in
             guard node != raft.id, raft.configuration.voters.contains(node),
                 let place = peers.index(of: node)
             else { return false }
-            return peers[place].health == .alive && peers[place].openLane != nil
+            return peers[place].health == .alive && peers[place].openLink != nil
                 && !peers[place].saidGoodbye && !peers.liveness.isDiskStalled(node)
                 && meta.state.node(node)?.isDrained == false
                 && hasNearlyAll(node, slot)
@@ -139,9 +139,10 @@ package final class Leadership {
         guard shard.clock.shuns(shard.selfID), nextHandover <= shard.now else { return }
         nextHandover = shard.now + .seconds(1)
         for slot in groups.indices where groups[slot].isLeader {
-            guard let heir = heir(slot, among: groups[slot].members), !shard.clock.shuns(heir.node)
+            guard let transferee = transferee(slot, among: groups[slot].members),
+                !shard.clock.shuns(transferee.node)
             else { continue }
-            consensus.step(slot, .transfer(to: heir))
+            consensus.step(slot, .transfer(to: transferee))
         }
     }
 
@@ -162,7 +163,7 @@ package final class Leadership {
 
     /// Transfers a group to its best other voter. A drained node would only give it back.
     package func handOver(_ slot: Int) {
-        consensus.step(slot, .transfer(to: heir(slot, among: groups[slot].members)))
+        consensus.step(slot, .transfer(to: transferee(slot, among: groups[slot].members)))
         groups.markDirty(slot)
     }
 }

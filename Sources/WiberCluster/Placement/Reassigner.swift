@@ -86,7 +86,7 @@ package final class Reassigner {
     private func mayVoteInMeta(_ node: NodeID) -> Bool {
         guard let record = meta.state.node(node), record.storeID != .zero else { return false }
         guard let place = peers.index(of: node) else { return node == shard.selfID }
-        return peers[place].health == .alive && peers[place].openLane != nil
+        return peers[place].health == .alive && peers[place].openLink != nil
             && peers[place].storeID == record.storeID
     }
 
@@ -120,11 +120,11 @@ package final class Reassigner {
             reportMembers(slot, record, move)
         }
         if meta.state.node(shard.selfID)?.isDrained == true,
-            let heir = leadership.heir(slot, among: record.replicas)
+            let transferee = leadership.transferee(slot, among: record.replicas)
         {
             // Whoever leads next goes on with a move.
             states[slot].nextMoveStep = shard.now + .seconds(1)
-            return consensus.step(slot, .transfer(to: heir))
+            return consensus.step(slot, .transfer(to: transferee))
         }
         if let move = record.move {
             advance(slot, towards: Configuration.Target(voters: move.target))
@@ -166,8 +166,8 @@ package final class Reassigner {
             target = end
             if !end.voters.contains(raft.id) {
                 // Who leads on must not be found by an election.
-                if let heir = leadership.heir(slot, among: end.voters) {
-                    return consensus.step(slot, .transfer(to: heir))
+                if let transferee = leadership.transferee(slot, among: end.voters) {
+                    return consensus.step(slot, .transfer(to: transferee))
                 }
                 target = Configuration.Target(
                     voters: end.voters + [raft.id],
@@ -184,7 +184,7 @@ package final class Reassigner {
     private func isWell(_ target: Configuration.Target, _ slot: Int) -> Bool {
         Configuration(voters: target.voters).isQuorum { node in
             guard let place = peers.index(of: node) else { return node == groups[slot].raft?.id }
-            return peers[place].health == .alive && peers[place].openLane != nil
+            return peers[place].health == .alive && peers[place].openLink != nil
                 && leadership.hasNearlyAll(node, slot)
         }
     }

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
-import Yams
 import WiberShard
+import Yams
 
 /// The limits on clients, and the record of the other settings that a reload compares.
 extension ConfigurationParser {

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
-import Yams
 import WiberShard
+import Yams
 
 /// Tags, placement, quotas and memory limits.
 extension ConfigurationParser {

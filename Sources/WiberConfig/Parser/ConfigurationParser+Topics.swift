@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
-import Yams
 import WiberShard
+import Yams
 
 extension ConfigurationParser {
     private static let limits = ["max_age", "max_bytes", "max_messages", "max_per_subject"]

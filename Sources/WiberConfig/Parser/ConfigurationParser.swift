@@ -1,9 +1,9 @@
 import WiberBase
 import WiberNode
+import WiberShard
 import WiberTime
 import WiberWire
 import Yams
-import WiberShard
 
 /// Converts a YAML tree into a ``ClusterConfiguration``.
 struct ConfigurationParser {

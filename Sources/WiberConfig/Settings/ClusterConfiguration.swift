@@ -1,9 +1,9 @@
 package import Foundation
 package import WiberBase
 import WiberNode
+package import WiberShard
 package import WiberTime
 import Yams
-package import WiberShard
 
 /// The contents of a cluster's YAML configuration file.
 package struct ClusterConfiguration: Sendable {

@@ -1,8 +1,8 @@
 package import Foundation
 package import WiberBase
 import WiberNode
-import Yams
 package import WiberShard
+import Yams
 
 /// Parses topics from JSON request bodies, which use the keys and values of the configuration.
 package enum TopicRequest {

@@ -258,11 +258,11 @@ package final class NATSMonitor {
     }
 
     private func writeTraffic(into json: inout JSONWriter) {
-        let lanes = UInt64(peers.count { $0.openLane != nil })
+        let linkCount = UInt64(peers.count { $0.openLink != nil })
         json.field("connections", UInt64(sessions.count))
         json.field("total_connections", sessions.counters.connectionsOpened)
-        json.field("routes", lanes)
-        json.field("remotes", lanes)
+        json.field("routes", linkCount)
+        json.field("remotes", linkCount)
         json.field("leafnodes", UInt64(0))
         json.field("in_msgs", sessions.counters.natsMessagesIn)
         json.field("in_bytes", sessions.counters.natsBytesIn)
@@ -279,7 +279,7 @@ package final class NATSMonitor {
 
     /// The JSON of `/routez`.
     package func routezJSON() -> [UInt8] {
-        let open = peers.filter { $0.openLane != nil }
+        let open = peers.filter { $0.openLink != nil }
         var json = JSONWriter()
         json.object { json in
             writeHead(into: &json)
@@ -287,7 +287,7 @@ package final class NATSMonitor {
             json.field("num_routes", UInt64(open.count))
             json.array("routes", open) { json, peer in
                 json.object { json in
-                    json.field("rid", peer.openLane?.rawValue ?? 0)
+                    json.field("rid", peer.openLink?.rawValue ?? 0)
                     json.field("remote_id", "\(peer.storeID)")
                     json.field("remote_name", peer.address.name)
                     json.field("did_solicit", true)
@@ -313,7 +313,7 @@ package final class NATSMonitor {
     }
 
     package func writeOwnTraffic(into json: inout JSONWriter) {
-        let textDeliveries = sessions.counters.delivered - sessions.counters.relayedDeliveries
+        let textDeliveries = sessions.counters.delivered - sessions.counters.proxiedDeliveries
         json.field(
             "published_messages",
             sessions.counters.natsMessagesIn &+ sessions.counters.textPublishes
@@ -321,13 +321,13 @@ package final class NATSMonitor {
         json.field("delivered_messages", sessions.counters.natsMessagesOut &+ textDeliveries)
         json.field(
             "received_bytes",
-            sessions.counters.clientBytesReceived - sessions.counters.relayedBytesReceived
+            sessions.counters.clientBytesReceived - sessions.counters.proxiedBytesReceived
         )
         json.field(
             "sent_bytes",
-            sessions.counters.clientBytesSent - sessions.counters.relayedBytesSent
+            sessions.counters.clientBytesSent - sessions.counters.proxiedBytesSent
         )
-        let clients = sessions.values.filter { !$0.isRelayed }
+        let clients = sessions.values.filter { !$0.isProxied }
         json.field("connections", UInt64(clients.count))
         json.field("slow_consumers", UInt64(clients.count(where: isSlow)))
     }

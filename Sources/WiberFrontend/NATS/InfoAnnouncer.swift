@@ -64,7 +64,7 @@ package final class InfoAnnouncer {
     var clientURLs: [String] {
         let peers = self.peers.present
         guard peers.count > 1, shard.configuration.advertisesNodes else { return [] }
-        let reached = peers.filter { $0.id == shard.selfID || $0.openLane != nil }
+        let reached = peers.filter { $0.id == shard.selfID || $0.openLink != nil }
         let known = reached.count * 2 > peers.count ? reached : peers
         let staying = known.filter { $0.id == shard.selfID ? !shard.isLameDuck : !$0.saidGoodbye }
         return staying.map { $0.address.forClients.description }

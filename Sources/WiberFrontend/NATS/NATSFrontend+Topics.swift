@@ -120,7 +120,7 @@ extension NATSFrontend {
         payload.withUnsafeBytes { payload in
             subject.withUnsafeBytes { subject in
                 router.route(NATSPublish(subject: subject, payload: payload), from: nil)
-                    .hasMetFullLane
+                    .hasMetFullLink
             }
         }
     }

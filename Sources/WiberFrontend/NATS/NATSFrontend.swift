@@ -150,11 +150,11 @@ final class NATSFrontend {
         case .publish(let publish): self.publish(publish, client)
         case .subscribe(let request):
             subscribe(request, client)
-            router.stallIfLanesAreFull(client)
+            router.stallIfLinksAreFull(client)
         case .unsubscribe(let sid, let max):
             unsubscribe(Array(sid), max, client)
             acknowledge(client)
-            router.stallIfLanesAreFull(client)
+            router.stallIfLinksAreFull(client)
         case .ping:
             client.output.tail.appendLiteral("PONG\r\n")
             // The first PING towards it measures the round trip, and comes in any case.
@@ -178,7 +178,7 @@ final class NATSFrontend {
                 if client.hasConnected { router.removeSubscriptions(client) }
                 client.hasConnected = true
                 acknowledge(client)
-                router.stallIfLanesAreFull(client)
+                router.stallIfLinksAreFull(client)
             } catch {
                 end(client, error)
             }

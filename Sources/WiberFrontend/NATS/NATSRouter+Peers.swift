@@ -44,7 +44,7 @@ extension NATSRouter {
     /// - Returns: whether one of them can take no more for now.
     @discardableResult
     func send(_ message: NATSPublish, from sender: NATSClient?) -> Bool {
-        var hasMetFullLane = false
+        var hasMetFullLink = false
         for place in nats.routes.indices where nats.routes[place].isWanted {
             var routed = RoutedMessage(
                 message: message,
@@ -69,10 +69,10 @@ extension NATSRouter {
             nats.routes[place].queues.removeAll()
             if peers[place].reach == .congested {
                 if let sender { stall(sender) }
-                hasMetFullLane = true
+                hasMetFullLink = true
             }
         }
-        return hasMetFullLane
+        return hasMetFullLink
     }
 
     private func append(_ routed: RoutedMessage, to place: Int) {
@@ -112,7 +112,7 @@ extension NATSRouter {
         flushChanges()  // A request must not come before the interest in its answer.
         let messages = nats.routes[place].out
         nats.routes[place].out = []
-        guard peers[place].openLane != nil else { return }
+        guard peers[place].openLink != nil else { return }
         links.send(.routed(messages), to: place)
     }
 
@@ -121,12 +121,12 @@ extension NATSRouter {
         let changes = nats.changes
         nats.changes = []
         for place in peers.indices where place != skipped {
-            guard let lane = peers[place].openLane else { continue }
+            guard let link = peers[place].openLink else { continue }
             if peers[place].reach == .frozen {
                 let bytes = changes.reduce(0) { $0 + $1.encodedLength }
                 // Changes cannot be dropped, but the next connection starts with the full list.
                 if !nats.routes[place].overflow.queueInterest(bytes: bytes) {
-                    shard.emit(.close(lane, reason: "the node is not reading"))
+                    shard.emit(.close(link, reason: "the node is not reading"))
                     continue
                 }
             }
@@ -207,15 +207,17 @@ extension NATSRouter {
     }
 
     /// The same, if what a client does makes frames for every node.
-    func stallIfLanesAreFull(_ client: NATSClient) {
-        if !haveLanesRoom { stall(client) }
+    func stallIfLinksAreFull(_ client: NATSClient) {
+        if !areLinksWritable { stall(client) }
     }
 
-    private var haveLanesRoom: Bool { peers.allSatisfy { $0.reach != .congested } }
+    private var areLinksWritable: Bool { peers.allSatisfy { $0.reach != .congested } }
 
     /// Goes on with those that waited, if no lane is full.
     package func resumeStalled() {
-        guard !nats.stalled.isEmpty || !nats.stalledSessions.isEmpty, haveLanesRoom else { return }
+        guard !nats.stalled.isEmpty || !nats.stalledSessions.isEmpty, areLinksWritable else {
+            return
+        }
         guard !sessions.clientMemory.pausesPublishers(at: shard.now) else { return }
         for connection in nats.stalledSessions {
             sessions[connection]?.isStalled = false

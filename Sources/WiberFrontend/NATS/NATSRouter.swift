@@ -57,7 +57,7 @@ package final class NATSRouter {
         /// The oldest topic that captures its subject.
         var topic: GroupID?
         /// Whether a node that gets it can take no more for now.
-        var hasMetFullLane = false
+        var hasMetFullLink = false
     }
 
     /// Gives a message to all clients who want it, here and elsewhere; `sender` is `nil` if it is the
@@ -77,7 +77,7 @@ package final class NATSRouter {
                     routing.isHeard = true
                 }
             case .node(let place):
-                guard peers[place].openLane != nil else {
+                guard peers[place].openLink != nil else {
                     dropRouted(for: place)
                     continue
                 }
@@ -95,7 +95,7 @@ package final class NATSRouter {
         }
         if isRemote {
             routing.isHeard = true
-            routing.hasMetFullLane = send(message, from: sender)
+            routing.hasMetFullLink = send(message, from: sender)
         }
         return routing
     }
@@ -248,7 +248,7 @@ package final class NATSRouter {
     func hear(_ publish: PublishRequest, _ connection: ConnectionID) {
         guard nats.listenerCount > 0 else { return }
         let message = NATSPublish(subject: publish.topic, payload: publish.payload)
-        if route(message, from: nil).hasMetFullLane { stall(connection) }
+        if route(message, from: nil).hasMetFullLink { stall(connection) }
     }
 
     var metrics: [Metric] {

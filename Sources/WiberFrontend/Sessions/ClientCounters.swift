@@ -16,9 +16,9 @@ final class ClientCounters {
     var natsRouted: UInt64 = 0
     var natsRoutedLost: UInt64 = 0
     var readingPauses: UInt64 = 0
-    var relayedBytesReceived: UInt64 = 0
-    var relayedBytesSent: UInt64 = 0
-    var relayedDeliveries: UInt64 = 0
+    var proxiedBytesReceived: UInt64 = 0
+    var proxiedBytesSent: UInt64 = 0
+    var proxiedDeliveries: UInt64 = 0
     var requests: UInt64 = 0
     var slowReaders: UInt64 = 0
     var staleConnections: UInt64 = 0

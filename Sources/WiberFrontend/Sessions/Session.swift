@@ -52,7 +52,7 @@ final class Session {
     var isUndecided = true
     var isQuitting = false
     /// Whether another node asks for its client, and is to ask elsewhere what this one cannot answer.
-    var isRelayed = false
+    var isProxied = false
     /// Whether nothing more is read from it, as a lane to another node is full.
     var isStalled = false
     /// Whether the client sends no more: it still gets its replies.
@@ -87,13 +87,13 @@ final class Session {
     /// Measures a text-protocol client; `relayBytes` is input from replicas that answer for it.
     func charge(
         _ memory: ClientMemory,
-        relayBytes: Int,
+        proxyBytes: Int,
         waitingSubscriptions: Int,
         at now: Instant
     ) {
         var usage = ClientUsage()
         usage.input = inbox.isEmpty ? 0 : inbox.capacity
-        usage.output = out.count + relayBytes
+        usage.output = out.count + proxyBytes
         usage.subscriptions = subscriptions.count * 128 + waitingSubscriptions * 768
         for place in subscriptions.indices {
             usage.subscriptions += subscriptions[place].reader?.byteCount ?? 0

@@ -268,7 +268,7 @@ final class HistoryReader {
             histories[id] = nil
             let from = job.from.map { "\($0)" } ?? "-"
             let line = "HISTORY \(group.configuration.name) \(from) \(job.limit)"
-            proxy.relay(.request(line), slot, for: job.connection, at: job.slot)
+            proxy.forward(.request(line), slot, for: job.connection, at: job.slot)
         }
     }
 

@@ -40,7 +40,7 @@ final class LineFrontend {
         sessions.counters.clientBytesReceived += UInt64(bytes.count)
         clients.touch(connection)
         guard let session = sessions[connection], !session.isQuitting else { return }
-        if session.isRelayed { sessions.counters.relayedBytesReceived += UInt64(bytes.count) }
+        if session.isProxied { sessions.counters.proxiedBytesReceived += UInt64(bytes.count) }
         if session.isUndecided {
             let known = session.inbox + Array(bytes)
             switch known.withUnsafeBytes(NATSScanner.isNATS) {
@@ -133,7 +133,7 @@ final class LineFrontend {
     /// Whether requests about topics have to wait until this node knows them; a node that asks for its
     /// client had better ask another one.
     private func isHeld(_ connection: ConnectionID) -> Bool {
-        topicSync.holdsRequests && sessions[connection]?.isRelayed != true
+        topicSync.holdsRequests && sessions[connection]?.isProxied != true
     }
 
     /// More than the longest line, so that one always fits.
@@ -163,7 +163,7 @@ final class LineFrontend {
             session.inbox.isEmpty || !sessions.isCongested(session) && !topicSync.holdsRequests
         if !session.out.isEmpty {
             sessions.counters.clientBytesSent += UInt64(session.out.count)
-            if session.isRelayed { sessions.counters.relayedBytesSent += UInt64(session.out.count) }
+            if session.isProxied { sessions.counters.proxiedBytesSent += UInt64(session.out.count) }
             shard.emit(.write(connection, session.out))
             session.out = []
         }

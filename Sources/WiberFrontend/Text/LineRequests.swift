@@ -64,7 +64,7 @@ final class LineRequests {
         _ connection: ConnectionID
     ) {
         let slot = clients.reserveReply(for: connection)
-        guard sessions[connection]?.isRelayed != true else {
+        guard sessions[connection]?.isProxied != true else {
             return clients.fail(connection, slot, .noTopic, noTopicText(Array(topic)))  // It asks others.
         }
         lookups.lookUp { [unowned self, name = Array(topic)] result in
@@ -105,7 +105,7 @@ final class LineRequests {
             sessions.reply(connection, Array("OK bye\r\n".utf8))
             sessions[connection]?.isQuitting = true
         case .relayed:
-            sessions[connection]?.isRelayed = true
+            sessions[connection]?.isProxied = true
             sessions.reply(connection, Array("OK\r\n".utf8))
         case .connect:
             sessions.reply(
@@ -143,8 +143,8 @@ final class LineRequests {
             )
         }
         router.hear(publish, connection)
-        let replySlot = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
-        autoCreation.waitForTopic(Array(publish.topic), connection, body, at: replySlot)
+        let ticket = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
+        autoCreation.waitForTopic(Array(publish.topic), connection, body, at: ticket)
     }
 
     /// The slot of a name or subject; the last one a connection named costs no look-up.
@@ -176,24 +176,24 @@ final class LineRequests {
         guard let slot = slot(named: topic) else {
             return lookUp(topic, .subscribe(options), connection)
         }
-        let replySlot = clients.reserveReply(for: connection)
-        beginSubscription(slot, options, connection, at: replySlot)
+        let ticket = clients.reserveReply(for: connection)
+        beginSubscription(slot, options, connection, at: ticket)
     }
 
     private func beginSubscription(
         _ slot: Int,
         _ options: SubscribeOptions,
         _ connection: ConnectionID,
-        at replySlot: UInt64
+        at ticket: UInt64
     ) {
-        guard admitSubscription(connection, at: replySlot) else { return }
+        guard admitSubscription(connection, at: ticket) else { return }
         // A second SUB to the same topic replaces the first.
         proxy.endRequests(of: connection, groups[slot].id)
-        guard !groups[slot].relaysReads else {
+        guard !groups[slot].proxiesReads else {
             _ = subscriptions.unsubscribe(connection, slot)
-            return proxy.relay(.subscription(options), slot, for: connection, at: replySlot)
+            return proxy.forward(.subscription(options), slot, for: connection, at: ticket)
         }
-        subscriptions.confirmSubscription(groups[slot].nameBytes, connection, at: replySlot)
+        subscriptions.confirmSubscription(groups[slot].nameBytes, connection, at: ticket)
         subscriptions.subscribe(connection, slot, options)
     }
 
@@ -204,17 +204,17 @@ final class LineRequests {
         _ topic: [UInt8],
         _ options: SubscribeOptions,
         _ connection: ConnectionID,
-        at replySlot: UInt64
+        at ticket: UInt64
     ) {
-        guard admitSubscription(connection, at: replySlot) else { return }
-        subscriptions.confirmSubscription(topic, connection, at: replySlot)
+        guard admitSubscription(connection, at: ticket) else { return }
+        subscriptions.confirmSubscription(topic, connection, at: ticket)
         subscriptions.waitingSubscriptions.add(topic, options, for: connection)
     }
 
     /// Whether the connection may have another subscription.
     ///
     /// If not, the request is refused.
-    private func admitSubscription(_ connection: ConnectionID, at replySlot: UInt64) -> Bool {
+    private func admitSubscription(_ connection: ConnectionID, at ticket: UInt64) -> Bool {
         guard let session = sessions[connection] else { return false }
         let limit = shard.limits.clients.subscriptionsPerConnection
         guard
@@ -222,7 +222,7 @@ final class LineRequests {
                 < limit
         else {
             let text = "A connection can subscribe to at most \(limit) topics. UNSUB one first."
-            clients.fail(connection, replySlot, .limit, text)
+            clients.fail(connection, ticket, .limit, text)
             return false
         }
         return true
@@ -252,8 +252,8 @@ final class LineRequests {
         guard let slot = slot(named: topic) else {
             return lookUp(topic, .history(from: from, limit: limit), connection)
         }
-        let replySlot = clients.reserveReply(for: connection)
-        answerHistory(slot, from, limit, connection, at: replySlot)
+        let ticket = clients.reserveReply(for: connection)
+        answerHistory(slot, from, limit, connection, at: ticket)
     }
 
     private func answerHistory(
@@ -261,18 +261,18 @@ final class LineRequests {
         _ from: Sequence?,
         _ limit: UInt64?,
         _ connection: ConnectionID,
-        at replySlot: UInt64
+        at ticket: UInt64
     ) {
-        guard !groups[slot].relaysReads else {
+        guard !groups[slot].proxiesReads else {
             var line = "HISTORY \(groups[slot].configuration.name)"
             if from != nil || limit != nil { line += " " + (from.map { "\($0)" } ?? "-") }
             if let limit { line += " \(limit)" }
-            return proxy.relay(.request(line), slot, for: connection, at: replySlot)
+            return proxy.forward(.request(line), slot, for: connection, at: ticket)
         }
         history.beginHistory(
             HistoryJob(
                 connection: connection,
-                slot: replySlot,
+                slot: ticket,
                 group: groups[slot].id,
                 from: from,
                 limit: limit ?? 100
@@ -288,12 +288,12 @@ final class LineRequests {
         answerStats(slot, connection, at: clients.reserveReply(for: connection))
     }
 
-    private func answerStats(_ slot: Int, _ connection: ConnectionID, at replySlot: UInt64) {
+    private func answerStats(_ slot: Int, _ connection: ConnectionID, at ticket: UInt64) {
         let name = groups[slot].configuration.name
-        guard !groups[slot].relaysReads || groups[slot].isLost else {
-            return proxy.relay(.request("STATS \(name)"), slot, for: connection, at: replySlot)
+        guard !groups[slot].proxiesReads || groups[slot].isLost else {
+            return proxy.forward(.request("STATS \(name)"), slot, for: connection, at: ticket)
         }
-        clients.complete(connection, replySlot, Self.line(listing.topicJSON(name) ?? []))
+        clients.complete(connection, ticket, Self.line(listing.topicJSON(name) ?? []))
     }
 
     private func replyJSON(_ connection: ConnectionID, _ json: [UInt8]) {
@@ -304,26 +304,28 @@ final class LineRequests {
         Array("OK ".utf8) + json + Array("\r\n".utf8)
     }
 
-    private func text(_ bytes: UnsafeRawBufferPointer) -> String { String(decoding: bytes, as: UTF8.self) }
+    private func text(_ bytes: UnsafeRawBufferPointer) -> String {
+        String(decoding: bytes, as: UTF8.self)
+    }
 
     /// Performs a request once the topic list is known to be current.
     private func perform(
         _ request: TopicRequest,
         topic: [UInt8],
         _ connection: ConnectionID,
-        at replySlot: UInt64
+        at ticket: UInt64
     ) {
         guard let slot = topic.withUnsafeBytes({ slot(named: $0) }) else {
             if case .subscribe(let options) = request, TopicConfiguration.isValidName(topic) {
-                return subscribeLater(topic, options, connection, at: replySlot)
+                return subscribeLater(topic, options, connection, at: ticket)
             }
-            return clients.fail(connection, replySlot, .noTopic, noTopicText(topic))
+            return clients.fail(connection, ticket, .noTopic, noTopicText(topic))
         }
         switch request {
-        case .subscribe(let options): beginSubscription(slot, options, connection, at: replySlot)
+        case .subscribe(let options): beginSubscription(slot, options, connection, at: ticket)
         case .history(let from, let limit):
-            answerHistory(slot, from, limit, connection, at: replySlot)
-        case .stats: answerStats(slot, connection, at: replySlot)
+            answerHistory(slot, from, limit, connection, at: ticket)
+        case .stats: answerStats(slot, connection, at: ticket)
         }
     }
 }

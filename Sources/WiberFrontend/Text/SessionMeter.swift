@@ -23,7 +23,7 @@ final class SessionMeter {
     func charge(_ session: Session) {
         session.charge(
             sessions.clientMemory,
-            relayBytes: proxy.relays.inboxBytes(of: session.connection),
+            proxyBytes: proxy.reads.inboxBytes(of: session.connection),
             waitingSubscriptions: subscriptions.waitingSubscriptions.count(of: session.connection),
             at: shard.now
         )

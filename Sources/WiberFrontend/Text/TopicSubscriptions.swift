@@ -230,8 +230,8 @@ package final class TopicSubscriptions {
         }
         sessions.counters.delivered += delivered
         sessions.clientMemory.deliveredBytes += written
-        if sessions[connection]?.isRelayed == true {
-            sessions.counters.relayedDeliveries += delivered
+        if sessions[connection]?.isProxied == true {
+            sessions.counters.proxiedDeliveries += delivered
         }
         next = max(reached, chunk.header.nextSequence, next.next)
         guard reader != nil else { return max(1, written) }
@@ -257,7 +257,11 @@ package final class TopicSubscriptions {
         sessions[connection]?.subscriptions.firstIndex { $0.id == id }
     }
 
-    private func continueDelivery(_ connection: ConnectionID, _ subscription: UInt64, _ chunks: [Chunk]) {
+    private func continueDelivery(
+        _ connection: ConnectionID,
+        _ subscription: UInt64,
+        _ chunks: [Chunk]
+    ) {
         guard let place = self.subscription(subscription, of: connection),
             let current = sessions[connection]?.subscriptions[place],
             let slot = groups.slotOfGroup[current.group]
@@ -280,8 +284,8 @@ package final class TopicSubscriptions {
     }
 
     /// Sends `OK` at once, because `MSG` lines do not wait their turn among the replies.
-    func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at replySlot: UInt64) {
-        clients.complete(connection, replySlot, Array("OK subscribed to ".utf8) + topic + [13, 10])
+    func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at ticket: UInt64) {
+        clients.complete(connection, ticket, Array("OK subscribed to ".utf8) + topic + [13, 10])
         sessions.withOut(of: connection) { out in clients[connection]?.replies.drain(into: &out) }
     }
 

@@ -1,9 +1,9 @@
 import Foundation
 import Hummingbird
 import Synchronization
+import WiberFrontend
 import WiberNIO
 import WiberNode
-import WiberFrontend
 
 /// The number of requests for each monitoring page.
 final class RequestCounts: Sendable {

@@ -35,7 +35,7 @@ public struct Finding: Hashable, Sendable {
 extension Damage {
     /// The remedy that the repair action implies.
     var remedy: Remedy {
-        switch cure {
+        switch repairAction {
         case .entry, .file, .start: .replicas
         case .bytes: .start
         case nil: .none

@@ -7,14 +7,14 @@ public struct Damage: Error, Hashable, Sendable, CustomStringConvertible {
     /// A description for the operator.
     public var what: String
     /// The action that repairs the damage, or `nil` if none is known.
-    public var cure: Cure?
+    public var repairAction: RepairAction?
 
     /// Creates a report of damage at `offset`, or in the whole file.
-    public init(path: String, offset: Int? = nil, what: String, cure: Cure? = nil) {
+    public init(path: String, offset: Int? = nil, what: String, repairAction: RepairAction? = nil) {
         self.path = path
         self.offset = offset
         self.what = what
-        self.cure = cure
+        self.repairAction = repairAction
     }
 
     /// The location, followed by the description.

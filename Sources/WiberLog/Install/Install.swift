@@ -81,8 +81,8 @@ extension GroupLog {
         log.isDue = isDue
         log.notedGeneration = notedGeneration
         log.install = install
-        log.wound = wound
-        log.wound?.rows.removeAll { $0.index <= snapshot.entry.index }
+        log.walDamage = walDamage
+        log.walDamage?.rows.removeAll { $0.index <= snapshot.entry.index }
         log.restore(snapshot.segments(in: log.directory, options))
         for entry in tail ?? [] { log.append(entry.chunk, generation: entry.generation) }
         return log

@@ -80,7 +80,7 @@ extension LogStore {
         header.baseSequence = first.header.baseSequence
         header.previousTerm = term
         header.previousChecksum = first.header.previousChecksum
-        header.rewrite = 0
+        header.generation = 0
         header.isCompressed = false
         return LogSnapshot(first: first, header)
     }
@@ -102,7 +102,7 @@ extension LogStore {
         if let name = SegmentName(path: damage.path) {
             guard name.baseIndex == header.baseIndex, name.baseSequence == header.baseSequence
             else { return false }
-            header.rewrite = name.rewrite
+            header.generation = name.generation
             header.isCompressed = name.isCompressed
         }
         var bytes = header.encode()

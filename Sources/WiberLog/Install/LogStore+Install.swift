@@ -19,7 +19,7 @@ extension LogStore {
         guard snapshot.header.group != .meta, let slot = slots[snapshot.header.group],
             let kind = installKind(snapshot, groups[slot])
         else { return false }
-        if rewrite?.slot == slot { cancelRewrite() }
+        if compaction?.slot == slot { cancelCompaction() }
         forgetOverwrites(slot)
         groups[slot].install = Install(snapshot, kind, after: groups[slot].hard.epoch)
         if kind == .start { written.append(slot) } else { installs.append(slot) }
@@ -34,9 +34,9 @@ extension LogStore {
         if log.recovery != nil {
             return first <= log.base.index ? .start : .segments
         }
-        if let wound = log.wound {
+        if let walDamage = log.walDamage {
             let isBehind = snapshot.previous.index > log.last.index
-            return wound.isSuspect && wound.rows.isEmpty && isBehind ? .suspect : nil
+            return walDamage.isSuspect && walDamage.rows.isEmpty && isBehind ? .suspect : nil
         }
         if Mutant.snapshotTakenAnyway.isOn { return .all }
         return first > log.commit ? .all : nil

@@ -58,7 +58,8 @@ public struct GroupRecovery: Sendable {
             do throws(LogError) {
                 return try read(disk)
             } catch .damaged(let list) {
-                guard let damage = list.first, case .bytes(_, let offset, let bytes)? = damage.cure
+                guard let damage = list.first,
+                    case .bytes(_, let offset, let bytes)? = damage.repairAction
                 else { throw .damaged(list) }
                 guard damage != last else {
                     let what = "\(damage.what), and the disk did not retain the repair"
@@ -135,9 +136,9 @@ extension LogStore {
         healed.restore(outcome.segments)
         healed.recordedCommit = stub.recordedCommit
         let needed = max(outcome.segments.committed, stub.hard.segmentEnd)
-        if stub.wound != nil {
-            healed.wound = stub.wound
-            healed.wound?.needed = needed
+        if stub.walDamage != nil {
+            healed.walDamage = stub.walDamage
+            healed.walDamage?.needed = needed
             healed.notedGeneration = stub.notedGeneration
             groups[slot] = healed
             checkEnd(slot)

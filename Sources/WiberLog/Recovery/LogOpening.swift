@@ -160,13 +160,15 @@ struct LogOpening {
             try add(slot, hard, &tail, segments)
         } catch .damaged(let list) {
             if Mutant.damagedIsNew.isOn { return openAsNew(slot) }
-            guard list.allSatisfy({ $0.cure != nil }) else { throw .damaged(list) }
+            guard list.allSatisfy({ $0.repairAction != nil }) else { throw .damaged(list) }
             recovery.impaired.append(plan.group)
             recovery.impairedBy += list
             recovery.repairs += list.map { "\($0) (to be repaired from another replica)" }
             committed.append(GroupLog.lastInSegments(hard, plan.limit))
             var group = GroupLog.impaired(groups.count, plan)
-            if !tail.isSound { group.wound = Wound(tail, needed: hard.segmentEnd, generation: 0) }
+            if !tail.isSound {
+                group.walDamage = WALDamage(tail, needed: hard.segmentEnd, generation: 0)
+            }
             groups.append(group)
         }
         tails.append(tail)
@@ -206,7 +208,7 @@ struct LogOpening {
         }
         if !tail.isSound {
             recovery.impaired.append(slot.group)
-            group.wound = Wound(tail, needed: needed, generation: 0)
+            group.walDamage = WALDamage(tail, needed: needed, generation: 0)
         }
         committed.append(needed)
         unneeded += segments.unneeded
@@ -239,7 +241,7 @@ struct LogOpening {
                 }
                 try disk.removeIfThere(newFile)
             }
-            guard groups.allSatisfy({ $0.wound == nil }), log.quarantine.isEmpty,
+            guard groups.allSatisfy({ $0.walDamage == nil }), log.quarantine.isEmpty,
                 let continuation = WALContinuation(files: log.files, chain: log.chain)
             else { throw .disk(error) }
             return try resume(continuation, block)
@@ -273,7 +275,7 @@ struct LogOpening {
             try RecoveredSegments.run(cuts, on: disk)
         } catch {
             let old = groups[index]
-            guard error.isNoSpace, old.wound == nil else { throw error }
+            guard error.isNoSpace, old.walDamage == nil else { throw error }
             let plan = GroupRecovery(
                 slot: old.slot,
                 hard: old.hard,
@@ -300,7 +302,7 @@ struct LogOpening {
     ) throws(LogError) -> WriteAheadLog {
         let chain = log.chain
         let rows = tails.indices.map { index in
-            groups[index].wound?.marks(groups[index].id) ?? tails[index].rows
+            groups[index].walDamage?.marks(groups[index].id) ?? tails[index].rows
         }
         recovery.rewrittenBytes = tails.flatMap(\.chunks).reduce(0) { $0 + $1.bytes.count }
         let generation = chain.generationMax + 1
@@ -368,8 +370,8 @@ struct LogOpening {
     private mutating func append(_ generation: UInt64) {
         for index in groups.indices {
             groups[index].notedGeneration = generation
-            guard groups[index].wound == nil else {
-                groups[index].wound?.generation = generation
+            guard groups[index].walDamage == nil else {
+                groups[index].walDamage?.generation = generation
                 continue
             }
             for chunk in tails[index].chunks {
@@ -388,7 +390,7 @@ struct LogOpening {
         for index in groups.indices {
             let group = groups[index]
             store.slots[group.id] = index
-            guard group.wound == nil else { continue }
+            guard group.walDamage == nil else { continue }
             store.unflushedBytes += group.unflushedBytes
             guard group.recovery == nil, group.removal == nil else { continue }
             recovery.groups.append(Self.describe(group, tails[index].chunks))

@@ -75,7 +75,7 @@ struct SegmentRecovery {
     /// The checksum of the last chunk in the last closed file that was read.
     private(set) var lastChecksum: UInt32 = 0
     /// The headers of compacted files, by path.
-    private(set) var rewritten: [String: SegmentHeader] = [:]
+    private(set) var compacted: [String: SegmentHeader] = [:]
 
     init(
         _ disk: any Disk,
@@ -172,7 +172,8 @@ struct SegmentRecovery {
         let all = names.compactMap { SegmentName($0) }.map { name in
             File(path: directory + "/" + name.text, name: name)
         }
-        for file in all.sorted(by: { ($0.base, $0.name.rewrite) < ($1.base, $1.name.rewrite) }) {
+        for file in all.sorted(by: { ($0.base, $0.name.generation) < ($1.base, $1.name.generation) }
+        ) {
             if let last = files.last, last.base == file.base {
                 result.cuts.append(.erase(path: files.removeLast().path))
             }
@@ -222,7 +223,7 @@ struct SegmentRecovery {
         if let missing = missingFile(before: file) { throw .damaged([missing]) }
         var reader = try SegmentReader.open(file.path, on: disk)
         var header = try header(file, &reader)
-        if header.rewrite > 0 { rewritten[file.path] = header }
+        if header.generation > 0 { compacted[file.path] = header }
         try reader.checkForm(of: group.group)
         let isFirst = result.closed.isEmpty
         if isFirst { result.base = header.previous }
@@ -317,7 +318,7 @@ struct SegmentRecovery {
         let isExpanded = header.isCompressed
         if isExpanded {
             header.isCompressed = false
-            header.rewrite = max(header.rewrite, header.rewrite &+ 1)
+            header.generation = max(header.generation, header.generation &+ 1)
         }
         var active = ActiveSegment(header, directory: directory)
         var position = ChunkPosition(header, through: lastNeeded)

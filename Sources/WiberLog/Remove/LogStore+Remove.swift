@@ -25,7 +25,7 @@ extension LogStore {
             groups[slot].install = nil
         }
         guard groups[slot].install == nil else { return false }
-        if rewrite?.slot == slot { cancelRewrite() }
+        if compaction?.slot == slot { cancelCompaction() }
         forgetOverwrites(slot)
         groups[slot].removal = .ending
         groups[slot].slot.since = since

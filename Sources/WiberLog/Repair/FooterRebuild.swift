@@ -31,10 +31,10 @@ struct FooterRebuild {
         }
         var damage = Damage(path: reader.path, offset: end, what: "the segment tables are damaged")
         if let (bytes, rebuilt) = segment.footer(), rebuilt.isSame(as: trailer) {
-            damage.cure = reader.cure(of: trailer.group, at: end, with: bytes)
+            damage.repairAction = reader.repairAction(of: trailer.group, at: end, with: bytes)
         }
-        if damage.cure == nil, reader.isCompressed {
-            damage.cure = .entry(trailer.group, ChunkPosition(header))  // Rewrite the whole file.
+        if damage.repairAction == nil, reader.isCompressed {
+            damage.repairAction = .entry(trailer.group, ChunkPosition(header))  // Rewrite the whole file.
         }
         return .damaged([damage])
     }
@@ -45,10 +45,16 @@ struct FooterRebuild {
             return try reader.header()
         } catch {
             guard let header else { throw error }
-            guard let cure = reader.cure(of: trailer.group, at: 0, with: header.encode()) else {
+            guard
+                let repairAction = reader.repairAction(
+                    of: trailer.group,
+                    at: 0,
+                    with: header.encode()
+                )
+            else {
                 throw error
             }
-            throw error.cured(by: cure, path: reader.path, offset: 0)
+            throw error.cured(by: repairAction, path: reader.path, offset: 0)
         }
     }
 }

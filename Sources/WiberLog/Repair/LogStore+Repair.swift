@@ -64,7 +64,7 @@ extension LogStore {
 
     /// Whether the damaged file is still part of its group's log.
     public func holds(_ damage: Damage) -> Bool {
-        damage.cure.map { end(of: damage.path, $0.group) != nil } ?? false
+        damage.repairAction.map { end(of: damage.path, $0.group) != nil } ?? false
     }
 
     /// Writes entries from another replica over the damaged ones with the next flush.
@@ -81,7 +81,7 @@ extension LogStore {
         token: UInt64
     ) -> Bool {
         guard let slot = slots[group], let end = end(of: path, group),
-            repairs.count < Self.repairsMax, !Self.isRewritten(path)
+            repairs.count < Self.repairsMax, !Self.isCompacted(path)
         else { return false }
         var next = position
         var bytes: [UInt8] = []
@@ -162,8 +162,8 @@ extension LogStore {
     }
 
     /// Whether a file was compacted, so that the entries of other replicas do not fit its offsets.
-    public static func isRewritten(_ path: String) -> Bool {
-        SegmentName(path: path).map { $0.rewrite > 0 } ?? false
+    public static func isCompacted(_ path: String) -> Bool {
+        SegmentName(path: path).map { $0.generation > 0 } ?? false
     }
 
     /// Takes the repairs for one flush, and counts those of trimmed files as done.

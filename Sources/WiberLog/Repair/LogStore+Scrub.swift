@@ -21,10 +21,11 @@ struct SegmentFrame: Sendable {
                 )
             }
         } catch {
-            guard let cure = reader.cure(of: group, at: 0, with: header.encode()) else {
+            guard let repairAction = reader.repairAction(of: group, at: 0, with: header.encode())
+            else {
                 throw error
             }
-            throw error.cured(by: cure, path: reader.path, offset: 0)
+            throw error.cured(by: repairAction, path: reader.path, offset: 0)
         }
         guard let trailer else { return }
         var isIntact = false

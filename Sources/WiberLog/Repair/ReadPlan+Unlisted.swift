@@ -19,7 +19,10 @@ extension ReadPlan {
             throw .damaged([Damage(path: path, what: "the group is being repaired")])
         }
         let files = names.compactMap { SegmentName($0) }.filter { $0.baseIndex <= index }
-        guard let file = files.max(by: { ($0.baseIndex, $0.rewrite) < ($1.baseIndex, $1.rewrite) })
+        guard
+            let file = files.max(by: {
+                ($0.baseIndex, $0.generation) < ($1.baseIndex, $1.generation)
+            })
         else {
             throw .damaged([Damage(path: path, what: "no file contains entry \(index)")])
         }

@@ -106,7 +106,7 @@ public struct GroupSalvage {
     ) throws(DiskError) -> [(path: String, name: SegmentName)] {
         guard let directory else { return [] }
         let names = try disk.list(directory).compactMap { SegmentName($0) }
-            .sorted { ($0.baseIndex, $0.rewrite) < ($1.baseIndex, $1.rewrite) }
+            .sorted { ($0.baseIndex, $0.generation) < ($1.baseIndex, $1.generation) }
         var files: [(path: String, name: SegmentName)] = []
         for name in names where name.baseIndex >= start {
             if files.last?.name.baseIndex == name.baseIndex { files.removeLast() }

@@ -25,7 +25,7 @@ public struct ReadPlan: Sendable {
     /// Set if the header and footer must be verified first.
     var frame: SegmentFrame?
     /// Whether the read feeds a compaction, which can ignore a damaged block table.
-    var isForRewrite = false
+    var isForCompaction = false
     /// The first entry whose bodies the caller needs.
     ///
     /// Earlier entries without message IDs may be returned as if erased. Their bodies are then
@@ -44,7 +44,7 @@ public struct ReadPlan: Sendable {
     public func run(on disk: any Disk) throws(LogError) -> [Chunk] {
         let path = isUnlisted ? try unlistedFile(on: disk) : path
         var reader = try SegmentReader.open(path, on: disk)
-        if !isForRewrite { try reader.checkForm(of: group, header) }
+        if !isForCompaction { try reader.checkForm(of: group, header) }
         try frame?.check(&reader, of: group, trailer, sparseInterval: sparseInterval)
         var position = try firstPosition(&reader)
         var chunks: [Chunk] = []

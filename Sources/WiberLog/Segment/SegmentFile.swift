@@ -51,15 +51,15 @@ extension SegmentReader {
         let offset = blocks.table.blocksEnd
         var damage = Damage(path: path, offset: offset, what: what)
         if try trailer() != nil, file.storedSize <= blocks.table.fileSize {
-            damage.cure = .bytes(group, offset: offset, blocks.table.encode())
+            damage.repairAction = .bytes(group, offset: offset, blocks.table.encode())
         } else if let header = (try? header()) ?? known {
-            damage.cure = .entry(group, ChunkPosition(header))
+            damage.repairAction = .entry(group, ChunkPosition(header))
         }
         throw .damaged([damage])
     }
 
     /// The action that restores `bytes` at an uncompressed offset, if they can be written in place.
-    func cure(of group: GroupID, at offset: Int, with bytes: [UInt8]) -> Cure? {
+    func repairAction(of group: GroupID, at offset: Int, with bytes: [UInt8]) -> RepairAction? {
         guard let blocks = file.blocks else { return .bytes(group, offset: offset, bytes) }
         return blocks.patch(at: offset, bytes).map { .bytes(group, offset: $0.offset, $0.bytes) }
     }

@@ -11,7 +11,7 @@ import WiberBase
 ///     24    8     baseIndex         of the first chunk
 ///     32    8     baseSequence      of the first chunk
 ///     40    8     previousTerm      of the chunk before the first
-///     48    4     rewrite           how often the file was compacted
+///     48    4     generation        how often the file was compacted
 ///     52    4     form              0: uncompressed; 1: compressed, see ``Block``
 ///     56    8     zeros
 ///     64    …     configuration     the group's last configuration chunk before this segment
@@ -27,7 +27,7 @@ struct SegmentHeader: Equatable, Sendable {
     var baseSequence: Sequence
     var previousTerm: Term
     var previousChecksum: UInt32
-    var rewrite: UInt32 = 0
+    var generation: UInt32 = 0
     var isCompressed = false
     var configuration: [UInt8] = []
 
@@ -36,7 +36,7 @@ struct SegmentHeader: Equatable, Sendable {
     var previous: EntryID { EntryID(index: baseIndex.previous, term: previousTerm) }
     /// The file's name.
     var name: String { SegmentName(self).text }
-    var spacing: ChunkSpacing { rewrite == 0 ? .asMade : .asStored }
+    var spacing: ChunkSpacing { generation == 0 ? .asMade : .asStored }
 
     func encode() -> [UInt8] {
         var bytes: [UInt8] = []
@@ -48,7 +48,7 @@ struct SegmentHeader: Equatable, Sendable {
         bytes.appendInteger(baseIndex.rawValue)
         bytes.appendInteger(baseSequence.rawValue)
         bytes.appendInteger(previousTerm.rawValue)
-        bytes.appendInteger(rewrite)
+        bytes.appendInteger(generation)
         bytes.appendInteger(UInt32(isCompressed ? 1 : 0))
         bytes.append(contentsOf: repeatElement(0, count: 8))
         bytes += configuration
@@ -86,7 +86,7 @@ struct SegmentHeader: Equatable, Sendable {
             previousTerm: try reader.identifier(),
             previousChecksum: previousChecksum
         )
-        header.rewrite = try reader.integer()
+        header.generation = try reader.integer()
         let form = try reader.integer(UInt32.self)
         guard form <= 1 else { throw .invalid(field: "form", value: UInt64(form)) }
         header.isCompressed = form == 1

@@ -13,13 +13,13 @@ struct SegmentName: Equatable, Sendable {
 
     var baseIndex: LogIndex
     var baseSequence: Sequence
-    var rewrite: UInt32 = 0
+    var generation: UInt32 = 0
     var isCompressed = false
 
     init(_ header: SegmentHeader) {
         baseIndex = header.baseIndex
         baseSequence = header.baseSequence
-        rewrite = header.rewrite
+        generation = header.generation
         isCompressed = header.isCompressed
     }
 
@@ -31,8 +31,8 @@ struct SegmentName: Equatable, Sendable {
         else { return nil }
         baseIndex = LogIndex(index)
         baseSequence = Sequence(sequence)
-        if let rewrite = Self.takeNumber(&rest) {
-            self.rewrite = rewrite
+        if let generation = Self.takeNumber(&rest) {
+            self.generation = generation
             isCompressed = Self.take("z", &rest)
             guard Self.take(".", &rest) else { return nil }
         }
@@ -48,7 +48,7 @@ struct SegmentName: Equatable, Sendable {
     var text: String {
         let base = Self.padded(baseIndex.rawValue) + "-" + Self.padded(baseSequence.rawValue)
         let form = isCompressed ? "z" : ""
-        return base + (rewrite == 0 ? ".seg" : ".\(rewrite)\(form).seg")
+        return base + (generation == 0 ? ".seg" : ".\(generation)\(form).seg")
     }
 
     /// Whether a file is a segment, including an unfinished or replaced one.

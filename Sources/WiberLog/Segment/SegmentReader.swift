@@ -13,7 +13,7 @@ struct SegmentReader {
     init(_ disk: any Disk, _ path: String, size: Int) {
         file = SegmentFile(disk, path, size: size)
         self.path = path
-        spacing = SegmentName(path: path).map { $0.rewrite > 0 } ?? false ? .asStored : .asMade
+        spacing = SegmentName(path: path).map { $0.generation > 0 } ?? false ? .asStored : .asMade
     }
 
     mutating func header() throws(LogError) -> SegmentHeader {

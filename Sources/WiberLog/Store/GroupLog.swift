@@ -46,7 +46,7 @@ struct GroupLog: Sendable {
     /// Appends, commits and trims are then forbidden.
     var recovery: GroupRecovery?
     /// Set while the group's entries in the WAL are damaged.
-    var wound: Wound?
+    var walDamage: WALDamage?
     /// Set while a snapshot replaces the log.
     var install: Install?
     /// Set from the start of the replica's removal.
@@ -69,7 +69,7 @@ struct GroupLog: Sendable {
 
     var id: GroupID { slot.group }
     /// Whether the group is out of service because of a repair, a snapshot or its removal.
-    var isImpaired: Bool { recovery != nil || wound != nil || install != nil || removal != nil }
+    var isImpaired: Bool { recovery != nil || walDamage != nil || install != nil || removal != nil }
     /// The directory of the group's segments.
     var directory: String { slot.directory(hard.epoch) }
     /// The size of the entries that are cached in memory although a segment has them.
@@ -197,7 +197,7 @@ struct GroupLog: Sendable {
 
     /// Whether the WAL file of `generation` has records of this group that no segment has.
     func isPinning(_ generation: UInt64, flushedThrough: LogIndex) -> Bool {
-        if let wound, wound.generation <= generation { return true }
+        if let walDamage, walDamage.generation <= generation { return true }
         guard let entry = entry(at: flushedThrough.next) else { return false }
         return entry.generation > 0 && entry.generation <= generation
     }

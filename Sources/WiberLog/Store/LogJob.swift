@@ -11,7 +11,7 @@ public enum LogCompletion: Equatable, Sendable {
     /// The superblock.
     case superblock
     /// The repair of a group's log, so that the group can return to service.
-    case whole(GroupID)
+    case intact(GroupID)
     /// A snapshot that is now the start of a group's log.
     ///
     /// `through` is the last durable entry if the whole old log was discarded. It is `nil` if the
@@ -106,7 +106,7 @@ public struct FlushJob: Sendable {
     /// The files that the job deletes.
     var removed: [String]
     /// The job's part of a segment compaction.
-    var rewrite: RewriteStep?
+    var compaction: CompactionStep?
     /// The range that the job overwrites with zeros.
     var overwrite: OverwriteStep?
 

@@ -15,9 +15,9 @@ public struct LogStatistics: Equatable, Sendable {
     /// Snapshots installed from other replicas.
     public var installs: UInt64 = 0
     /// Completed segment compactions.
-    public var rewrites: UInt64 = 0
+    public var compactions: UInt64 = 0
     /// Bytes of the segment files that compaction produced.
-    public var rewrittenBytes: UInt64 = 0
+    public var compactedBytes: UInt64 = 0
     /// Bytes of disk space that compaction freed.
     public var freedBytes: UInt64 = 0
     /// Bytes that were overwritten with zeros.

@@ -34,8 +34,8 @@ extension LogStore {
         let repairs = takeRepairs()
         let installs = takeInstalls()
         // Compaction comes last. After its final rename, the job cannot be retried for space.
-        let rewrite = takeRewrite()
-        parts.steps += repairs.steps + installs.steps + rewrite.steps
+        let compaction = takeCompactionStep()
+        parts.steps += repairs.steps + installs.steps + compaction.steps
         let removals = (ending: takeEnding(), gone: discarded.slots)
         guard
             !parts.steps.isEmpty || released > 0 || !repairs.tokens.isEmpty
@@ -55,7 +55,7 @@ extension LogStore {
             installs: installs.slots,
             removals: removals,
             removed: removed,
-            rewrite: rewrite.step,
+            compaction: compaction.step,
             overwrite: overwrite
         )
     }
@@ -65,7 +65,7 @@ extension LogStore {
     private var hasFlushWork: Bool {
         !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.free.isEmpty
             || !wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty || !repairs.isEmpty
-            || rewrite != nil || !installs.isEmpty || !discarded.isEmpty || !ending.isEmpty
+            || compaction != nil || !installs.isEmpty || !discarded.isEmpty || !ending.isEmpty
     }
 
     /// Records that a flush has succeeded.
@@ -88,7 +88,7 @@ extension LogStore {
         written += job.installs
         ended += job.removals.ending
         noteDiscarded(job.removals.gone)
-        noteRewritten(job.rewrite)
+        noteCompacted(job.compaction)
         noteOverwritten(job.overwrite)
         wal.release(job.released)
         if let file = job.prepared {

@@ -19,10 +19,10 @@ extension LogStore {
         let discarded = takeDiscarded()
         let gone = removals + discarded.slots.map { groups[$0].slot.directory(0) }
         job.leaveOut(gone)
-        if let path = job.rewrite?.path,
+        if let path = job.compaction?.path,
             gone.contains(path) || gone.contains(path + SegmentName.unfinished)
         {
-            job.rewrite = nil  // The compaction was cancelled, and may start again.
+            job.compaction = nil  // The compaction was cancelled, and may start again.
         }
         let overwritten = takeOverwrites(&job)
         var steps = removals.map(DiskStep.remove) + discarded.steps + overwritten
@@ -45,7 +45,7 @@ extension LogStore {
         job.removals.ending = []
         ending = []
         ended += slots
-        if let rewrite = job.rewrite, slots.contains(rewrite.slot) { job.rewrite = nil }
+        if let compaction = job.compaction, slots.contains(compaction.slot) { job.compaction = nil }
         job.parts.removeAll { slots.contains($0.slot) }
         for slot in slots {
             let directories = (0...2).map(groups[slot].slot.directory)

@@ -92,7 +92,7 @@ extension LogStore {
                 noteFlushable(slot)
             }
         }
-        for slot in job.marked { groups[slot].wound?.generation = job.generation }
+        for slot in job.marked { groups[slot].walDamage?.generation = job.generation }
         healed(job.healed, generation: job.generation)
         installed(job.installed)
         noteRemoved(job.completions)
@@ -137,10 +137,10 @@ extension LogStore {
     /// Copies entire unflushed tails in order, to free a file (docs/invariants.md, "WAL replay").
     private mutating func takeReappends(_ parts: inout Parts) {
         for slot in pinnedByUncommitted where parts.payload < options.batchTarget {
-            if groups[slot].wound != nil {
+            if groups[slot].walDamage != nil {
                 guard !parts.healed.contains(slot) else { continue }
                 parts.marked.append(slot)
-                for row in woundRows(slot) { add(row, slot, &parts) }
+                for row in damageRows(slot) { add(row, slot, &parts) }
                 continue
             }
             var index = groups[slot].flushed.next
@@ -169,7 +169,7 @@ extension LogStore {
             add(.mark(RecordHeader(kind, groups[slot].id)), slot, &parts)
             if kind == .trusted {
                 parts.healed.append(slot)
-                parts.completions.append(.whole(groups[slot].id))
+                parts.completions.append(.intact(groups[slot].id))
             } else {
                 parts.marked.append(slot)
             }
@@ -180,10 +180,12 @@ extension LogStore {
     /// Writes each repaired tail atomically, in one batch (docs/invariants.md, "WAL replay").
     private mutating func takeHealed(_ parts: inout Parts) {
         for slot in healing {
-            guard let wound = groups[slot].wound else { continue }
-            for row in wound.rows where row.index >= wound.firstHole { add(row, slot, &parts) }
+            guard let walDamage = groups[slot].walDamage else { continue }
+            for row in walDamage.rows where row.index >= walDamage.firstHole {
+                add(row, slot, &parts)
+            }
             parts.healed.append(slot)
-            parts.completions.append(.whole(groups[slot].id))
+            parts.completions.append(.intact(groups[slot].id))
         }
         healing = []
     }
@@ -252,7 +254,7 @@ extension LogStore {
         var file = wal.takeFree(for: length)
         if file == nil {
             let isFlushWaiting = hasMetFullDisk && flushInFlight != nil
-            guard !isPreparing, !isOutOfRoom, !isFlushWaiting else { return false }
+            guard !isPreparing, !isOutOfSpace, !isFlushWaiting else { return false }
             let needed = WALFile.firstOffset + WALFile.padded(length)
             let made = wal.newFile(size: max(options.walFileSize, needed))
             parts.steps += made.creationSteps(salt: wal.salt)

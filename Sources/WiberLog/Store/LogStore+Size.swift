@@ -8,7 +8,7 @@ extension LogStore {
     func measure(_ statistics: inout LogStatistics) {
         statistics.walBytes = wal.byteCount + (isPreparing ? options.walFileSize : 0)
         statistics.walFreeBytes = wal.free.reduce(0) { $0 + $1.size }
-        let others = leaving.byteCount + (rewrite?.byteCount ?? 0)
+        let others = leaving.byteCount + (compaction?.byteCount ?? 0)
         statistics.segmentBytes = groups.reduce(others) { $0 + $1.segmentBytes }
         for group in groups {
             for segment in group.closed where segment.header.isCompressed {

@@ -61,7 +61,7 @@ public struct LogStore: Sendable {
     var removals: [String] = []
     var leaving = LeavingFiles()
     var repairs = RingBuffer<PendingRepair>()
-    var rewrite: Rewrite?
+    var compaction: SegmentCompaction?
     /// Files to zero before their deletion, those in progress, and the byte budget for zeroing.
     var overwriting: Set<String> = []
     var overwrites: [Overwrite] = []
@@ -236,7 +236,7 @@ public struct LogStore: Sendable {
     }
 
     /// Whether the last flush found the disk full and the WAL has no free file.
-    public var isOutOfRoom: Bool { hasMetFullDisk && wal.free.isEmpty }
+    public var isOutOfSpace: Bool { hasMetFullDisk && wal.free.isEmpty }
 
     func known(_ group: GroupID) -> Int {
         guard let slot = slots[group] else { fatalError("group \(group) is not registered") }

@@ -154,7 +154,7 @@ extension RaftWorld {
         }
         let node = replicas[nodeIndex].value.id
         for other in replicas.indices where other != nodeIndex {
-            step(other, .laneOpened(node, isSameIncarnation: false))
+            step(other, .linkOpened(node, isSameIncarnation: false))
         }
     }
 

@@ -14,8 +14,8 @@ extension RaftHarness {
         nodes[nodeIndex].raft = nil
         nodes[nodeIndex].diskQueue = []
         for other in nodes.indices where other != nodeIndex && !isCut(nodeIndex, other) {
-            schedule(.laneEnded(at: other, of: nodeIndex), after: pick(500_000...2_000_000))
-            schedule(.laneRefused(at: other, of: nodeIndex), after: pick(10_000_000...50_000_000))
+            schedule(.linkEnded(at: other, of: nodeIndex), after: pick(500_000...2_000_000))
+            schedule(.linkRefused(at: other, of: nodeIndex), after: pick(10_000_000...50_000_000))
         }
     }
 
@@ -47,7 +47,7 @@ extension RaftHarness {
         for (at, of) in [(one, other), (other, one)] {
             let isSame = nodes[at].knownIncarnations[of] ?? 1 == nodes[of].incarnation
             nodes[at].knownIncarnations[of] = nodes[of].incarnation
-            step(at, .laneOpened(NodeID(UInt64(of + 1)), isSameIncarnation: isSame))
+            step(at, .linkOpened(NodeID(UInt64(of + 1)), isSameIncarnation: isSame))
         }
     }
 
@@ -61,8 +61,8 @@ extension RaftHarness {
         let cut = pairs.sorted { ($0[0], $0[1]) < ($1[0], $1[1]) }
         blocked = []
         for pair in cut {
-            schedule(.laneEnded(at: pair[0], of: pair[1]), after: 1_000_000)
-            schedule(.laneEnded(at: pair[1], of: pair[0]), after: 1_000_000)
+            schedule(.linkEnded(at: pair[0], of: pair[1]), after: 1_000_000)
+            schedule(.linkEnded(at: pair[1], of: pair[0]), after: 1_000_000)
             schedule(.reconnect(pair[0], pair[1]), after: pick(10_000_000...50_000_000))
         }
     }

@@ -21,8 +21,8 @@ final class RaftHarness {
         case deliver(Envelope)
         case diskDone(node: Int, incarnation: Int)
         case collected(node: Int, incarnation: Int, Collection)
-        case laneEnded(at: Int, of: Int)
-        case laneRefused(at: Int, of: Int)
+        case linkEnded(at: Int, of: Int)
+        case linkRefused(at: Int, of: Int)
         case reconnect(Int, Int)
         case heartbeat
     }
@@ -153,9 +153,9 @@ final class RaftHarness {
             if nodes[node].incarnation == incarnation { diskDone(node) }
         case .collected(let node, let incarnation, let collection):
             if nodes[node].incarnation == incarnation { finish(collection, at: node) }
-        case .laneEnded(let at, let of): step(at, .laneEnded(NodeID(UInt64(of + 1))))
-        case .laneRefused(let at, let of):
-            if nodes[of].raft == nil { step(at, .laneRefused(NodeID(UInt64(of + 1)))) }
+        case .linkEnded(let at, let of): step(at, .linkEnded(NodeID(UInt64(of + 1))))
+        case .linkRefused(let at, let of):
+            if nodes[of].raft == nil { step(at, .linkRefused(NodeID(UInt64(of + 1)))) }
         case .reconnect(let one, let other): reconnect(one, other)
         case .heartbeat:
             heartbeat()

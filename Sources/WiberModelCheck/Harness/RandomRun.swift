@@ -71,7 +71,7 @@ package final class RandomRun {
         default:
             let other = randomNodeIndex()
             guard other != nodeIndex else { return }
-            harness.step(nodeIndex, .laneEnded(NodeID(UInt64(other + 1))))
+            harness.step(nodeIndex, .linkEnded(NodeID(UInt64(other + 1))))
             harness.schedule(
                 .reconnect(nodeIndex, other),
                 after: harness.pick(1_000_000...50_000_000)

@@ -53,7 +53,7 @@ extension ShardHost {
         low: 256 << 10,
         high: 1 << 20
     )
-    private static let laneWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
+    private static let linkWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
         low: 4 << 20,
         high: 16 << 20
     )
@@ -137,7 +137,7 @@ extension ShardHost {
             .channelOption(.socketOption(.so_keepalive), value: 1)
             .channelOption(Self.tcp(TCP_KEEPIDLE), value: 2)
             .channelOption(Self.tcp(TCP_KEEPINTVL), value: 2)
-            .channelOption(.writeBufferWaterMark, value: Self.laneWaterMark)
+            .channelOption(.writeBufferWaterMark, value: Self.linkWaterMark)
             .channelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {

@@ -14,7 +14,8 @@ extension ShardCore: ClusterDelegate {
 
     package func requestsReleased() { frontend.touchAll() }
 
-    package func receivedTopicCommand(_ command: [UInt8], in slot: Int, from origin: CommandOrigin) {
+    package func receivedTopicCommand(_ command: [UInt8], in slot: Int, from origin: CommandOrigin)
+    {
         broker.perform(topicCommand: command, slot, for: origin)
     }
 

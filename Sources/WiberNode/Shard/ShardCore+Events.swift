@@ -13,10 +13,10 @@ extension ShardCore {
         storage.disk.jobSucceeded(.log)
         let completions = storage.log.complete(job)
         // Record all repaired groups first, because activating the meta group opens topics.
-        for case .whole(let group) in completions { repair.walRepair.didRepair(group) }
+        for case .intact(let group) in completions { repair.walRepair.didRepair(group) }
         for completion in completions { handle(completion) }
         broker.publisher.resumePostponed()
-        if !storage.log.hasFlushJob, !storage.log.store.isOutOfRoom {
+        if !storage.log.hasFlushJob, !storage.log.store.isOutOfSpace {
             storage.disk.jobSucceeded(.flush)
         }
         storage.disk.checkQuota()
@@ -32,7 +32,7 @@ extension ShardCore {
                 .hardStateDurable(HardState(term: term, votedFor: votedFor))
             )
         case .superblock: break
-        case .whole(let group): replicas.lifecycle.activate(group: group)
+        case .intact(let group): replicas.lifecycle.activate(group: group)
         case .installed(let group, _): repair.snapshots.didInstall(group)
         case .removed(let group): replicas.lifecycle.didRemove(group)
         }
@@ -40,7 +40,7 @@ extension ShardCore {
 
     func flushCompleted(_ job: FlushJob) {
         storage.log.complete(job)
-        if !storage.log.store.isOutOfRoom { storage.disk.jobSucceeded(.flush) }
+        if !storage.log.store.isOutOfSpace { storage.disk.jobSucceeded(.flush) }
         repair.flushCompleted(job)
     }
 

@@ -110,7 +110,7 @@ extension ShardCore {
         cluster.reassigner.sweepMembers()
         cluster.controller.sweepTags()
         frontend.sweepSessions()
-        transport.links.sweepGreetings()
+        transport.links.expireHandshakes()
         storage.disk.checkQuota()
         cluster.membership.warnOfUnknownNodes()
     }

@@ -18,7 +18,7 @@ extension ShardCore: TransportDelegate {
                 transport.peers[place].saidGoodbye = true
             }
             frontend.announcer.nodesChanged()
-        case .beat(let beat): transport.detector.receive(beat, from: node)
+        case .heartbeat(let heartbeat): transport.detector.receive(heartbeat, from: node)
         case .raft(let group, let body):
             body.withUnsafeBytes { replicas.consensus.receive(group, $0, from: node) }
         case .forwardPublish(let forward): broker.publisher.receive(forward, from: node)
@@ -47,7 +47,7 @@ extension ShardCore: TransportDelegate {
         }
     }
 
-    package var formationStage: Beat.Formation { cluster.formation.stage }
+    package var formationStage: Heartbeat.Formation { cluster.formation.stage }
 
     package var featureLevel: FeatureLevel { cluster.meta.level }
 
@@ -83,14 +83,14 @@ extension ShardCore: TransportDelegate {
 
     package func peerLeft(_ node: NodeID) {
         // The peer has handed its leaderships over, so followers start no election.
-        replicas.consensus.stepLeaders(.laneEnded(node))
+        replicas.consensus.stepLeaders(.linkEnded(node))
     }
 
-    package func peerLost(_ node: NodeID) { replicas.consensus.stepAll(.laneEnded(node)) }
+    package func peerLost(_ node: NodeID) { replicas.consensus.stepAll(.linkEnded(node)) }
 
     package func peerRefusedConnection(_ node: NodeID) {
         // This starts elections at once, which a node with an outlier clock leaves to the others.
-        if !shard.clock.shuns(shard.selfID) { replicas.consensus.stepAll(.laneRefused(node)) }
+        if !shard.clock.shuns(shard.selfID) { replicas.consensus.stepAll(.linkRefused(node)) }
     }
 
     package func peerHealthChanged(to health: PeerHealth) {

@@ -106,7 +106,7 @@ public final class ShardCore {
     /// Takes in one event; what follows from it comes out of ``endTurn(at:effects:)``.
     public func handle(_ event: ShardEvent, at time: ShardTime) {
         shard.setTime(time)
-        shard.hasNews = true
+        shard.hasPendingWork = true
         switch event {
         case .clientOpened(let connection, let address): frontend.openSession(connection, address)
         case .peerAccepted(let connection, let address):
@@ -159,16 +159,16 @@ public final class ShardCore {
     ) {
         shard.setTime(time)
         if frontend.receive(bytes, on: connection) {
-            shard.hasNews = true
+            shard.hasPendingWork = true
         } else if !transport.links.receive(bytes, on: connection) {
-            shard.hasNews = true
+            shard.hasPendingWork = true
             frontend.receiveProxied(bytes, on: connection)
         }
     }
 
     /// Whether the turn has something to end: beats of other nodes alone ask for nothing.
     public var awaitsTurn: Bool {
-        shard.hasNews || !shard.pendingEffects.isEmpty || hasUnfinishedTurn
+        shard.hasPendingWork || !shard.pendingEffects.isEmpty || hasUnfinishedTurn
     }
 
     /// Whether so much output is waiting that the turn should end before more input is taken.
@@ -177,7 +177,7 @@ public final class ShardCore {
     /// Ends a turn, and replaces the contents of `effects` with everything that the host must do.
     public func endTurn(at time: ShardTime, effects: inout [ShardEffect]) {
         shard.setTime(time)
-        shard.hasNews = false
+        shard.hasPendingWork = false
         runTimers()
         frontend.resumeLeftovers()
         var rounds = 0
@@ -207,7 +207,7 @@ public final class ShardCore {
     /// The time at which ``ShardEvent/tick`` is due, if nothing else happens.
     public var nextDeadline: Instant {
         guard !hasUnfinishedTurn, !frontend.hasLeftovers else { return shard.now }
-        let network = min(transport.detector.nextBeat, transport.links.nextDial)
+        let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
         return min(
             min(network, shard.nextSweep),
             min(replicas.consensus.nextDeadline, storage.log.sealAt)

@@ -13,7 +13,7 @@ extension Raft {
     /// Whether no leader is known, or the leader has been silent since its peer link closed.
     public var isLeaderGone: Bool { leader == nil || isLeaderLinkEnded }
 
-    mutating func laneEnded(_ node: NodeID) {
+    mutating func linkEnded(_ node: NodeID) {
         if !unreachable.contains(node.node) { unreachable.append(node.node) }
         if leader?.node == node.node { isLeaderLinkEnded = true }
         if let peerIndex = indexOfPeer(member(on: node)) {
@@ -23,8 +23,8 @@ extension Raft {
     }
 
     /// Handles a refused connection, which starts an early election if `node` was the leader.
-    mutating func laneRefused(_ node: NodeID, _ effects: inout [Effect]) {
-        laneEnded(node)
+    mutating func linkRefused(_ node: NodeID, _ effects: inout [Effect]) {
+        linkEnded(node)
         guard role == .follower, leader?.node == node.node, isPromotable else { return }
         if now < election.deferUntil {
             election.deadline = max(election.deferUntil, election.notBefore)
@@ -35,7 +35,7 @@ extension Raft {
         }
     }
 
-    mutating func laneOpened(
+    mutating func linkOpened(
         _ node: NodeID,
         _ isSame: Bool,
         _ isNothingMissed: Bool,

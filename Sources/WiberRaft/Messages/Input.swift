@@ -20,14 +20,14 @@ public enum Input: Equatable, Sendable {
     /// The hard state is durable, and so are all entries appended before it was requested.
     case hardStateDurable(HardState)
     /// The peer link to a node closed unexpectedly.
-    case laneEnded(NodeID)
+    case linkEnded(NodeID)
     /// An attempt to reconnect to a node was refused or reset.
-    case laneRefused(NodeID)
+    case linkRefused(NodeID)
     /// The peer link to a node is open.
     ///
     /// `isSameIncarnation` is false if the node has restarted. `isNothingMissed` is true if every
     /// message that the node sent in the meantime has arrived.
-    case laneOpened(NodeID, isSameIncarnation: Bool, isNothingMissed: Bool = false)
+    case linkOpened(NodeID, isSameIncarnation: Bool, isNothingMissed: Bool = false)
     /// A node restarted, so its earlier acknowledgements no longer count.
     ///
     /// See docs/invariants.md, "Incarnations".

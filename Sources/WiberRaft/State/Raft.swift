@@ -167,10 +167,10 @@ public struct Raft: Sendable {
             if Mutant.staleCompletionTrusted.isOn { return advanceDurable(through, &effects) }
             if term == currentTerm { advanceDurable(through, &effects) }
         case .hardStateDurable(let state): hardStateDurable(state, &effects)
-        case .laneEnded(let node): laneEnded(node)
-        case .laneRefused(let node): laneRefused(node, &effects)
-        case .laneOpened(let node, let isSame, let isNothingMissed):
-            laneOpened(node, isSame, isNothingMissed, &effects)
+        case .linkEnded(let node): linkEnded(node)
+        case .linkRefused(let node): linkRefused(node, &effects)
+        case .linkOpened(let node, let isSame, let isNothingMissed):
+            linkOpened(node, isSame, isNothingMissed, &effects)
         case .restarted(let node): restarted(node)
         case .readIndex(let context): readIndex(context, &effects)
         case .transfer(let node): beginTransfer(node, liveness, &effects)

@@ -21,7 +21,7 @@ package final class CatchUpPacer {
     private var publishLoad = PublishLoad()
     private var catchUpPace = CatchUpPace()
     /// The offers that this node has made as a leader, by peer index and group.
-    private var offers: [Int: [GroupID: PullOffer]] = [:]
+    private var offers: [Int: [GroupID: FetchOffer]] = [:]
     private var counters = Counters()
 
     private struct Counters {
@@ -40,12 +40,13 @@ package final class CatchUpPacer {
     /// Whether a follower was told to fetch what it lacks; otherwise it is to be sent it.
     package func offersSegments(_ slot: Int, _ replication: Replication) -> Bool {
         let id = groups[slot].id
-        guard let place = peers.index(of: replication.node), peers[place].openLane != nil,
+        guard let place = peers.index(of: replication.node), peers[place].openLink != nil,
             let gap = log.store.closedSpan(id, from: replication.first),
             gap.bytes >= UInt64(shard.limits.catchUpBytes)
         else { return false }
         var offer =
-            offers[place]?[id] ?? PullOffer(first: replication.first, since: shard.now, said: .zero)
+            offers[place]?[id]
+            ?? FetchOffer(first: replication.first, since: shard.now, said: .zero)
         guard offer.refusedUntil <= shard.now else { return false }
         defer { offers[place, default: [:]][id] = offer }
         if replication.first != offer.first || offer.refusedUntil > .zero {
@@ -130,7 +131,7 @@ package final class CatchUpPacer {
         let recent = offers.values.lazy.flatMap(\.values).count { [now = shard.now] offer in
             now.since(offer.said) < .seconds(1)
         }
-        return UInt64(min(max(1, recent), PullTask.countMax))
+        return UInt64(min(max(1, recent), SegmentFetch.countMax))
     }
 
     /// Measures the publish load, adapts the rate, and makes the offers that were postponed.

@@ -24,7 +24,7 @@ package final class SegmentFetcher {
     private let repairClient: RepairClient
 
     /// Topics of which closed segments are being fetched.
-    private var pulls: [GroupID: PullTask] = [:]
+    private var fetches: [GroupID: SegmentFetch] = [:]
     private var counters = Counters()
 
     private struct Counters {
@@ -47,7 +47,7 @@ package final class SegmentFetcher {
             let leader = raft.leader, leader.node == node, raft.role == .follower,
             raft.currentTerm == offer.term
         else { return }
-        if var task = pulls[offer.group], task.term == offer.term, task.leader == leader {
+        if var task = fetches[offer.group], task.term == offer.term, task.leader == leader {
             task.through = offer.through
             task.bytesLeft = offer.bytes
             task.offeredAt = shard.now
@@ -56,14 +56,14 @@ package final class SegmentFetcher {
             {
                 task.next = offer.previous.index.next  // The leader has sent some itself.
             }
-            pulls[offer.group] = task
-            return advancePull(offer.group)
+            fetches[offer.group] = task
+            return advanceFetch(offer.group)
         }
         guard offer.previous.index < offer.through,
             log.store.term(offer.group, at: offer.previous.index) == offer.previous.term,
-            pulls.count < PullTask.countMax
+            fetches.count < SegmentFetch.countMax
         else { return }
-        pulls[offer.group] = PullTask(
+        fetches[offer.group] = SegmentFetch(
             leader: leader,
             term: offer.term,
             next: offer.previous.index.next,
@@ -81,24 +81,24 @@ package final class SegmentFetcher {
                 ("through", "\(offer.through)"), ("bytes", "\(offer.bytes)"),
             ]
         )
-        advancePull(offer.group)
+        advanceFetch(offer.group)
     }
 
     func sweep() {
-        for group in pulls.keys.sorted() { advancePull(group) }
+        for group in fetches.keys.sorted() { advanceFetch(group) }
     }
 
     /// Asks for what comes next, unless it is on its way; ends the task when there is nothing to do.
-    private func advancePull(_ group: GroupID) {
-        guard let task = pulls[group] else { return }
+    private func advanceFetch(_ group: GroupID) {
+        guard let task = fetches[group] else { return }
         guard let slot = groups.slotOfGroup[group], isWanted(task, slot),
             task.next <= task.through || isToGoOn(task)
         else {
-            return endPull(group)
+            return endFetch(group)
         }
         if let request = task.request {
             guard shard.now.since(request.at) > repairClient.repairAnswerWait else { return }
-            return pullFailed(group)
+            return fetchFailed(group)
         }
         guard task.next <= task.through, task.nextAsk <= shard.now, !log.store.isOverBudget,
             disk.fullDisk == nil
@@ -107,23 +107,23 @@ package final class SegmentFetcher {
     }
 
     /// Whether the leader is about to offer more: it has said that there is more.
-    private func isToGoOn(_ task: PullTask) -> Bool {
-        task.bytesLeft > 0 && shard.now.since(task.offeredAt) < PullTask.offerWait
+    private func isToGoOn(_ task: SegmentFetch) -> Bool {
+        task.bytesLeft > 0 && shard.now.since(task.offeredAt) < SegmentFetch.offerWait
     }
 
     /// Whether the leader that made the offer still leads, and lives.
     ///
     /// What is fetched counts as its word, so it must not come from others when the leader is gone.
-    private func isWanted(_ task: PullTask, _ slot: Int) -> Bool {
+    private func isWanted(_ task: SegmentFetch, _ slot: Int) -> Bool {
         guard let raft = groups[slot].raft, raft.role == .follower,
             raft.currentTerm == task.term, raft.leader == task.leader, !raft.isLeaderGone,
             let heard = peers.liveness[task.leader], let place = peers.index(of: task.leader)
         else { return false }
-        return peers[place].openLane != nil && shard.now.since(heard) < .milliseconds(400)
+        return peers[place].openLink != nil && shard.now.since(heard) < .milliseconds(400)
     }
 
     private func askForMore(_ group: GroupID) {
-        guard let task = pulls[group] else { return }
+        guard let task = fetches[group] else { return }
         var holders = repairClient.holders(of: group)
         guard !holders.isEmpty else { return }
         // The leader has other work.
@@ -132,7 +132,7 @@ package final class SegmentFetcher {
         }
         let holder = holders[task.holder % holders.count]
         let request = shard.token()
-        pulls[group]?.request = (request, shard.now, task.through)
+        fetches[group]?.request = (request, shard.now, task.through)
         repairClient.send(
             .repairRequest(
                 RepairRequest(
@@ -140,7 +140,7 @@ package final class SegmentFetcher {
                     group: group,
                     first: task.next,
                     last: task.through,
-                    byteBudget: PullTask.byteBudget(at: peers[holder].shortestTrip)
+                    byteBudget: SegmentFetch.byteBudget(at: peers[holder].shortestTrip)
                 )
             ),
             to: holder
@@ -149,31 +149,31 @@ package final class SegmentFetcher {
 
     /// Takes an answer in; `false` if it is one for somebody else.
     func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
-        guard let task = pulls[reply.group], task.request?.number == reply.request else {
+        guard let task = fetches[reply.group], task.request?.number == reply.request else {
             return false
         }
-        pulls[reply.group]?.request = nil
+        fetches[reply.group]?.request = nil
         guard let slot = groups.slotOfGroup[reply.group], isWanted(task, slot) else {
-            endPull(reply.group)
+            endFetch(reply.group)
             return true
         }
         guard let (request, last) = append(of: chunks, slot, task) else {
-            pullFailed(reply.group)
+            fetchFailed(reply.group)
             return true
         }
         let bytes = UInt64(reply.chunks.count)
         counters.catchUpBytes += bytes
-        pulls[reply.group]?.next = last.next
-        pulls[reply.group]?.failures = 0
-        pulls[reply.group]?.fetchedBytes += bytes
-        pulls[reply.group]?.bytesLeft -= min(task.bytesLeft, bytes)
+        fetches[reply.group]?.next = last.next
+        fetches[reply.group]?.failures = 0
+        fetches[reply.group]?.fetchedBytes += bytes
+        fetches[reply.group]?.bytesLeft -= min(task.bytesLeft, bytes)
         // The next ones are read elsewhere while these are written here.
         if last < task.through, !log.store.isOverBudget { askForMore(reply.group) }
         consensus.step(slot, .received(.append(request), from: task.leader), chunks: chunks)
         if log.store.term(reply.group, at: last) != chunks.last?.header.term {
-            endPull(reply.group)
+            endFetch(reply.group)
         }
-        advancePull(reply.group)
+        advanceFetch(reply.group)
         return true
     }
 
@@ -181,7 +181,7 @@ package final class SegmentFetcher {
     private func append(
         of chunks: [Chunk],
         _ slot: Int,
-        _ task: PullTask
+        _ task: SegmentFetch
     ) -> (request: AppendRequest, last: LogIndex)? {
         let group = groups[slot].id
         guard let term = log.store.term(group, at: task.next.previous),
@@ -199,16 +199,16 @@ package final class SegmentFetcher {
         return consensus.continuesLog(slot, .append(request), chunks) ? (request, last) : nil
     }
 
-    private func pullFailed(_ group: GroupID) {
-        pulls[group]?.request = nil
-        pulls[group]?.holder += 1
-        pulls[group]?.failures += 1
-        pulls[group]?.nextAsk = shard.now + shard.limits.repairPause
-        if let task = pulls[group], task.failures > PullTask.failuresMax { endPull(group) }
+    private func fetchFailed(_ group: GroupID) {
+        fetches[group]?.request = nil
+        fetches[group]?.holder += 1
+        fetches[group]?.failures += 1
+        fetches[group]?.nextAsk = shard.now + shard.limits.repairPause
+        if let task = fetches[group], task.failures > SegmentFetch.failuresMax { endFetch(group) }
     }
 
-    private func endPull(_ group: GroupID) {
-        guard let task = pulls.removeValue(forKey: group) else { return }
+    private func endFetch(_ group: GroupID) {
+        guard let task = fetches.removeValue(forKey: group) else { return }
         let milliseconds = shard.now.since(task.since).nanoseconds / 1_000_000
         shard.trace(
             .info,
@@ -226,22 +226,22 @@ package final class SegmentFetcher {
     }
 
     /// Whether any replica is fetching segments.
-    package var isFetching: Bool { !pulls.isEmpty }
+    package var isFetching: Bool { !fetches.isEmpty }
 
     /// Whether the replica of a group is fetching segments.
-    func isFetching(_ group: GroupID) -> Bool { pulls[group] != nil }
+    func isFetching(_ group: GroupID) -> Bool { fetches[group] != nil }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("topics being fetched", pulls.count, limit: PullTask.countMax)]
+        [QueueLimit("topics being fetched", fetches.count, limit: SegmentFetch.countMax)]
     }
 
     var metrics: [Metric] {
         [
-            .gauge("wiber_catch_ups", "Topics that are catching up on this node.", pulls.count),
+            .gauge("wiber_catch_ups", "Topics that are catching up on this node.", fetches.count),
             .gauge(
                 "wiber_catch_up_bytes_left",
                 "Estimated bytes that this node still has to fetch to catch up.",
-                pulls.values.reduce(0) { $0 &+ $1.bytesLeft }
+                fetches.values.reduce(0) { $0 &+ $1.bytesLeft }
             ),
             .counter(
                 "wiber_catch_ups_total",

@@ -49,7 +49,7 @@ package final class SnapshotTransfer {
     /// Reads where the log begins, for a replica that lacks what is before.
     package func send(_ slot: Int, to node: NodeID) {
         let node = node.node
-        guard let place = peers.index(of: node), peers[place].openLane != nil,
+        guard let place = peers.index(of: node), peers[place].openLink != nil,
             peers[place].isWritable,
             shard.now.since(sentAt[place]?[groups[slot].id] ?? .zero)
                 >= shard.limits.snapshotPause,

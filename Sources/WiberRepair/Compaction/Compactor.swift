@@ -26,11 +26,11 @@ final class Compactor {
     private let eraser: Eraser
     unowned var delegate: (any RepairDelegate)?
 
-    private var rewriting = Rewriting()
+    private var progress = CompactionProgress()
     private var counters = Counters()
 
     private struct Counters {
-        var rewritesGivenUp: UInt64 = 0
+        var compactionsAbandoned: UInt64 = 0
     }
 
     init(
@@ -51,7 +51,7 @@ final class Compactor {
 
     /// The next segment that has what is to be erased, and may be written anew.
     private func nextUnerasedSegment() -> (group: GroupID, segment: SegmentSummary)? {
-        for slot in groups.indices where eraser.isErasing(slot) && mayRewrite(slot) {
+        for slot in groups.indices where eraser.isErasing(slot) && mayCompact(slot) {
             let group = groups[slot].id
             for pending in eraser.erasures(slot).prefix(PendingErasure.lookedAtMax)
             where pending.pass != nil {
@@ -59,7 +59,7 @@ final class Compactor {
                 let segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
                 let found = segments.first { segment in
                     !log.store.isErased(segment, through: erasure.entry)
-                        && rewriting.avoided[segment.path] ?? .zero <= shard.now
+                        && progress.avoided[segment.path] ?? .zero <= shard.now
                         && eraser.erasable(segment, slot) >= erasure.entry
                 }
                 if let found { return (group, found) }
@@ -70,13 +70,14 @@ final class Compactor {
 
     func sweep() {
         guard !shard.isStopping else { return }
-        if hasRoomToRewrite, let damaged = segmentRepair.damagedRewrite(),
-            rewriting.task.map({ !$0.isRescue }) ?? true
+        if hasSpaceToCompact, let damaged = segmentRepair.damagedCompactedSegment(),
+            progress.task.map({ !$0.isRescue }) ?? true
         {
             begin(damaged.group, damaged.segment, isRescue: true)
         }
-        if rewriting.task != nil { return advance() }
-        guard shard.limits.rewriteBytesPerSecond > 0, rewriting.due <= shard.now, hasRoomToRewrite,
+        if progress.task != nil { return advance() }
+        guard shard.limits.compactionBytesPerSecond > 0, progress.due <= shard.now,
+            hasSpaceToCompact,
             !log.isBusy
         else { return }
         guard let found = nextUnerasedSegment() ?? nextSegment() else { return }
@@ -86,29 +87,29 @@ final class Compactor {
 
     /// Whether a file can be there twice for a moment: quota and reserve keep room for what is under way, and
     /// may need the room that this gives back.
-    private var hasRoomToRewrite: Bool {
+    private var hasSpaceToCompact: Bool {
         guard let disk = self.disk.fullDisk else { return true }
         guard disk.waiting.contains(.reserve) else { return disk.isOnlyLow }
-        return disk.isOnlyLow && self.disk.diskSpace?.free ?? 0 > Rewriting.roomMin
+        return disk.isOnlyLow && self.disk.diskSpace?.free ?? 0 > CompactionProgress.roomMin
     }
 
     /// Whether something of a rewrite goes on by itself.
-    var isRewriting: Bool { rewriting.task != nil }
+    var isCompacting: Bool { progress.task != nil }
 
     private func begin(_ group: GroupID, _ segment: SegmentSummary, isRescue: Bool) {
-        rewriting.task = nil
+        progress.task = nil
         guard let slot = groups.slotOfGroup[group] else { return }
         eraser.takeErasures(slot)
         let isCompressed = isCompressing(slot)
         guard
-            log.store.beginRewrite(
+            log.store.beginCompaction(
                 group,
                 segment.path,
                 erasedThrough: eraser.erasable(segment, slot),
                 isCompressed: isCompressed
             )
         else { return }
-        rewriting.task = RewriteTask(
+        progress.task = CompactionTask(
             group: group,
             segment: segment,
             isRescue: isRescue,
@@ -120,30 +121,30 @@ final class Compactor {
 
     /// The next segment of which less than half is left, or that is to be compressed.
     private func nextSegment() -> (group: GroupID, segment: SegmentSummary)? {
-        for _ in 0..<Rewriting.lookedAtMax {
-            guard rewriting.slot < groups.count else {
-                rewriting.slot = 0
-                rewriting.after = .zero
-                rewriting.due = shard.now + shard.limits.rewritePause
+        for _ in 0..<CompactionProgress.lookedAtMax {
+            guard progress.slot < groups.count else {
+                progress.slot = 0
+                progress.after = .zero
+                progress.due = shard.now + shard.limits.compactionPause
                 return nil
             }
-            let slot = rewriting.slot
+            let slot = progress.slot
             let group = groups[slot].id
-            let after = rewriting.after
-            guard mayRewrite(slot),
+            let after = progress.after
+            guard mayCompact(slot),
                 let segment = log.withStore({ $0.closedSegment(group, after: after) })
             else {
-                rewriting.slot += 1
-                rewriting.after = .zero
+                progress.slot += 1
+                progress.after = .zero
                 continue
             }
-            rewriting.after = segment.indices.lowerBound
+            progress.after = segment.indices.lowerBound
             if isSparse(segment, slot) || isWide(segment, slot) { return (group, segment) }
         }
         return nil
     }
 
-    private func mayRewrite(_ slot: Int) -> Bool {
+    private func mayCompact(_ slot: Int) -> Bool {
         groups[slot].raft != nil && groups[slot].id != .meta
             && (groups[slot].topic.hasGone || isCompressing(slot))
             && !groups[slot].configuration.isRestoring && !isBackedUp(groups[slot].id)
@@ -179,39 +180,40 @@ final class Compactor {
 
     /// Makes the next step, unless one is under way.
     func advance() {
-        guard let task = rewriting.task else { return }
-        guard log.store.isRewriting else { return endRewrite() }
-        let mustEnd = !hasRoomToRewrite || !task.isRescue && isBackedUp(task.group)
+        guard let task = progress.task else { return }
+        guard log.store.isCompacting else { return finishCompaction() }
+        let mustEnd = !hasSpaceToCompact || !task.isRescue && isBackedUp(task.group)
         let isVain = shard.now.since(task.since) > repairClient.repairWait
-        if isVain { rewriting.avoid(task.segment.path, at: shard.now) }
-        if mustEnd || isVain { return giveUpRewrite() }
+        if isVain { progress.avoid(task.segment.path, at: shard.now) }
+        if mustEnd || isVain { return abandonCompaction() }
         guard !task.isReading, task.due <= shard.now else { return }
-        if task.request != nil { return askForRewrite() }  // No answer came in time.
-        let budget = task.isCompressed ? RewriteTask.compressedStepBytes : RewriteTask.stepBytes
-        guard let plan = log.store.rewritePlan(byteBudget: budget) else { return }
-        rewriting.task?.isReading = true
+        if task.request != nil { return requestEntries() }  // No answer came in time.
+        let budget =
+            task.isCompressed ? CompactionTask.compressedStepBytes : CompactionTask.stepBytes
+        guard let plan = log.store.compactionPlan(byteBudget: budget) else { return }
+        progress.task?.isReading = true
         diskReads.read(plan, .forCompaction) { [unowned self] chunks in
-            guard let chunks else { return rewriteReadFailed(task.group) }
-            finishRewriteRead(task.group, chunks)
+            guard let chunks else { return readFailed(task.group) }
+            finishRead(task.group, chunks)
         }
     }
 
-    private func finishRewriteRead(_ group: GroupID, _ chunks: [Chunk]) {
-        guard let task = rewriting.task, task.group == group, task.isReading else { return }
-        rewriting.task?.isReading = false
-        if !write(chunks) { askForRewrite() }
+    private func finishRead(_ group: GroupID, _ chunks: [Chunk]) {
+        guard let task = progress.task, task.group == group, task.isReading else { return }
+        progress.task?.isReading = false
+        if !write(chunks) { requestEntries() }
     }
 
     /// The old file is damaged at the next entry.
-    private func rewriteReadFailed(_ group: GroupID) {
-        guard rewriting.task?.group == group, rewriting.task?.isReading == true else { return }
-        rewriting.task?.isReading = false
-        askForRewrite()
+    private func readFailed(_ group: GroupID) {
+        guard progress.task?.group == group, progress.task?.isReading == true else { return }
+        progress.task?.isReading = false
+        requestEntries()
     }
 
     /// Hands entries to the log without the bodies of what is gone.
     private func write(_ chunks: [Chunk]) -> Bool {
-        guard let task = rewriting.task, let slot = groups.slotOfGroup[task.group] else {
+        guard let task = progress.task, let slot = groups.slotOfGroup[task.group] else {
             return false
         }
         let topic = groups[slot].topic
@@ -224,34 +226,34 @@ final class Compactor {
             erased += UInt64(rest.header.erasedCount - chunk.header.erasedCount)
             return rest
         }
-        guard log.store.rewrite(entries) > 0 else { return false }
-        rewriting.task?.erased += erased
-        rewriting.task?.asked = 0
-        rewriting.task?.request = nil
-        rewriting.task?.since = shard.now
-        let rate = UInt64(max(1, shard.limits.rewriteBytesPerSecond))
+        guard log.store.appendCompacted(entries) > 0 else { return false }
+        progress.task?.erased += erased
+        progress.task?.asked = 0
+        progress.task?.request = nil
+        progress.task?.since = shard.now
+        let rate = UInt64(max(1, shard.limits.compactionBytesPerSecond))
         let pause = Instant.Span(nanoseconds: UInt64(bytes) * 1_000_000_000 / rate)
-        rewriting.task?.due = task.isRescue ? shard.now : shard.now + pause
+        progress.task?.due = task.isRescue ? shard.now : shard.now + pause
         return true
     }
 
     /// Asks another replica for the next entries; after each round there is a pause.
-    private func askForRewrite() {
-        guard let task = rewriting.task else { return }
-        guard let next = log.store.rewriteNext else { return }
+    private func requestEntries() {
+        guard let task = progress.task else { return }
+        guard let next = log.store.compactionNext else { return }
         let holders = repairClient.holders(of: task.group)
-        rewriting.task?.request = nil
+        progress.task?.request = nil
         guard !holders.isEmpty else {
-            rewriting.task?.due = shard.now + shard.limits.repairPause
+            progress.task?.due = shard.now + shard.limits.repairPause
             return
         }
         let request = shard.token()
-        rewriting.task?.request = request
-        rewriting.task?.asked += 1
-        rewriting.task?.due = shard.now + repairClient.repairAnswerWait
+        progress.task?.request = request
+        progress.task?.asked += 1
+        progress.task?.due = shard.now + repairClient.repairAnswerWait
         let last = min(
             task.segment.indices.upperBound.rawValue,
-            next.rawValue.addingReportingOverflow(RewriteTask.span).partialValue
+            next.rawValue.addingReportingOverflow(CompactionTask.span).partialValue
         )
         repairClient.send(
             .repairRequest(
@@ -269,12 +271,12 @@ final class Compactor {
 
     /// Whether an answer was for the rewrite.
     func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
-        guard let task = rewriting.task, task.request == reply.request else { return false }
-        rewriting.task?.request = nil
+        guard let task = progress.task, task.request == reply.request else { return false }
+        progress.task?.request = nil
         guard task.group == reply.group, write(chunks) else {
             if passOver(task, to: chunks.first) { return true }
-            rewriting.task?.request = reply.request  // Asks the next one when it is due.
-            rewriting.task?.due = shard.now + shard.limits.repairPause
+            progress.task?.request = reply.request  // Asks the next one when it is due.
+            progress.task?.due = shard.now + shard.limits.repairPause
             return true
         }
         advance()
@@ -282,28 +284,28 @@ final class Compactor {
     }
 
     /// Whether all that is damaged has left the topic, and the group was waiting for it.
-    private func passOver(_ task: RewriteTask, to start: Chunk?) -> Bool {
+    private func passOver(_ task: CompactionTask, to start: Chunk?) -> Bool {
         guard segmentRepair.skipDamage(in: task.segment.path, before: start) else { return false }
-        giveUpRewrite()
+        abandonCompaction()
         return true
     }
 
     /// Nobody could help, or it must not go on: the old file stays.
-    private func giveUpRewrite() {
-        log.store.cancelRewrite()
-        rewriting.task = nil
-        rewriting.due = shard.now + .seconds(1)
-        counters.rewritesGivenUp += 1
+    private func abandonCompaction() {
+        log.store.cancelCompaction()
+        progress.task = nil
+        progress.due = shard.now + .seconds(1)
+        counters.compactionsAbandoned += 1
     }
 
     /// The new file is there, or the old one is not needed any more.
-    private func endRewrite() {
-        guard let task = rewriting.task else { return }
+    private func finishCompaction() {
+        guard let task = progress.task else { return }
         let base = task.segment.indices.lowerBound
         guard log.store.closedSegment(task.group, holding: base)?.path != task.segment.path else {
-            return giveUpRewrite()
+            return abandonCompaction()
         }
-        rewriting.task = nil
+        progress.task = nil
         shard.trace(
             .info,
             "segment rewritten",
@@ -320,7 +322,7 @@ final class Compactor {
             .counter(
                 "wiber_segment_rewrites_given_up_total",
                 "Segment rewrites that were abandoned. Each is retried.",
-                counters.rewritesGivenUp
+                counters.compactionsAbandoned
             )
         ]
     }

@@ -67,13 +67,13 @@ package final class Eraser {
 
     /// Hands out as many bytes as may have been overwritten since the last time.
     private func allowOverwriting() {
-        guard log.store.hasOverwrites, shard.limits.rewriteBytesPerSecond > 0 else {
+        guard log.store.hasOverwrites, shard.limits.compactionBytesPerSecond > 0 else {
             erasing.allowedAt = shard.now
             return log.store.allowOverwriting(0)
         }
         let passed = min(shard.now.since(erasing.allowedAt).nanoseconds, 1_000_000_000)
         erasing.allowedAt = shard.now
-        let bytes = UInt64(shard.limits.rewriteBytesPerSecond) * passed / 1_000_000_000
+        let bytes = UInt64(shard.limits.compactionBytesPerSecond) * passed / 1_000_000_000
         log.store.allowOverwriting(max(4_096, Int(bytes)))
     }
 

@@ -10,7 +10,7 @@ struct RepairTask {
     static let byteBudget = 256 << 10
 
     let damage: Damage
-    let cure: Cure
+    let repairAction: RepairAction
     var since: Instant
     /// How many entries to ask for.
     let span: UInt64
@@ -27,24 +27,24 @@ struct RepairTask {
     /// Whether the flush thread has what is needed.
     var isWriting = false
 
-    init(_ damage: Damage, _ cure: Cure, span: UInt64, at now: Instant) {
+    init(_ damage: Damage, _ repairAction: RepairAction, span: UInt64, at now: Instant) {
         self.damage = damage
-        self.cure = cure
+        self.repairAction = repairAction
         self.span = span
         since = now
         nextAsk = now
     }
 
-    var group: GroupID { cure.group }
+    var group: GroupID { repairAction.group }
     /// Whether it is in a file that was written anew, and is put right by writing it anew once more.
-    var isInRewritten: Bool {
-        if case .entry = cure { return LogStore.isRewritten(damage.path) }
+    var isInCompactedSegment: Bool {
+        if case .entry = repairAction { return LogStore.isCompacted(damage.path) }
         return false
     }
 
     /// The entries to ask other replicas for: those from an entry on, or the log's start.
     var wanted: (first: LogIndex, last: LogIndex)? {
-        switch cure {
+        switch repairAction {
         case .entry(_, let place):
             let last = place.index.rawValue.addingReportingOverflow(span - 1)
             return (place.index, LogIndex(last.overflow ? .max : last.partialValue))

@@ -23,7 +23,8 @@ extension SegmentRepair {
     /// Puts the start of a damaged log right where another replica's is the same.
     func repairStart(_ snapshot: LogSnapshot, of group: GroupID) -> Bool {
         for id in repairs.keys.sorted() {
-            guard let task = repairs[id], case .start(group, _) = task.cure, !task.isWriting,
+            guard let task = repairs[id], case .start(group, _) = task.repairAction,
+                !task.isWriting,
                 log.store.repairStart(snapshot, task.damage, token: id)
             else { continue }
             repairs[id]?.isWriting = true
@@ -46,7 +47,10 @@ extension SegmentRepair {
         shard.emit(.runRecovery(token: token, plan))
     }
 
-    package func recoveryCompleted(_ token: UInt64, _ result: Result<GroupRecovery.Outcome, LogError>) {
+    package func recoveryCompleted(
+        _ token: UInt64,
+        _ result: Result<GroupRecovery.Outcome, LogError>
+    ) {
         guard let (group, span) = recoveries.removeValue(forKey: token), !log.store.isRemoved(group)
         else { return }
         switch result {
@@ -54,9 +58,10 @@ extension SegmentRepair {
         case .failure(.disk(let error)) where error.isNoSpace: stuck(group, "\(error)")
         case .failure(.disk(let error)): shard.emit(.fatal("\(error)"))
         case .failure(let error):
-            guard case .damaged(let list) = error, let damage = list.first, let cure = damage.cure
+            guard case .damaged(let list) = error, let damage = list.first,
+                let repairAction = damage.repairAction
             else { return stuck(group, "\(error)") }
-            var task = RepairTask(damage, cure, span: span, at: shard.now)
+            var task = RepairTask(damage, repairAction, span: span, at: shard.now)
             task.isForRecovery = true
             if !add(task) { groupsToRecover.insert(group) }
         }
@@ -97,11 +102,11 @@ extension SegmentRepair {
     }
 
     /// A segment that was written anew, and that a read has found damaged.
-    func damagedRewrite() -> (group: GroupID, segment: SegmentSummary)? {
+    func damagedCompactedSegment() -> (group: GroupID, segment: SegmentSummary)? {
         guard !repairs.isEmpty else { return nil }
         for id in repairs.keys.sorted() {
-            guard let task = repairs[id], !task.isWriting, task.isInRewritten,
-                case .entry(_, let place) = task.cure, place.index > .zero,
+            guard let task = repairs[id], !task.isWriting, task.isInCompactedSegment,
+                case .entry(_, let place) = task.repairAction, place.index > .zero,
                 let segment = log.store.closedSegment(task.group, holding: place.index),
                 segment.path == task.damage.path
             else { continue }
@@ -145,7 +150,7 @@ extension SegmentRepair {
     /// Completes the repairs that waited for a file to be compacted again.
     func didCompact(_ path: String) {
         let mended = repairs.keys.sorted().filter { id in
-            repairs[id]?.damage.path == path && repairs[id]?.isInRewritten == true
+            repairs[id]?.damage.path == path && repairs[id]?.isInCompactedSegment == true
         }
         repaired(mended)
     }

@@ -54,7 +54,8 @@ package final class SegmentRepair {
     ///
     /// What another node asked for does not: it may be what this node's own repair depends on.
     package func hold(_ read: PendingRead, _ error: LogError) -> Bool {
-        guard case .damaged(let list) = error, let damage = list.first, let cure = damage.cure,
+        guard case .damaged(let list) = error, let damage = list.first,
+            let repairAction = damage.repairAction,
             let offset = damage.offset, offset >= read.repairedBelow, log.store.holds(damage)
         else { return false }
         let isForPeer = read.kind == .forPeer
@@ -70,8 +71,8 @@ package final class SegmentRepair {
             repairs[token]?.waiters.append(read)
             return true
         }
-        guard !log.store.isImpaired(cure.group) else { return false }
-        var task = RepairTask(damage, cure, span: span, at: shard.now)
+        guard !log.store.isImpaired(repairAction.group) else { return false }
+        var task = RepairTask(damage, repairAction, span: span, at: shard.now)
         if !isForPeer { task.waiters = [read] }
         return add(task) && !isForPeer
     }
@@ -89,7 +90,7 @@ package final class SegmentRepair {
 
     private func begin(_ id: UInt64) {
         guard let task = repairs[id] else { return }
-        switch task.cure {
+        switch task.repairAction {
         case .bytes(let group, let offset, let bytes):
             repairs[id]?.isWriting = log.store.repair(
                 group,
@@ -100,7 +101,7 @@ package final class SegmentRepair {
             )
         case .file: replaceFile(id)
         case .start: ask(id)
-        case .entry where task.isInRewritten: break  // The next sweep writes the file anew.
+        case .entry where task.isInCompactedSegment: break  // The next sweep writes the file anew.
         case .entry(let group, let place):
             if let chunk = log.store.chunk(group, at: place.index), write([chunk], for: id) {
                 return
@@ -112,7 +113,7 @@ package final class SegmentRepair {
     /// Hands entries to the flush thread, if they are what was written there.
     private func write(_ chunks: [Chunk], for id: UInt64) -> Bool {
         guard let task = repairs[id], !task.isWriting,
-            case .entry(let group, let place) = task.cure,
+            case .entry(let group, let place) = task.repairAction,
             log.store.repair(group, task.damage.path, at: place, with: chunks, token: id)
         else { return false }
         repairs[id]?.isWriting = true
@@ -122,8 +123,10 @@ package final class SegmentRepair {
 
     /// Asks the next node; after each round there is a pause.
     private func ask(_ id: UInt64) {
-        if case .file? = repairs[id]?.cure { return replaceFile(id) }
-        guard let task = repairs[id], !task.isInRewritten, let wanted = task.wanted else { return }
+        if case .file? = repairs[id]?.repairAction { return replaceFile(id) }
+        guard let task = repairs[id], !task.isInCompactedSegment, let wanted = task.wanted else {
+            return
+        }
         let holders = repairClient.holders(of: task.group)
         guard !holders.isEmpty else {
             repairs[id]?.askedAt = nil
@@ -152,7 +155,7 @@ package final class SegmentRepair {
     /// Puts a damaged file aside, once there is somebody who may have what was in it.
     private func replaceFile(_ id: UInt64) {
         guard let task = repairs[id], !task.isWriting,
-            case .file(let group, let path, let bytes) = task.cure
+            case .file(let group, let path, let bytes) = task.repairAction
         else { return }
         guard !repairClient.holders(of: group).isEmpty else {
             repairs[id]?.nextAsk = shard.now + shard.limits.repairPause
@@ -173,7 +176,7 @@ package final class SegmentRepair {
         guard let task = repairs[reply.request], task.group == reply.group, !task.isWriting else {
             return
         }
-        if case .start = task.cure {
+        if case .start = task.repairAction {
             if !receiveStart(reply.start, of: task.group) { askAnother(reply.request) }
             return
         }
@@ -192,7 +195,7 @@ package final class SegmentRepair {
     ///
     /// Retention removes only what every replica holds, and only with what is committed after it.
     func skip(_ task: RepairTask, _ id: UInt64, to start: Chunk?) -> Bool {
-        guard let start, case .entry(let group, let place) = task.cure,
+        guard let start, case .entry(let group, let place) = task.repairAction,
             start.header.group == group, start.header.index > place.index,
             let slot = groups.slotOfGroup[group], groups[slot].raft == nil,
             !log.store.isImpaired(group),

@@ -7,7 +7,7 @@ import WiberTransport
 package import WiberWire
 
 /// What is done for a group whose log has lost its end.
-struct WoundTask {
+struct WALRepairTask {
     /// The answer that is awaited.
     var request: UInt64?
     var askedAt = Instant.zero
@@ -47,7 +47,7 @@ package final class WALRepair {
     private let repairClient: RepairClient
 
     /// What is done for groups that are not in use because they were damaged.
-    private var wounds: [GroupID: WoundTask] = [:]
+    private var walDamages: [GroupID: WALRepairTask] = [:]
     private(set) var counters = Counters()
 
     struct Counters {
@@ -66,27 +66,27 @@ package final class WALRepair {
     /// The most lost entries that are asked for at once.
     private static let lostEntriesMax = 64
 
-    private func wound(awaiting request: UInt64) -> GroupID? {
-        wounds.first { $0.value.request == request }?.key
+    private func walDamage(awaiting request: UInt64) -> GroupID? {
+        walDamages.first { $0.value.request == request }?.key
     }
 
     func sweep() {
-        for group in wounds.keys.sorted() {
-            guard let task = wounds[group] else { continue }
+        for group in walDamages.keys.sorted() {
+            guard let task = walDamages[group] else { continue }
             guard log.store.isImpaired(group) else {
-                wounds[group] = nil
+                walDamages[group] = nil
                 continue
             }
             if task.request != nil, shard.now.since(task.askedAt) > repairClient.repairAnswerWait {
-                wounds[group]?.request = nil
+                walDamages[group]?.request = nil
             }
-            if shard.now.since(task.since) > shard.limits.repairWait { reportWound(group) }
+            if shard.now.since(task.since) > shard.limits.repairWait { reportStall(group) }
             treat(group)
         }
     }
 
-    private func reportWound(_ group: GroupID) {
-        wounds[group]?.since = shard.now
+    private func reportStall(_ group: GroupID) {
+        walDamages[group]?.since = shard.now
         let facts = [
             ("group", "\(group)"), ("lost", "\(log.store.lostEntries(group, max: 8).count)"),
         ]
@@ -95,7 +95,7 @@ package final class WALRepair {
 
     /// Does the next thing for a group, unless an answer is due.
     private func treat(_ group: GroupID) {
-        guard let task = wounds[group], task.request == nil, task.nextAsk <= shard.now,
+        guard let task = walDamages[group], task.request == nil, task.nextAsk <= shard.now,
             log.store.recovery(of: group) == nil, !log.store.isInstalling(group)
         else { return }
         if task.isExtending {
@@ -112,21 +112,21 @@ package final class WALRepair {
     /// The node to ask; there is a pause after each round.
     private func nextHolder(_ group: GroupID) -> Int? {
         let holders = repairClient.holders(of: group)
-        guard let task = wounds[group], !holders.isEmpty else {
-            wounds[group]?.nextAsk = shard.now + shard.limits.repairPause
+        guard let task = walDamages[group], !holders.isEmpty else {
+            walDamages[group]?.nextAsk = shard.now + shard.limits.repairPause
             return nil
         }
         let place = log.store.isSuspect(group) ? task.asked : task.asked / 3
-        wounds[group]?.asked += 1
+        walDamages[group]?.asked += 1
         if (place + 1) % holders.count == 0 {
-            wounds[group]?.nextAsk = shard.now + shard.limits.repairPause
+            walDamages[group]?.nextAsk = shard.now + shard.limits.repairPause
         }
         return holders[place % holders.count]
     }
 
     private func sent(_ group: GroupID, _ request: UInt64) {
-        wounds[group]?.request = request
-        wounds[group]?.askedAt = shard.now
+        walDamages[group]?.request = request
+        walDamages[group]?.askedAt = shard.now
     }
 
     /// Asks for lost entries by their names, or for what is committed in their place.
@@ -181,13 +181,13 @@ package final class WALRepair {
 
     /// A leader has said how far the log is committed, or a node that it does not lead.
     private func barrierReply(_ group: GroupID, _ index: LogIndex?) {
-        wounds[group]?.request = nil
-        if let index, wounds[group]?.isExtending == false, log.store.distrust(group) {
+        walDamages[group]?.request = nil
+        if let index, walDamages[group]?.isExtending == false, log.store.distrust(group) {
             let needed = log.store.neededIndex(group)
-            wounds[group]?.barrier = Mutant.barrierSkipped.isOn ? needed : max(index, needed)
-            wounds[group]?.isExtending = true
-            wounds[group]?.asked = 0
-            wounds[group]?.nextAsk = shard.now
+            walDamages[group]?.barrier = Mutant.barrierSkipped.isOn ? needed : max(index, needed)
+            walDamages[group]?.isExtending = true
+            walDamages[group]?.asked = 0
+            walDamages[group]?.nextAsk = shard.now
             shard.trace(
                 .warning,
                 "refetching log tail",
@@ -198,7 +198,7 @@ package final class WALRepair {
     }
 
     /// Fetches committed entries up to the barrier; then the group is whole.
-    private func extend(_ group: GroupID, _ task: WoundTask) {
+    private func extend(_ group: GroupID, _ task: WALRepairTask) {
         guard let barrier = task.barrier else { return }
         let last = log.store.lastIndex(group) ?? log.store.firstIndexInMemory(group).previous
         if last >= barrier {
@@ -211,25 +211,25 @@ package final class WALRepair {
     }
 
     /// Entries came, or none.
-    private func woundReply(_ group: GroupID, _ chunks: [Chunk]) {
-        wounds[group]?.request = nil
+    private func receiveEntries(_ group: GroupID, _ chunks: [Chunk]) {
+        walDamages[group]?.request = nil
         var count = 0
-        if wounds[group]?.isExtending == true, let barrier = wounds[group]?.barrier {
+        if walDamages[group]?.isExtending == true, let barrier = walDamages[group]?.barrier {
             count = log.store.extend(group, chunks, through: barrier)
         } else {
             for chunk in chunks where log.store.fill(group, chunk) { count += 1 }
         }
         if count > 0 {
             counters.repairs += UInt64(count)
-            wounds[group]?.since = shard.now
-            wounds[group]?.nextAsk = shard.now
+            walDamages[group]?.since = shard.now
+            walDamages[group]?.nextAsk = shard.now
         }
         treat(group)
     }
 
     /// All of a group's log is durable again.
     package func didRepair(_ group: GroupID) {
-        wounds[group] = nil
+        walDamages[group] = nil
         guard let summary = log.store.describe(group) else { return }
         counters.groupsHealed += 1
         shard.trace(.info, "group repaired", [("group", "\(group)"), ("last", "\(summary.last)")])
@@ -237,28 +237,28 @@ package final class WALRepair {
     }
 
     /// Starts restoring the log of a group that is impaired at the start.
-    func begin(_ group: GroupID) { wounds[group] = WoundTask(at: shard.now) }
+    func begin(_ group: GroupID) { walDamages[group] = WALRepairTask(at: shard.now) }
 
     /// Ends the work for a group.
-    func forget(_ group: GroupID) { wounds[group] = nil }
+    func forget(_ group: GroupID) { walDamages[group] = nil }
 
     /// Sends the next request for a group at the next sweep.
-    func askSoon(_ group: GroupID) { wounds[group]?.nextAsk = shard.now }
+    func askSoon(_ group: GroupID) { walDamages[group]?.nextAsk = shard.now }
 
     /// Whether any log is being restored.
-    var isRepairing: Bool { !wounds.isEmpty }
+    var isRepairing: Bool { !walDamages.isEmpty }
 
     /// Takes a read index, and returns whether a repair had asked for it.
     package func receive(_ reply: ReadIndexReply) -> Bool {
-        guard let group = wound(awaiting: reply.request) else { return false }
+        guard let group = walDamage(awaiting: reply.request) else { return false }
         barrierReply(group, reply.index)
         return true
     }
 
     /// Takes entries, and returns whether a repair had asked for them.
     func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
-        guard wound(awaiting: reply.request) == reply.group else { return false }
-        woundReply(reply.group, chunks)
+        guard walDamage(awaiting: reply.request) == reply.group else { return false }
+        receiveEntries(reply.group, chunks)
         return true
     }
 }

@@ -71,7 +71,7 @@ package final class Group {
     /// Whether this node's replica may answer readers: one that only listens may be far behind.
     var servesReads: Bool { raft.map { $0.configuration.isVoter($0.id) } ?? false }
     /// Whether readers are sent to another node.
-    package var relaysReads: Bool {
+    package var proxiesReads: Bool {
         guard let raft else { return true }
         return !servesReads && raft.leader != nil
     }

@@ -36,7 +36,7 @@ package final class GroupTable {
     /// How often topics were swept.
     private var topicSweeps = 0
     /// Until when each group is looked at in each sweep, by slot.
-    private var awakeUntil: ContiguousArray<Instant> = []
+    private var activeUntil: ContiguousArray<Instant> = []
     private var dirtyGroups: [Int] = []
     /// Groups whose forwarded publishes were refused: tried again at the next sweep.
     private var retrySlots: Set<Int> = []
@@ -63,7 +63,7 @@ package final class GroupTable {
         guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
         let holders = [groups[slot].leader].compactMap { $0 } + groups[slot].members
         let places = holders.compactMap { peers.index(of: $0) }
-        guard let place = places.first(where: { peers[$0].openLane != nil }) ?? places.first else {
+        guard let place = places.first(where: { peers[$0].openLink != nil }) ?? places.first else {
             return nil
         }
         let address = peers[place].address.forHTTPClients
@@ -106,15 +106,15 @@ package final class GroupTable {
         }
     }
 
-    private static let wakefulness = Instant.Span.seconds(1)
+    private static let activeSpan = Instant.Span.seconds(1)
 
     /// Something happens in a topic, or goes on by time: each sweep looks at it for a second.
-    package func markActive(_ slot: Int) { awakeUntil[slot] = shard.now + Self.wakefulness }
+    package func markActive(_ slot: Int) { activeUntil[slot] = shard.now + Self.activeSpan }
 
     /// Something happens that may matter to any topic.
     package func markAllActive() { for slot in groups.indices { markActive(slot) } }
 
-    package func isActive(_ slot: Int) -> Bool { awakeUntil[slot] >= shard.now }
+    package func isActive(_ slot: Int) -> Bool { activeUntil[slot] >= shard.now }
 
     /// Why a read finds no leader, for people.
     package func unreadableText(_ slot: Int) -> String { leaderlessText(slot) }
@@ -144,7 +144,7 @@ package final class GroupTable {
         let slot = freeSlots.popLast() ?? groups.count
         if slot == groups.count {
             groups.append(group)
-            awakeUntil.append(shard.now)
+            activeUntil.append(shard.now)
         } else {
             group.stepCount = groups[slot].stepCount &+ 1
             groups[slot] = group
@@ -193,7 +193,8 @@ package final class GroupTable {
     /// Calls `body` for each active group, and for a tenth of the quiescent ones in rotation.
     package func forEachDue(_ body: (_ slot: Int) -> Void) {
         topicSweeps &+= 1
-        for slot in groups.indices where isActive(slot) || (slot &+ topicSweeps).isMultiple(of: 10) {
+        for slot in groups.indices where isActive(slot) || (slot &+ topicSweeps).isMultiple(of: 10)
+        {
             body(slot)
         }
     }

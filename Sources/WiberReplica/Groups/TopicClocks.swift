@@ -41,7 +41,9 @@ package final class TopicClocks {
     }
 
     /// The earliest timestamp for a topic's next message.
-    package func messageTime(_ slot: Int) -> Timestamp { shard.clock.timestamp(for: topicClock(slot)) }
+    package func messageTime(_ slot: Int) -> Timestamp {
+        shard.clock.timestamp(for: topicClock(slot))
+    }
 
     /// The time for an entry without messages.
     ///
@@ -57,7 +59,7 @@ package final class TopicClocks {
     /// Later messages age at least as fast.
     package func expiryTime(_ slot: Int) -> Timestamp {
         if Mutant.expiryByWallClock.isOn { return shard.time.wall }
-        return agingTime(of: groups.withTopic(slot) { $0.frontTime } ?? .zero, slot)
+        return agingTime(of: groups.withTopic(slot) { $0.headTime } ?? .zero, slot)
     }
 
     package func agingTime(of stamp: Timestamp, _ slot: Int) -> Timestamp {

@@ -5,7 +5,7 @@ import WiberStorage
 import WiberTopic
 
 /// A replica that leaves this node.
-struct Departure {
+struct ReplicaRemoval {
     /// How long its files stay.
     let delay: Instant.Span
     /// The meta entry that takes it away.
@@ -34,7 +34,7 @@ extension ReplicaLifecycle {
             delegate?.isStoreRegistered == true
         else { return }
         groups.markActive(slot)  // It may have to wait for what is still there of an earlier time.
-        guard departures[id] == nil else { return }
+        guard removals[id] == nil else { return }
         let isNew = !log.store.isRegistered(id)
         if isNew, !register(slot, member) { return }
         guard ownMember(of: id) == member, !groups[slot].wasActivated else { return }
@@ -66,7 +66,7 @@ extension ReplicaLifecycle {
         recoveredGroups[id] = nil
         delegate?.willRemoveReplica(of: id)
         guard log.store.isRegistered(id) else { return }
-        departures[id] = Departure(
+        removals[id] = ReplicaRemoval(
             delay: disk.fullDisk?.lacksSpace == true ? .seconds(0) : delay,
             cause: cause,
             hasBegun: log.store.remove(id, since: cause)
@@ -75,23 +75,23 @@ extension ReplicaLifecycle {
 
     /// Goes on with replicas that leave.
     package func sweepRemovals() {
-        for id in departures.keys.sorted() {
-            guard let departure = departures[id] else { continue }
-            if !departure.hasBegun {
-                departures[id]?.hasBegun = log.store.remove(id, since: departure.cause)
-            } else if let end = departure.filesGoAt,
+        for id in removals.keys.sorted() {
+            guard let removal = removals[id] else { continue }
+            if !removal.hasBegun {
+                removals[id]?.hasBegun = log.store.remove(id, since: removal.cause)
+            } else if let end = removal.filesGoAt,
                 end <= shard.now || disk.fullDisk?.lacksSpace == true
             {
                 log.store.discard(id)
-                departures[id] = nil
+                removals[id] = nil
             }
         }
     }
 
     /// The disk says that a group has no replica here.
     package func didRemove(_ id: GroupID) {
-        guard let departure = departures[id] else { return log.store.discard(id) }
-        departures[id]?.filesGoAt = shard.now + departure.delay
+        guard let removal = removals[id] else { return log.store.discard(id) }
+        removals[id]?.filesGoAt = shard.now + removal.delay
         shard.trace(.info, "replica removed from this node", [("group", "\(id)")])
     }
 

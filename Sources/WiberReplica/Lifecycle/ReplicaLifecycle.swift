@@ -23,7 +23,7 @@ package final class ReplicaLifecycle {
     /// What the disk says of groups that are not in use yet, and of those that were taken into use.
     package internal(set) var recoveredGroups: [GroupID: Recovery.Group] = [:]
     /// Replicas that leave this node.
-    var departures: [GroupID: Departure] = [:]
+    var removals: [GroupID: ReplicaRemoval] = [:]
 
     init(
         _ lower: ReplicaDependencies,
@@ -158,7 +158,7 @@ package final class ReplicaLifecycle {
         let id = groups[slot].id
         // One that leaves while it takes a snapshot is registered until that has ended.
         guard groups[slot].raft == nil, log.store.isRegistered(id), !log.store.isImpaired(id),
-            departures[id] == nil
+            removals[id] == nil
         else { return }
         let recovered = recoveredGroups[id]
         if let error = recovered?.staleHardState { return shard.emit(.fatal("\(error)")) }
@@ -327,7 +327,10 @@ package final class ReplicaLifecycle {
     }
 
     /// With the longest window that the topic may have by now, so that no id is forgotten too early.
-    package func withLongestWindow(_ configuration: TopicConfiguration, _ id: GroupID) -> TopicConfiguration {
+    package func withLongestWindow(
+        _ configuration: TopicConfiguration,
+        _ id: GroupID
+    ) -> TopicConfiguration {
         var configuration = configuration
         let window = delegate?.dedupWindowAtStart(of: id) ?? 0
         configuration.dedupWindow = max(configuration.dedupWindow, window)
@@ -344,7 +347,7 @@ package final class ReplicaLifecycle {
             .gauge(
                 "wiber_replicas_leaving",
                 "Replicas being removed from this node, until their files are deleted.",
-                departures.count
+                removals.count
             ),
         ]
     }

@@ -123,7 +123,11 @@ extension RaftDriver {
         }
     }
 
-    private func finishReplicationRead(_ group: GroupID, _ replication: Replication, _ chunks: [Chunk]) {
+    private func finishReplicationRead(
+        _ group: GroupID,
+        _ replication: Replication,
+        _ chunks: [Chunk]
+    ) {
         guard let slot = groups.slotOfGroup[group] else { return }
         let wanted = chunks.lazy.filter {
             $0.header.index >= replication.first && $0.header.index <= replication.last
@@ -159,7 +163,7 @@ extension RaftDriver {
     }
 
     private func sendChunks(_ slot: Int, _ replication: Replication, _ chunks: [Chunk]) {
-        guard let place = peers.index(of: replication.node), peers[place].openLane != nil,
+        guard let place = peers.index(of: replication.node), peers[place].openLink != nil,
             let last = chunks.last
         else { return notSent(slot, replication) }
         guard peers[place].isWritable else {
@@ -186,7 +190,7 @@ extension RaftDriver {
     }
 
     func send(_ message: RaftMessage, _ slot: Int, to node: NodeID) {
-        guard let place = peers.index(of: node), peers[place].openLane != nil else { return }
+        guard let place = peers.index(of: node), peers[place].openLink != nil else { return }
         links.sendRaft(groups[slot].id, letter(message, slot, to: node), [], to: place)
     }
 

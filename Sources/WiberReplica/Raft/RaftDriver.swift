@@ -72,7 +72,7 @@ package final class RaftDriver {
             counters.chunksApplied += 1
             counters.messagesApplied += UInt64(chunk.header.count)
             if groups[slot].isLeader, groups[slot].topic.mayTrim {
-                groups[slot].topic.feedFront(chunk)
+                groups[slot].topic.feedHead(chunk)
             }
             groups[slot].topic.countPublishes(UInt64(chunk.header.count), now: shard.now)
             groups[slot].lastMessageTime = Self.lastTime(chunk) ?? groups[slot].lastMessageTime
@@ -275,8 +275,8 @@ package final class RaftDriver {
         if change.role == .leader {
             groups[slot].topic.beginLeading()
             // It would ask them again and again.
-            for peer in peers.present where peer.id != shard.selfID && peer.openLane == nil {
-                step(slot, .laneEnded(peer.id))
+            for peer in peers.present where peer.id != shard.selfID && peer.openLink == nil {
+                step(slot, .linkEnded(peer.id))
             }
         }
         groups[slot].topic.forgetArchived()

@@ -76,7 +76,7 @@ package final class ReadIndex {
         if groups[slot].isLeader {
             consensus.step(slot, .readIndex(context: context))
         } else if let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLane != nil
+            peers[place].openLink != nil
         {
             links.send(
                 .readIndexRequest(ReadIndexRequest(request: context, group: groups[slot].id)),

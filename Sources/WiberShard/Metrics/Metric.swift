@@ -38,11 +38,16 @@ public struct Metric: Sendable {
 }
 
 extension Metric {
-    package static func counter(_ name: String, _ help: String, _ value: some BinaryInteger) -> Metric {
+    package static func counter(
+        _ name: String,
+        _ help: String,
+        _ value: some BinaryInteger
+    ) -> Metric {
         Metric(name: name, help: help, kind: .counter, labels: [], value: Double(value))
     }
 
-    package static func gauge(_ name: String, _ help: String, _ value: some BinaryInteger) -> Metric {
+    package static func gauge(_ name: String, _ help: String, _ value: some BinaryInteger) -> Metric
+    {
         Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(value))
     }
 }

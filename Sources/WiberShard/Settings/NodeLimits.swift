@@ -50,9 +50,9 @@ public struct NodeLimits: Sendable {
     /// The time from one verification of all segments to the next, at least.
     public var scrubInterval = Instant.Span.seconds(3_600)
     /// How fast segments are read that are written anew without what is gone, in bytes; 0: none is.
-    public var rewriteBytesPerSecond = 32 << 20
+    public var compactionBytesPerSecond = 32 << 20
     /// The time from one look at all segments to the next.
-    public var rewritePause = Instant.Span.seconds(1)
+    public var compactionPause = Instant.Span.seconds(1)
     /// The time from one overwriting of the write-ahead log, for what is erased, to the next.
     public var erasePause = Instant.Span.seconds(2)
     /// Reads under way at a time for repairs of other nodes.
@@ -85,7 +85,7 @@ public struct NodeLimits: Sendable {
     /// Jobs of the archive that are under way for readers.
     public var archiveReads = 32
     /// The time between two beats to a node.
-    public var beatInterval = Instant.Span.milliseconds(50)
+    public var heartbeatInterval = Instant.Span.milliseconds(50)
 
     /// The defaults.
     public init() {}

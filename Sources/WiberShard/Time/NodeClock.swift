@@ -42,20 +42,20 @@ package final class NodeClock {
     package func setKernelError(_ error: Instant.Span?) { cluster.kernelError = error }
 
     /// Adds this node's part of a probe to a heartbeat.
-    package func fill(_ beat: inout Beat) {
-        beat.clockError = cluster.error.nanoseconds
-        beat.clusterTime = cluster.isConfirmed ? estimate : .zero
+    package func fill(_ heartbeat: inout Heartbeat) {
+        heartbeat.clockError = cluster.error.nanoseconds
+        heartbeat.clusterTime = cluster.isConfirmed ? estimate : .zero
     }
 
-    package func receive(_ beat: Beat, from node: NodeID) {
+    package func receive(_ heartbeat: Heartbeat, from node: NodeID) {
         let probe = ClockProbe(
-            incarnation: beat.incarnation,
-            echo: Instant(nanoseconds: beat.echo),
-            echoAge: Instant.Span(nanoseconds: beat.echoAge),
-            sentAt: Instant(nanoseconds: beat.sentAt),
-            wall: beat.wall,
-            error: Instant.Span(nanoseconds: beat.clockError),
-            clusterTime: beat.clusterTime
+            incarnation: heartbeat.incarnation,
+            echo: Instant(nanoseconds: heartbeat.echo),
+            echoAge: Instant.Span(nanoseconds: heartbeat.echoAge),
+            sentAt: Instant(nanoseconds: heartbeat.sentAt),
+            wall: heartbeat.wall,
+            error: Instant.Span(nanoseconds: heartbeat.clockError),
+            clusterTime: heartbeat.clusterTime
         )
         cluster.receive(probe, from: node, at: now)
         refresh()

@@ -10,7 +10,8 @@ extension World {
             keys.bodies[sequence].map { PatternSearch.Pattern(number: sequence, bytes: $0) }
         }
         let search = PatternSearch(bodies)
-        for machine in healthyMachines where !machine.isDamaged && machine.core?.inspector.erasures == 0 {
+        for machine in healthyMachines
+        where !machine.isDamaged && machine.core?.inspector.erasures == 0 {
             for path in machine.disk.paths
             where path.hasPrefix("wal/") || path.hasPrefix("topics/") {
                 guard let file = machine.disk.file(path) else { continue }

@@ -8,12 +8,15 @@ extension World {
     /// Whether all healthy machines have applied their entire logs, up to the same index in each
     /// group.
     var isSettled: Bool {
-        if canMove, healthyMachines.contains(where: { $0.core?.inspector.needlesslyMisplaced != nil }) {
+        if canMove,
+            healthyMachines.contains(where: { $0.core?.inspector.needlesslyMisplaced != nil })
+        {
             return false
         }
         for (id, group) in checker.groups
         where healthyMachines.contains(where: { $0.core?.inspector.knows(id) == true }) {
-            if canMove, healthyMachines.contains(where: { $0.core?.inspector.isMoving(id) == true }) {
+            if canMove, healthyMachines.contains(where: { $0.core?.inspector.isMoving(id) == true })
+            {
                 return false
             }
             var ends: Set<LogIndex> = []
@@ -146,7 +149,9 @@ extension World {
             let holders = healthyMachines.filter { machine in
                 canMove || voters.contains { $0.node == machine.id }
             }
-            let firsts = Set(holders.compactMap { $0.core?.inspector.view(of: topic)?.firstSequence })
+            let firsts = Set(
+                holders.compactMap { $0.core?.inspector.view(of: topic)?.firstSequence }
+            )
             checker.require(
                 firsts.count <= 1,
                 "retention",

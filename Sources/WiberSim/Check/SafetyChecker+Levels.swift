@@ -4,7 +4,9 @@ import WiberNode
 /// Checks that the feature level never decreases, and is not active before all nodes support it.
 extension SafetyChecker {
     func checkLevel(of core: ShardCore, on machine: Machine, _ world: World) {
-        guard machine.levelSeen != core.inspector.levelInForce || level != core.inspector.levelInForce else { return }
+        guard
+            machine.levelSeen != core.inspector.levelInForce || level != core.inspector.levelInForce
+        else { return }
         let view = core.inspector.levels
         defer { machine.levelSeen = view.inForce }
         require(

@@ -2,8 +2,8 @@ import WiberBase
 import WiberLog
 import WiberNode
 import WiberRaft
-import WiberWire
 import WiberReplica
+import WiberWire
 
 /// Tracks each node's durable state after every disk job, and checks it at each start and before
 /// each send.
@@ -223,7 +223,11 @@ extension SafetyChecker {
         _ world: World
     ) {
         for other in world.machines where other.index != machine.index {
-            let match = other.core?.inspector.match(view.id, of: machine.id, incarnation: incarnation)
+            let match = other.core?.inspector.match(
+                view.id,
+                of: machine.id,
+                incarnation: incarnation
+            )
             require(
                 match ?? .zero <= view.durable,
                 "match after a restart",

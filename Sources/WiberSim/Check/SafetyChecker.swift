@@ -3,8 +3,8 @@ import WiberLog
 import WiberNode
 import WiberRaft
 import WiberReplica
-import WiberWire
 import WiberShard
+import WiberWire
 
 /// A failed check of the simulator.
 package struct Violation: Error, Equatable, Sendable {
@@ -233,7 +233,9 @@ final class SafetyChecker {
             defer { index = index.next }
             let position = Int(index.rawValue) - 1
             let known = groups[view.id]?.entries.count ?? 0
-            guard let chunk = core.inspector.chunk(view.id, at: index) ?? coldChunk(core, view.id, index)
+            guard
+                let chunk = core.inspector.chunk(view.id, at: index)
+                    ?? coldChunk(core, view.id, index)
             else {
                 require(position < known, "log", "entry \(index) of \(view.name) cannot be read")
                 continue

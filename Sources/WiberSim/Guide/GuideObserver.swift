@@ -90,7 +90,8 @@ final class GuideObserver {
         node.skew = machine.clock.offset
         node.silentSince = nil
         guard let view = machine.core?.inspector.view(of: Guide.topicName) else {
-            let isRepairing = !node.corrupt.isEmpty && machine.core?.inspector.recoveryReadiness != nil
+            let isRepairing =
+                !node.corrupt.isEmpty && machine.core?.inspector.recoveryReadiness != nil
             node.role = machine.isUp ? (isRepairing ? .repairing : .starting) : .down
             node.leader = nil
             node.log.removeAll { [durable = node.durable] in $0.index > durable }
@@ -128,11 +129,14 @@ final class GuideObserver {
 
     private func entry(_ index: UInt64, on nodeIndex: Int) -> GuideEntry? {
         guard let core = world.machines[nodeIndex].core, let group,
-            let slot = (0..<core.inspector.groupCount).last(where: { core.inspector.view($0)?.id == group }),
+            let slot = (0..<core.inspector.groupCount).last(where: {
+                core.inspector.view($0)?.id == group
+            }),
             let term = core.inspector.term(slot, at: LogIndex(index))
         else { return nil }
         if let known = entries[index]?.first(where: { $0.term == term.rawValue }) { return known }
-        guard let entry = core.inspector.chunk(group, at: LogIndex(index)).map(GuideEntry.init) else {
+        guard let entry = core.inspector.chunk(group, at: LogIndex(index)).map(GuideEntry.init)
+        else {
             return nil
         }
         entries[index, default: []].append(entry)
@@ -166,7 +170,8 @@ final class GuideObserver {
     }
 
     private func sampleClock(_ nodeIndex: Int) {
-        guard timeline.hasBegun, let status = world.machines[nodeIndex].core?.inspector.timeStatus else {
+        guard timeline.hasBegun, let status = world.machines[nodeIndex].core?.inspector.timeStatus
+        else {
             return
         }
         if guide == .clocks {

@@ -1,9 +1,9 @@
 import WiberBase
 import WiberLog
 import WiberNode
+import WiberShard
 import WiberTime
 import WiberWire
-import WiberShard
 
 /// The failure of a script or a sandbox command, with a message for the reader.
 package struct GuideError: Error, CustomStringConvertible {

@@ -1,8 +1,8 @@
 import WiberBase
 import WiberNode
 import WiberRaft
-import WiberWire
 import WiberReplica
+import WiberWire
 
 /// A frame between two nodes, as the viewer draws it.
 ///
@@ -31,7 +31,7 @@ struct GuideTraffic {
     }
 
     private static func describe(_ frame: Frame, _ group: GroupID, _ peer: String) -> Self? {
-        if case .beat = frame { return Self("heartbeat", nil) }
+        if case .heartbeat = frame { return Self("heartbeat", nil) }
         if case .raft(group, let body) = frame,
             let message = RaftFrame.message(in: body, group: group)
         {

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
-import WiberWire
 import WiberShard
+import WiberWire
 
 /// The simulated network: ordered connections with delays, stalls and resets.
 ///
@@ -126,7 +126,7 @@ extension World {
         bytes.withUnsafeBytes { raw in
             FrameWalk.forEach(in: raw) { kind, frame, _ in
                 let piece = Array(raw[frame])
-                guard kind == .beat || kind == .raft else { return pieces.append(piece) }
+                guard kind == .heartbeat || kind == .raft else { return pieces.append(piece) }
                 if random.chance(perMille: plan.loss) { return }
                 pieces.append(piece)
                 if random.chance(perMille: plan.duplication) { pieces.append(piece) }

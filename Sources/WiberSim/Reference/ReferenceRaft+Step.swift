@@ -37,14 +37,14 @@ extension ReferenceRaft {
             }
         case .received(.confirmed(let term, let round), let node):
             if term == currentTerm { confirmed[node] = max(confirmed[node] ?? 0, round) }
-        case .laneOpened(let node, let isSame, _): if !isSame { matchIndex[node] = .zero }
+        case .linkOpened(let node, let isSame, _): if !isSame { matchIndex[node] = .zero }
         case .restarted(let node): matchIndex[node] = .zero
         case .readIndex(let context): reads[context] = (commitIndex, round)
         case .logDurable(let through, let term):
             if term == currentTerm { becomeDurable(through) }
         case .hardStateDurable(let state): becomeDurable(state)
         case .compacted(let through): forget(through)
-        case .received, .deadline, .sent, .laneEnded, .laneRefused, .transfer,
+        case .received, .deadline, .sent, .linkEnded, .linkRefused, .transfer,
             .changeConfiguration, .campaign, .restored:
             break
         }

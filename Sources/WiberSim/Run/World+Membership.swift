@@ -9,7 +9,8 @@ extension World {
     ///
     /// The cluster refuses it until the node is replaced.
     func isForeign(_ machineIndex: Int) -> Bool {
-        guard let own = machines[machineIndex].core?.inspector.storeID, machines[machineIndex].id != .zero
+        guard let own = machines[machineIndex].core?.inspector.storeID,
+            machines[machineIndex].id != .zero
         else {
             return false
         }
@@ -28,10 +29,13 @@ extension World {
         let isFormed = machines.contains { $0.core?.inspector.isFormed == true }
         let mayForm = settings.mayForm(among: machineIndexes.count, machines)
         return machineIndexes.contains { candidate in
-            guard let core = machines[candidate].core, let own = core.inspector.view(0) else { return false }
+            guard let core = machines[candidate].core, let own = core.inspector.view(0) else {
+                return false
+            }
             guard let stores = core.inspector.storesInLog else { return !isFormed && mayForm }
             let voters = machineIndexes.filter { machineIndex in
-                guard let core = machines[machineIndex].core, let view = core.inspector.view(0) else {
+                guard let core = machines[machineIndex].core, let view = core.inspector.view(0)
+                else {
                     return false
                 }
                 return stores[machines[machineIndex].id] == core.inspector.storeID
@@ -47,6 +51,7 @@ extension World {
 extension Settings {
     /// Whether `present` founders without a `form` entry are certain to form a cluster.
     fileprivate func mayForm(among present: Int, _ machines: [Machine]) -> Bool {
-        forcesBootstrap || present >= nodes && machines.allSatisfy { $0.core?.inspector.storesInLog == nil }
+        forcesBootstrap
+            || present >= nodes && machines.allSatisfy { $0.core?.inspector.storesInLog == nil }
     }
 }

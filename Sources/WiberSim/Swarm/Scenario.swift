@@ -219,7 +219,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.keysMax = random.pick([1, 1, 2, 5, nil] as [UInt64?]) ?? nil
             // Small segments close sooner, so that compaction has work to do.
             if random.chance(perMille: 700) { settings.log.segmentSize = 4 << 10 }
-            settings.limits.rewritePause = .milliseconds(random.draw(50...2_000))
+            settings.limits.compactionPause = .milliseconds(random.draw(50...2_000))
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
             let timesToLive = [nil, nil, 1_000_000_000, 3_000_000_000, 8_000_000_000] as [UInt64?]
@@ -234,7 +234,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .operations:
             settings.keysMax = random.pick([1, 2, 5, nil] as [UInt64?]) ?? nil
             settings.keysTimeToLive = random.pick([nil, nil, 3_000_000_000] as [UInt64?]) ?? nil
-            settings.limits.rewritePause = .milliseconds(random.draw(50...2_000))
+            settings.limits.compactionPause = .milliseconds(random.draw(50...2_000))
             settings.limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
             settings.workload.pause = 10_000_000...200_000_000
         case .absences:

@@ -1,8 +1,8 @@
 import WiberBase
 import WiberLog
 import WiberNode
-import WiberTime
 import WiberShard
+import WiberTime
 
 /// The parameters that a seed chooses before the run: the cluster, the network, the disks and the
 /// workload.
@@ -157,7 +157,7 @@ struct Settings {
         limits.archivePause = .milliseconds(100)
         limits.archivePauseMax = .seconds(2)
         if seed.isMultiple(of: 5) { archiveTime = 1_000_000...800_000_000 }
-        if compresses { limits.rewritePause = min(limits.rewritePause, .milliseconds(200)) }
+        if compresses { limits.compactionPause = min(limits.compactionPause, .milliseconds(200)) }
     }
 
     /// Uses larger segments on a slow network.

@@ -1,8 +1,8 @@
 import WiberBackup
 import WiberBase
 import WiberNode
-import WiberTopic
 import WiberShard
+import WiberTopic
 
 /// A backup in progress, with the state of the topic when it was requested.
 final class SimBackup {

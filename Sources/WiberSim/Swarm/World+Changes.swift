@@ -107,7 +107,10 @@ extension World {
 
     /// Purges some or all messages of the topic `short`.
     func purge(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
-        guard let view = leader(of: "short").flatMap({ machines[$0].core?.inspector.view(of: "short") })
+        guard
+            let view = leader(of: "short").flatMap({
+                machines[$0].core?.inspector.view(of: "short")
+            })
         else {
             return
         }

@@ -133,7 +133,8 @@ extension World {
         else { return false }
         for slot in 0..<core.inspector.groupCount {
             guard let view = core.inspector.view(slot) else { continue }
-            let last = try? core.inspector.entries(view.id, through: view.applied).last?.header.index
+            let last = try? core.inspector.entries(view.id, through: view.applied).last?.header
+                .index
             guard last ?? .zero == view.applied else { return false }
         }
         return true

@@ -48,7 +48,8 @@ extension World {
     ///
     /// An operator would have to update its configuration file.
     func isStranded(_ machine: Machine) -> Bool {
-        settings.spares > 0 && machine.index < settings.nodes && machine.core?.inspector.isFormed == false
+        settings.spares > 0 && machine.index < settings.nodes
+            && machine.core?.inspector.isFormed == false
             && !members.contains { $0 !== machine && $0.index < settings.nodes }
     }
 
@@ -64,7 +65,9 @@ extension World {
         guard let core = newestCore else { return false }
         // Ignore a leaving node while it waits for an added node that is never started.
         return core.inspector.hasLeavingNode && canMove && !core.inspector.expectsNode
-            || machines.contains { $0.id == .zero && $0.core != nil && core.inspector.expects($0.name) }
+            || machines.contains {
+                $0.id == .zero && $0.core != nil && core.inspector.expects($0.name)
+            }
     }
 
     /// A description of the nodes in the newest meta log, for failure messages.

@@ -1,7 +1,7 @@
 import WiberBase
 import WiberNode
-import WiberWire
 import WiberShard
+import WiberWire
 
 /// Records a run as a hash, and optionally as JSON lines in the format of a node's log.
 ///

@@ -36,8 +36,8 @@ extension TopicState {
         header.liveMessages = tail.liveMessages
         header.liveBytes = tail.liveBytes
         var (last, count, bytes) = (Sequence.zero, UInt64(0), UInt64(0))
-        for position in 0..<front.count {
-            let row = front[position]
+        for position in 0..<head.count {
+            let row = head[position]
             if row.sequence < tail.firstSequence || removals.isGone(row.sequence) { continue }
             guard row.sequence < committed.nextSequence, bytes < Self.archiveRunBytes,
                 count < Self.archiveRunMessages, isOverLimit(row, header, expiry)

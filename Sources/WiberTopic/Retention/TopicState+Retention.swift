@@ -5,14 +5,14 @@ public import WiberBase
 /// The leader decides message by message, from the sizes and timestamps of the oldest messages. A
 /// message whose row is not loaded yet is deleted by a later chunk.
 extension TopicState {
-    /// The sequence whose chunk ``feedFront(_:)`` needs next, or `nil` if enough rows are loaded.
+    /// The sequence whose chunk ``feedHead(_:)`` needs next, or `nil` if enough rows are loaded.
     ///
     /// The message may be uncommitted. Its chunk must then be fed no later than its commit.
-    public var frontNeeds: Sequence? {
-        guard mayTrim, !isFullyPurged, front.count < FrontCursor.rowsMax / 2 else {
+    public var headNeeds: Sequence? {
+        guard mayTrim, !isFullyPurged, head.count < HeadCursor.rowsMax / 2 else {
             return nil
         }
-        let next = frontEnd
+        let next = headEnd
         return next < tail.nextSequence ? next : nil
     }
 
@@ -20,24 +20,24 @@ extension TopicState {
     public var isBusy: Bool {
         let isShortLived = (configuration.retention.maxAge ?? .max) < Self.longAge
         return removalQueueCount > 0 || deadlines != nil
-            || mayTrim && (isShortLived || purgeTarget > tail.firstSequence || frontNeeds != nil)
+            || mayTrim && (isShortLived || purgeTarget > tail.firstSequence || headNeeds != nil)
     }
 
     /// The age limit, in nanoseconds, from which on expiry may be a second late.
     private static let longAge: UInt64 = 60_000_000_000
 
     /// The first retained message whose row is not loaded.
-    private var frontEnd: Sequence {
-        removals.firstKept(from: front.end(from: tail.firstSequence))
+    private var headEnd: Sequence {
+        removals.firstKept(from: head.end(from: tail.firstSequence))
     }
 
     /// Loads the sizes and timestamps from a chunk of this log.
-    public mutating func feedFront(_ chunk: Chunk) {
-        guard mayTrim, front.count < FrontCursor.rowsMax else {
+    public mutating func feedHead(_ chunk: Chunk) {
+        guard mayTrim, head.count < HeadCursor.rowsMax else {
             return
         }
-        front.drop(before: tail.firstSequence)
-        front.feed(chunk, from: frontEnd)
+        head.drop(before: tail.firstSequence)
+        head.feed(chunk, from: headEnd)
     }
 
     /// Builds a chunk that deletes messages or lets IDs expire, or returns `nil` if none is needed.
@@ -74,24 +74,24 @@ extension TopicState {
         guard mayTrim else { return }
         checkArchived()
         let archiveEnd = archiveEnd
-        front.drop(before: header.firstSequence)
+        head.drop(before: header.firstSequence)
         if isFullyPurged, next == tail.nextSequence {
             // Everything is deleted, so no rows are needed.
-            front.drop(before: next)
+            head.drop(before: next)
             header.firstSequence = next
             header.liveMessages = 0
             header.liveBytes = 0
             return
         }
         while header.liveMessages > 0, header.firstSequence < next,
-            let row = front.first, row.sequence == header.firstSequence,
+            let row = head.first, row.sequence == header.firstSequence,
             isDue(row, header, expiry, archiveEnd)
         {
-            front.popFirst()
+            head.popFirst()
             header.firstSequence = row.sequence.next
             header.liveMessages -= 1
             header.liveBytes -= min(header.liveBytes, UInt64(row.length))
-            if skipRemoved(&header, next) { front.drop(before: header.firstSequence) }
+            if skipRemoved(&header, next) { head.drop(before: header.firstSequence) }
         }
     }
 
@@ -113,7 +113,7 @@ extension TopicState {
 
     /// Whether the oldest message must be deleted; one that is exactly `max_age` old is kept.
     private func isDue(
-        _ row: FrontCursor.Row,
+        _ row: HeadCursor.Row,
         _ header: ChunkHeader,
         _ expiry: Timestamp,
         _ archiveEnd: Sequence
@@ -125,7 +125,7 @@ extension TopicState {
 
     /// Whether the oldest message exceeds a limit and is not under the retention hold.
     func isOverLimit(
-        _ row: FrontCursor.Row,
+        _ row: HeadCursor.Row,
         _ header: ChunkHeader,
         _ expiry: Timestamp
     ) -> Bool {

@@ -53,8 +53,8 @@ extension TopicState {
         openBytes += UInt64(length)
         if let digest { dedup.insert(digest, sequence, time, Self.open) }
         if mayTrim {
-            let row = FrontCursor.Row(sequence: sequence, time: time, length: UInt32(length))
-            front.admit(row, from: tail.firstSequence)
+            let row = HeadCursor.Row(sequence: sequence, time: time, length: UInt32(length))
+            head.admit(row, from: tail.firstSequence)
         }
         openID.set(body.id, of: sequence)
         if isTimed {
@@ -124,7 +124,7 @@ extension TopicState {
     public mutating func discardBuilder() {
         builder = ChunkBuilder()
         dedup.truncate(from: Self.open)
-        front.discard(from: tail.nextSequence)
+        head.discard(from: tail.nextSequence)
         let hadRemovals = removals.discard()
         if hadRemovals || index.map({ $0.next > tail.nextSequence }) == true {
             index?.truncate(from: tail.nextSequence)

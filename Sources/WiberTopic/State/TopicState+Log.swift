@@ -36,7 +36,7 @@ extension TopicState {
     public mutating func truncated(from index: LogIndex, last: Chunk?) {
         discardBuilder()
         forgetIDs(from: index)
-        front.reset()
+        head.reset()
         removals.truncated(from: index)
         tail = last.map { Tail(after: $0.header, lastTime: $0.lastTime) } ?? Tail()
         truncateLastID(last)
@@ -57,8 +57,8 @@ extension TopicState {
         let lastTime = max(committed.lastTime, chunk.lastTime)
         let first = committed.firstSequence
         committed = Tail(after: chunk.header, lastTime: lastTime)
-        front.drop(before: committed.firstSequence)
-        front.dropAhead(before: committed.nextSequence)
+        head.drop(before: committed.firstSequence)
+        head.dropAhead(before: committed.nextSequence)
         unfinishedRollups.committed(chunk.header)
         let hasGone = removals.applied(chunk.header)
         if hasGone, chunk.header.kind == .trim { index?.goneFromWithin() }

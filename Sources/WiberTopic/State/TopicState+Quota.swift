@@ -43,19 +43,19 @@ extension TopicState {
         let replaced =
             isIndexed ? replacedMessages(by: body, rollup).filter { $0.sequence < floor } : []
         usage.remove(replaced)
-        removeFront(&usage, except: Set(replaced.map(\.sequence)))
+        removeHead(&usage, except: Set(replaced.map(\.sequence)))
         return excess(usage)
     }
 
     /// Subtracts the oldest messages that the limits on messages and bytes will delete.
-    private func removeFront(_ usage: inout Usage, except gone: Set<Sequence>) {
+    private func removeHead(_ usage: inout Usage, except gone: Set<Sequence>) {
         guard configuration.keepFrom == nil, !limitsWait, !configuration.isArchived else { return }
         let limits = configuration.retention
-        for position in 0..<front.count {
+        for position in 0..<head.count {
             guard
                 usage.messages > limits.maxMessages ?? .max || usage.bytes > limits.maxBytes ?? .max
             else { return }
-            let row = front[position]
+            let row = head[position]
             guard isLive(row.sequence), !gone.contains(row.sequence) else { continue }
             usage.remove([MessageIndex.Row(sequence: row.sequence, length: row.length)])
         }

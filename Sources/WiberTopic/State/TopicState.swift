@@ -36,7 +36,7 @@ public struct TopicState {
     /// Whether an ID was refused for lack of memory since the last trim chunk.
     var wasIDRefused = false
     let budget: DedupBudget
-    var front = FrontCursor()
+    var head = HeadCursor()
     /// A purge deletes the messages before this sequence.
     ///
     /// Only the leader uses it.
@@ -97,7 +97,7 @@ public struct TopicState {
     public mutating func configure(_ new: TopicConfiguration) {
         guard new.dedupKey == configuration.dedupKey else { return }
         configuration = new
-        if !mayTrim { front.reset() }
+        if !mayTrim { head.reset() }
         wasIndexOverBudget = false
         if !wantsIndex { dropIndex() }
         if !wantsDeadlines { dropDeadlines() }
@@ -149,14 +149,14 @@ public struct TopicState {
     /// The latest timestamp assigned so far, including the open chunk.
     public var newestTime: Timestamp { openTime }
     /// The timestamp of the message that retention would delete next, if it is loaded.
-    public var frontTime: Timestamp? { front.first?.time }
+    public var headTime: Timestamp? { head.first?.time }
     /// The time since which the topic has needed a `time` entry, or `nil` if it needs none.
     public var awaitsTimeEntrySince: Timestamp? {
         tail.awaitsTimeEntry ? lastEventStamp ?? tail.lastTime : nil
     }
     /// The timestamp of the oldest retained message, if it is loaded.
     public var firstTime: Timestamp? {
-        front.first.flatMap { $0.sequence == committed.firstSequence ? $0.time : nil }
+        head.first.flatMap { $0.sequence == committed.firstSequence ? $0.time : nil }
     }
 
     // MARK: Statistics

@@ -57,7 +57,12 @@ package final class ClientTable {
     }
 
     /// Answers every request of a slot with the same failure.
-    package func fail(_ connection: ConnectionID, _ slot: UInt64, _ code: LineErrorCode, _ text: String) {
+    package func fail(
+        _ connection: ConnectionID,
+        _ slot: UInt64,
+        _ code: LineErrorCode,
+        _ text: String
+    ) {
         guard let count = channels[connection]?.replies.count(of: slot), count > 0 else { return }
         complete(connection, slot, [.failed(code, text, count: count)])
     }

@@ -17,11 +17,11 @@ package final class FailureDetector {
     private let links: PeerTransport
     unowned var delegate: (any TransportDelegate)?
 
-    package private(set) var nextBeat = Instant.zero
+    package private(set) var nextHeartbeat = Instant.zero
     private var counters = Counters()
 
     private struct Counters {
-        var beatsReceived: UInt64 = 0
+        var heartbeatsReceived: UInt64 = 0
     }
 
     init(_ lower: TransportDependencies, _ peers: PeerTable, _ links: PeerTransport) {
@@ -32,9 +32,9 @@ package final class FailureDetector {
         self.links = links
     }
 
-    package func sendBeat(to place: Int) {
-        let last = peers[place].lastBeat
-        var beat = Beat(
+    package func sendHeartbeat(to place: Int) {
+        let last = peers[place].lastHeartbeat
+        var heartbeat = Heartbeat(
             incarnation: log.store.superblock.incarnation,
             sentAt: shard.now.nanoseconds,
             wall: shard.time.wall,
@@ -44,21 +44,21 @@ package final class FailureDetector {
             echo: last?.sentAt ?? 0,
             echoAge: last.map { shard.now.since($0.heardAt).nanoseconds } ?? 0
         )
-        shard.clock.fill(&beat)
-        links.send(.beat(beat), to: place)
+        shard.clock.fill(&heartbeat)
+        links.send(.heartbeat(heartbeat), to: place)
     }
 
-    package func receive(_ beat: Beat, from node: NodeID) {
+    package func receive(_ heartbeat: Heartbeat, from node: NodeID) {
         guard let place = peers.index(of: node) else { return }
-        peers[place].lastBeat = (beat.sentAt, shard.now)
-        shard.clock.receive(beat, from: node)
-        if peers[place].formation != beat.formation {
-            peers[place].formation = beat.formation
+        peers[place].lastHeartbeat = (heartbeat.sentAt, shard.now)
+        shard.clock.receive(heartbeat, from: node)
+        if peers[place].formation != heartbeat.formation {
+            peers[place].formation = heartbeat.formation
             delegate?.peerEligibilityChanged()  // Its store may be registered now.
         }
-        delegate?.peerAnnounced(beat.level)
-        peers.liveness.setDiskStalled(beat.isDiskStalled, for: node)
-        if beat.isDiskStalled {
+        delegate?.peerAnnounced(heartbeat.level)
+        peers.liveness.setDiskStalled(heartbeat.isDiskStalled, for: node)
+        if heartbeat.isDiskStalled {
             shard.diskPace.noteBusy(at: shard.now)
         } else if let since = peers[place].stalledSince {
             shard.diskPace.noteFinished(
@@ -67,13 +67,13 @@ package final class FailureDetector {
             )
         }
         peers[place].stalledSince =
-            beat.isDiskStalled ? peers[place].stalledSince ?? shard.now : nil
-        counters.beatsReceived += 1
-        let sent = Instant(nanoseconds: beat.echo)
-        guard beat.echo > 0, sent <= shard.now else { return }
+            heartbeat.isDiskStalled ? peers[place].stalledSince ?? shard.now : nil
+        counters.heartbeatsReceived += 1
+        let sent = Instant(nanoseconds: heartbeat.echo)
+        guard heartbeat.echo > 0, sent <= shard.now else { return }
         let elapsed = shard.now.since(sent).nanoseconds
-        guard beat.echoAge <= elapsed else { return }
-        let sample = elapsed - beat.echoAge
+        guard heartbeat.echoAge <= elapsed else { return }
+        let sample = elapsed - heartbeat.echoAge
         let trip = Instant.Span(nanoseconds: sample)
         peers[place].shortestTrip = min(peers[place].shortestTrip ?? trip, trip)
         let before = peers[place].roundTrip?.nanoseconds ?? sample
@@ -106,23 +106,23 @@ package final class FailureDetector {
             peers.liveness.ownDiskStalledAt = shard.now
             shard.diskPace.noteBusy(at: shard.now)
         }
-        sendBeats()
+        sendHeartbeats()
         judgePeers()
     }
 
     /// Whether a round of heartbeats is due. If so, the next one is scheduled.
     package func takeDueRound() -> Bool {
-        guard nextBeat <= shard.now else { return false }
-        nextBeat = shard.now + shard.limits.beatInterval
+        guard nextHeartbeat <= shard.now else { return false }
+        nextHeartbeat = shard.now + shard.limits.heartbeatInterval
         return true
     }
 
     /// Sends the next heartbeats at the end of this turn.
-    package func requestRound() { nextBeat = shard.now }
+    package func requestRound() { nextHeartbeat = shard.now }
 
     /// Sends a heartbeat on every open link at once.
-    package func sendBeats() {
-        for place in peers.indices where peers[place].openLane != nil { sendBeat(to: place) }
+    package func sendHeartbeats() {
+        for place in peers.indices where peers[place].openLink != nil { sendHeartbeat(to: place) }
     }
 
     var metrics: [Metric] {
@@ -130,7 +130,7 @@ package final class FailureDetector {
             .counter(
                 "wiber_peer_beats_received_total",
                 "Heartbeats received.",
-                counters.beatsReceived
+                counters.heartbeatsReceived
             )
         ]
     }

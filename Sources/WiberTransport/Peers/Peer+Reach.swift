@@ -17,7 +17,7 @@ extension Peer {
     }
 
     package var reach: Reach {
-        guard openLane != nil else { return .none }
+        guard openLink != nil else { return .none }
         if health == .alive { return isWritable ? .good : .congested }
         return isWritable ? .silent : .frozen
     }

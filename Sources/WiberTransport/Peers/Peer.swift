@@ -16,13 +16,13 @@ public enum PeerHealth: String, Sendable {
 /// What a node knows about another one.
 package final class Peer {
     /// Where the lane towards it stands; it carries our frames only, theirs come on their lane.
-    package enum Lane: Equatable {
+    package enum PeerLink: Equatable {
         /// Nothing until the time to dial comes.
         case idle
         /// Waiting for the connection.
         case dialing(ConnectionID)
         /// Connected, waiting for the answer to HELLO.
-        case greeting(ConnectionID, since: Instant)
+        case handshake(ConnectionID, since: Instant)
         /// Accepted: frames may go.
         case open(ConnectionID)
     }
@@ -37,7 +37,7 @@ package final class Peer {
     package var otherAddress: NodeAddress?
     /// Where it says that others dial it.
     package var announced: NodeRecord?
-    package internal(set) var lane = Lane.idle
+    package internal(set) var link = PeerLink.idle
     /// The lane on which it sends to us.
     package var incoming: ConnectionID?
     /// What ``incoming`` was when our lane ended.
@@ -65,9 +65,9 @@ package final class Peer {
     package var incarnation: UInt64 = 0
     package var storeID = UniqueID.zero
     /// What it said last of the cluster's formation.
-    package var formation = Beat.Formation.none
+    package var formation = Heartbeat.Formation.none
     package internal(set) var lastHeard: Instant?
-    package internal(set) var lastBeat: (sentAt: UInt64, heardAt: Instant)?
+    package internal(set) var lastHeartbeat: (sentAt: UInt64, heardAt: Instant)?
     package internal(set) var roundTrip: Instant.Span?
     /// The least on this lane, which tells how far away the node is, however busy it may be.
     package internal(set) var shortestTrip: Instant.Span?
@@ -102,17 +102,17 @@ package final class Peer {
     }
 
     /// The open lane's connection.
-    package var openLane: ConnectionID? {
-        if case .open(let connection) = lane { return connection }
+    package var openLink: ConnectionID? {
+        if case .open(let connection) = link { return connection }
         return nil
     }
 
     /// The lane's connection, in whatever state.
-    package var laneConnection: ConnectionID? {
-        switch lane {
+    package var linkConnection: ConnectionID? {
+        switch link {
         case .idle: nil
         case .dialing(let connection), .open(let connection): connection
-        case .greeting(let connection, _): connection
+        case .handshake(let connection, _): connection
         }
     }
 }

@@ -20,7 +20,7 @@ package final class PeerTable {
     /// Whether a node runs and can be reached, as far as this one sees.
     package func isConnected(_ node: NodeID) -> Bool {
         guard let place = index(of: node) else { return true }
-        return peers[place].health == .alive && peers[place].openLane != nil
+        return peers[place].health == .alive && peers[place].openLink != nil
     }
 
     package func isUp(_ node: NodeID) -> Bool {

@@ -11,9 +11,9 @@ package final class PeerTransport {
     private let peers: PeerTable
     unowned var delegate: (any TransportDelegate)?
 
-    private var peerOfLane: [ConnectionID: NodeID] = [:]
+    private var peerOfLink: [ConnectionID: NodeID] = [:]
     /// Connections to the RPC port: the node, once its HELLO was accepted.
-    private var incoming: [ConnectionID: IncomingLane] = [:]
+    private var incoming: [ConnectionID: IncomingLink] = [:]
     /// Frames on lanes that this node dialled: only answers to HELLO come there.
     private var outgoingReaders: [ConnectionID: FrameReader] = [:]
     /// Not later than the time at which the next node is to be dialled.
@@ -23,7 +23,7 @@ package final class PeerTransport {
     private struct Counters {
         var framesSent: UInt64 = 0
         var peerBytesSent: UInt64 = 0
-        var lanesOpened: UInt64 = 0
+        var linksOpened: UInt64 = 0
         var badFrames: UInt64 = 0
     }
 
@@ -38,10 +38,10 @@ package final class PeerTransport {
     }
 
     /// Closes connections whose handshake is overdue, allowing more time after a slow dial.
-    package func sweepGreetings() {
+    package func expireHandshakes() {
         let limit = Instant.Span.seconds(5)
         for place in peers.indices {
-            if case .greeting(let connection, let since) = peers[place].lane,
+            if case .handshake(let connection, let since) = peers[place].link,
                 shard.now.since(since)
                     > max(limit, since.since(peers[place].nextDial).scaled(by: 2))
             {
@@ -49,8 +49,8 @@ package final class PeerTransport {
             }
         }
         for connection in incoming.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
-            guard let lane = incoming[connection], lane.node == nil,
-                shard.now.since(lane.since) > limit
+            guard let link = incoming[connection], link.node == nil,
+                shard.now.since(link.since) > limit
             else { continue }
             drop(connection, "no HELLO within 5 s")
         }
@@ -61,7 +61,7 @@ package final class PeerTransport {
         nextDial = .distantFuture
         for place in peers.indices where peers[place].id != shard.selfID && peers[place].isPresent {
             let address = peers[place].dialedAddress
-            guard peers[place].lane == .idle, let port = address.rpcPort, !shard.isStopping else {
+            guard peers[place].link == .idle, let port = address.rpcPort, !shard.isStopping else {
                 continue
             }
             guard peers[place].nextDial <= shard.now else {
@@ -69,9 +69,9 @@ package final class PeerTransport {
                 continue
             }
             let connection = shard.newDialedConnection()
-            peers[place].lane = .dialing(connection)
+            peers[place].link = .dialing(connection)
             peers[place].nextDial = shard.now
-            peerOfLane[connection] = peers[place].id
+            peerOfLink[connection] = peers[place].id
             outgoingReaders[connection] = FrameReader()
             shard.emit(.dial(connection, host: address.host, port: port))
         }
@@ -84,17 +84,17 @@ package final class PeerTransport {
     }
 
     package func connected(_ connection: ConnectionID) {
-        guard let place = lanePlace(connection) else {
+        guard let place = peerIndexOfLink(connection) else {
             return shard.emit(.close(connection, reason: "the connection is no longer needed"))
         }
-        peers[place].lane = .greeting(connection, since: shard.now)
+        peers[place].link = .handshake(connection, since: shard.now)
         peers[place].out.removeAll(keepingCapacity: true)
         if let hello = delegate?.hello(to: place) { send(.hello(hello), to: place) }
     }
 
     package func dialFailed(_ connection: ConnectionID, _ reason: String) {
-        guard let place = lanePlace(connection) else { return }
-        forgetLane(connection, place)
+        guard let place = peerIndexOfLink(connection) else { return }
+        resetLink(connection, place)
         peers[place].failedDials += 1
         let backoff = min(UInt64(1_000), UInt64(25) << min(peers[place].failedDials, 6))
         planDial(
@@ -114,27 +114,27 @@ package final class PeerTransport {
         }
     }
 
-    private func lanePlace(_ connection: ConnectionID) -> Int? {
-        guard let node = peerOfLane[connection], let place = peers.index(of: node),
-            peers[place].laneConnection == connection
+    private func peerIndexOfLink(_ connection: ConnectionID) -> Int? {
+        guard let node = peerOfLink[connection], let place = peers.index(of: node),
+            peers[place].linkConnection == connection
         else { return nil }
         return place
     }
 
-    private func forgetLane(_ connection: ConnectionID, _ place: Int) {
-        peers[place].lane = .idle
+    private func resetLink(_ connection: ConnectionID, _ place: Int) {
+        peers[place].link = .idle
         peers[place].out.removeAll()
         peers[place].isWritable = true
 
         peers[place].shortestTrip = nil
-        peerOfLane[connection] = nil
+        peerOfLink[connection] = nil
         outgoingReaders[connection] = nil
         delegate?.outgoingLinkReset(place)
     }
 
     package func closed(_ connection: ConnectionID, wasReset: Bool) {
-        if let lane = incoming.removeValue(forKey: connection) {
-            if let node = lane.node, let place = peers.index(of: node),
+        if let link = incoming.removeValue(forKey: connection) {
+            if let node = link.node, let place = peers.index(of: node),
                 peers[place].incoming == connection
             {
                 peers[place].incoming = nil
@@ -142,9 +142,9 @@ package final class PeerTransport {
             }
             return
         }
-        guard let place = lanePlace(connection) else { return }
-        let wasOpen = peers[place].openLane != nil
-        forgetLane(connection, place)
+        guard let place = peerIndexOfLink(connection) else { return }
+        let wasOpen = peers[place].openLink != nil
+        resetLink(connection, place)
         planDial(place, after: .milliseconds(UInt64.random(in: 10...50, using: &shard.random)))
         delegate?.outgoingLinkEnded(peers[place].id)
         guard wasOpen else {
@@ -170,30 +170,33 @@ package final class PeerTransport {
         delegate?.peerLost(peers[place].id)
     }
 
-    private func receiveOnIncomingLane(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) {
-        guard let lane = incoming[connection], !lane.isRefused else { return }
+    private func receiveOnIncomingLink(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer)
+    {
+        guard let link = incoming[connection], !link.isRefused else { return }
         var frames: [Frame] = []
-        _ = lane.reader.read(bytes, into: &frames)
-        let damage = lane.reader.damage
-        defer { lane.isRefused = damage != nil || lane.node == nil && !frames.isEmpty }
+        _ = link.reader.read(bytes, into: &frames)
+        let damage = link.reader.damage
+        defer { link.isRefused = damage != nil || link.node == nil && !frames.isEmpty }
         for frame in frames {
-            if case .beat = frame {} else { shard.hasNews = true }
+            if case .heartbeat = frame {} else { shard.hasPendingWork = true }
             if case .hello(let hello) = frame {
                 delegate?.received(hello, on: connection)
-            } else if let node = lane.node, incoming[connection] === lane {
+            } else if let node = link.node, incoming[connection] === link {
                 peers.heardFrom(node)
-                shard.clock.merge(received: lane.reader.stamp)
+                shard.clock.merge(received: link.reader.stamp)
                 delegate?.received(frame, from: node)
             } else {
                 return drop(connection, "the first frame is not HELLO")
             }
         }
         // A long frame on a slow line: its sender is there.
-        if frames.isEmpty, let node = lane.node, incoming[connection] === lane { peers.heardFrom(node) }
+        if frames.isEmpty, let node = link.node, incoming[connection] === link {
+            peers.heardFrom(node)
+        }
         if let damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
-    private func receiveOnOutgoingLane(
+    private func receiveOnOutgoingLink(
         _ connection: ConnectionID,
         _ node: NodeID,
         _ bytes: UnsafeRawBufferPointer
@@ -220,7 +223,7 @@ package final class PeerTransport {
 
     /// Queues a frame for the end of the turn.
     package func send(_ frame: Frame, to place: Int) {
-        guard peers[place].laneConnection != nil else { return }
+        guard peers[place].linkConnection != nil else { return }
 
         peers[place].frameSequence &+= 1
         FrameWriter.write(
@@ -250,7 +253,7 @@ package final class PeerTransport {
 
     package func flush() {
         for place in peers.indices where !peers[place].out.isEmpty {
-            guard let connection = peers[place].laneConnection else { continue }
+            guard let connection = peers[place].linkConnection else { continue }
             counters.peerBytesSent += UInt64(peers[place].out.count)
             shard.emit(.write(connection, peers[place].out))
             peers[place].out = []
@@ -258,11 +261,11 @@ package final class PeerTransport {
     }
 
     /// Ends what there is between this node and another one.
-    package func endLanes(_ place: Int) {
+    package func closeLinks(_ place: Int) {
         let reason = "cluster membership changed"
-        if let connection = peers[place].laneConnection {
+        if let connection = peers[place].linkConnection {
             shard.emit(.close(connection, reason: reason))
-            forgetLane(connection, place)
+            resetLink(connection, place)
         }
         if let connection = peers[place].incoming {
             shard.emit(.close(connection, reason: reason))
@@ -278,18 +281,18 @@ package final class PeerTransport {
     /// - Returns: `false` if the connection is not a peer link.
     package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
         if incoming[connection] != nil {
-            receiveOnIncomingLane(connection, bytes)
+            receiveOnIncomingLink(connection, bytes)
             return true
         }
-        guard let peer = peerOfLane[connection] else { return false }
-        shard.hasNews = true
-        receiveOnOutgoingLane(connection, peer, bytes)
+        guard let peer = peerOfLink[connection] else { return false }
+        shard.hasPendingWork = true
+        receiveOnOutgoingLink(connection, peer, bytes)
         return true
     }
 
     /// Registers a connection to the peer port, whose first frame must be HELLO.
     package func accept(_ connection: ConnectionID, from address: String) {
-        incoming[connection] = IncomingLane(address: address, since: shard.now)
+        incoming[connection] = IncomingLink(address: address, since: shard.now)
     }
 
     /// Attributes all further frames on an incoming connection to a peer.
@@ -309,20 +312,20 @@ package final class PeerTransport {
 
     /// Dials a peer that has just connected to this node, and abandons a retry that still hangs.
     package func dialBack(_ place: Int) {
-        if case .dialing(let old) = peers[place].lane, peers[place].failedDials > 0 {
+        if case .dialing(let old) = peers[place].link, peers[place].failedDials > 0 {
             shard.emit(.close(old, reason: "the node connected first"))
-            forgetLane(old, place)
+            resetLink(old, place)
         }
-        if peers[place].lane == .idle { planDial(place, after: .milliseconds(0)) }
+        if peers[place].link == .idle { planDial(place, after: .milliseconds(0)) }
     }
 
     /// Marks the link to a peer as open, after the peer has accepted the handshake.
     package func open(_ place: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
-        peers[place].lane = .open(connection)
+        peers[place].link = .open(connection)
         peers[place].failedDials = 0
         peers[place].isRefusalNews = false
         peers[place].saidGoodbye = false
-        counters.lanesOpened += 1
+        counters.linksOpened += 1
         shard.trace(
             .info,
             "peer connection opened",
@@ -333,12 +336,12 @@ package final class PeerTransport {
 
     /// The index of the peer that this node has dialed on a connection.
     package func peerIndex(of connection: ConnectionID) -> Int? {
-        peerOfLane[connection].flatMap { peers.index(of: $0) }
+        peerOfLink[connection].flatMap { peers.index(of: $0) }
     }
 
     /// Sends a frame on every open link.
     package func broadcast(_ frame: Frame) {
-        for place in peers.indices where peers[place].openLane != nil {
+        for place in peers.indices where peers[place].openLink != nil {
             send(frame, to: place)
         }
     }
@@ -362,7 +365,7 @@ package final class PeerTransport {
             .counter(
                 "wiber_peer_lanes_opened_total",
                 "Peer connections opened.",
-                counters.lanesOpened
+                counters.linksOpened
             ),
         ]
     }

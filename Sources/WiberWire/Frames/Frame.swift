@@ -9,7 +9,7 @@ public enum Frame: Sendable, Equatable {
     /// The sender is shutting down cleanly.
     case goodbye
     /// A heartbeat.
-    case beat(Beat)
+    case heartbeat(Heartbeat)
     /// An encoded Raft message for a group.
     case raft(GroupID, [UInt8])
     /// Publishes that a node forwards to the topic's leader.
@@ -51,7 +51,7 @@ public enum Frame: Sendable, Equatable {
 /// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").
 ///
 /// It also measures the round-trip time and the clock offset.
-public struct Beat: Sendable, Equatable {
+public struct Heartbeat: Sendable, Equatable {
     /// How far the cluster's formation has progressed on a node.
     public enum Formation: UInt8, Sendable, CaseIterable {
         /// The node has no formation entry.

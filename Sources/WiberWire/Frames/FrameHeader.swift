@@ -29,7 +29,7 @@ struct FrameHeader {
     var bodyChecksum: UInt32
 
     /// The size of the body without the logical clocks, in bytes.
-    var contentLength: Int { Int(length) - (kind.isGreeting ? 0 : Self.stampSize) }
+    var contentLength: Int { Int(length) - (kind.isHandshake ? 0 : Self.stampSize) }
 
     /// Decodes a header; `agreed` is the version negotiated for the peer link.
     static func decode(
@@ -50,11 +50,11 @@ struct FrameHeader {
         }
         guard length <= lengthMax else { throw .invalid(field: "length", value: UInt64(length)) }
         let kind = FrameKind(rawValue: number)
-        guard version == (kind?.isGreeting == true ? WireVersions.greeting : agreed) else {
+        guard version == (kind?.isHandshake == true ? WireVersions.handshake : agreed) else {
             throw .invalid(field: "version", value: UInt64(version))
         }
         guard let kind else { throw .invalid(field: "kind", value: UInt64(number)) }
-        guard kind.isGreeting || length >= stampSize else {
+        guard kind.isHandshake || length >= stampSize else {
             throw .invalid(field: "length", value: UInt64(length))
         }
         return FrameHeader(
@@ -71,7 +71,7 @@ enum FrameKind: UInt8 {
     case hello = 1
     case helloReply = 2
     case goodbye = 3
-    case beat = 4
+    case heartbeat = 4
     case raft = 5
     case forwardPublish = 6
     case forwardReply = 7
@@ -92,5 +92,5 @@ enum FrameKind: UInt8 {
     case catchUpOffer = 23
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
-    var isGreeting: Bool { self == .hello || self == .helloReply }
+    var isHandshake: Bool { self == .hello || self == .helloReply }
 }

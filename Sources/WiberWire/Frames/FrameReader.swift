@@ -89,7 +89,7 @@ public struct FrameReader: Sendable {
             }
             let content = UnsafeRawBufferPointer(rebasing: body[..<header.contentLength])
             frames.append(try decode(header.kind, content))
-            if !header.kind.isGreeting {
+            if !header.kind.isHandshake {
                 var reader = ByteReader(body, at: header.contentLength)
                 stamp.merge(try logicalTime(&reader))
             }
@@ -105,7 +105,7 @@ public struct FrameReader: Sendable {
         var reader = ByteReader(body)
         let frame = try decode(kind, &reader)
         // A later release may append fields to handshake frames.
-        guard reader.remaining == 0 || kind.isGreeting else {
+        guard reader.remaining == 0 || kind.isHandshake else {
             throw .invalid(field: "length", value: UInt64(body.count))
         }
         return frame
@@ -119,7 +119,7 @@ public struct FrameReader: Sendable {
         case .hello: return .hello(try Hello.decode(&reader))
         case .helloReply: return .helloReply(try HelloReply.decode(&reader))
         case .goodbye: return .goodbye
-        case .beat: return .beat(try beat(&reader))
+        case .heartbeat: return .heartbeat(try heartbeat(&reader))
         case .raft:
             let group: GroupID = try reader.identifier()
             return .raft(group, [UInt8](try reader.slice(reader.remaining)))
@@ -159,16 +159,16 @@ public struct FrameReader: Sendable {
         }
     }
 
-    private static func beat(_ reader: inout ByteReader) throws(CodecError) -> Beat {
+    private static func heartbeat(_ reader: inout ByteReader) throws(CodecError) -> Heartbeat {
         let incarnation = try reader.integer(UInt64.self)
         let sentAt = try reader.integer(UInt64.self)
         let wall: Timestamp = try reader.identifier()
         let isDiskStalled = try reader.integer(UInt8.self) != 0
         let code = try reader.integer(UInt8.self)
-        guard let formation = Beat.Formation(rawValue: code) else {
+        guard let formation = Heartbeat.Formation(rawValue: code) else {
             throw .invalid(field: "formation", value: UInt64(code))
         }
-        var beat = Beat(
+        var heartbeat = Heartbeat(
             incarnation: incarnation,
             sentAt: sentAt,
             wall: wall,
@@ -178,9 +178,9 @@ public struct FrameReader: Sendable {
             echo: try reader.integer(),
             echoAge: try reader.integer()
         )
-        beat.clockError = try reader.integer()
-        beat.clusterTime = try reader.identifier()
-        return beat
+        heartbeat.clockError = try reader.integer()
+        heartbeat.clusterTime = try reader.identifier()
+        return heartbeat
     }
 
     private static func logicalTime(_ reader: inout ByteReader) throws(CodecError) -> LogicalTime {

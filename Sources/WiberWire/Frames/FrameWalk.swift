@@ -7,7 +7,7 @@ package enum FrameWalk {
     /// The frame types that the simulator distinguishes.
     package enum Kind {
         /// A heartbeat, which may be lost like a packet.
-        case beat
+        case heartbeat
         /// A Raft message, after its group ID.
         case raft
         /// A snapshot, which ``FrameWalk/snapshot(in:)`` decodes.
@@ -47,7 +47,7 @@ package enum FrameWalk {
 
     private static func kind(_ kind: FrameKind) -> Kind {
         switch kind {
-        case .beat: .beat
+        case .heartbeat: .heartbeat
         case .raft: .raft
         case .installSnapshot: .snapshot
         case .hello, .helloReply, .goodbye, .forwardPublish, .forwardReply, .readIndexRequest,

@@ -15,7 +15,7 @@ public enum FrameWriter {
         let kind = kind(of: frame)
         let start = begin(kind, sequence, version, &bytes)
         body(of: frame, into: &bytes)
-        if !kind.isGreeting { write(stamp, &bytes) }
+        if !kind.isHandshake { write(stamp, &bytes) }
         end(start, &bytes)
     }
 
@@ -47,7 +47,7 @@ public enum FrameWriter {
         if start == 0 { bytes.reserveCapacity(256) }  // Enough for most event-loop iterations.
         bytes.appendInteger(UInt32(0))
         bytes.append(kind.rawValue)
-        bytes.append(kind.isGreeting ? WireVersions.greeting : version)
+        bytes.append(kind.isHandshake ? WireVersions.handshake : version)
         bytes.appendInteger(UInt16(0))
         bytes.appendInteger(sequence)
         bytes.appendInteger(UInt32(0))
@@ -78,7 +78,7 @@ public enum FrameWriter {
         case .hello: .hello
         case .helloReply: .helloReply
         case .goodbye: .goodbye
-        case .beat: .beat
+        case .heartbeat: .heartbeat
         case .raft: .raft
         case .forwardPublish: .forwardPublish
         case .forwardReply: .forwardReply
@@ -105,7 +105,7 @@ public enum FrameWriter {
         case .hello(let hello): hello.encode(into: &bytes)
         case .helloReply(let reply): reply.encode(into: &bytes)
         case .goodbye: break
-        case .beat(let beat): write(beat, &bytes)
+        case .heartbeat(let heartbeat): write(heartbeat, &bytes)
         case .raft(let group, let message):
             bytes.appendInteger(group.rawValue)
             bytes += message
@@ -144,17 +144,17 @@ public enum FrameWriter {
         }
     }
 
-    private static func write(_ beat: Beat, _ bytes: inout [UInt8]) {
-        bytes.appendInteger(beat.incarnation)
-        bytes.appendInteger(beat.sentAt)
-        bytes.appendInteger(beat.wall.rawValue)
-        bytes.append(beat.isDiskStalled ? 1 : 0)
-        bytes.append(beat.formation.rawValue)
-        bytes.appendInteger(beat.level.rawValue)
-        bytes.appendInteger(beat.echo)
-        bytes.appendInteger(beat.echoAge)
-        bytes.appendInteger(beat.clockError)
-        bytes.appendInteger(beat.clusterTime.rawValue)
+    private static func write(_ heartbeat: Heartbeat, _ bytes: inout [UInt8]) {
+        bytes.appendInteger(heartbeat.incarnation)
+        bytes.appendInteger(heartbeat.sentAt)
+        bytes.appendInteger(heartbeat.wall.rawValue)
+        bytes.append(heartbeat.isDiskStalled ? 1 : 0)
+        bytes.append(heartbeat.formation.rawValue)
+        bytes.appendInteger(heartbeat.level.rawValue)
+        bytes.appendInteger(heartbeat.echo)
+        bytes.appendInteger(heartbeat.echoAge)
+        bytes.appendInteger(heartbeat.clockError)
+        bytes.appendInteger(heartbeat.clusterTime.rawValue)
     }
 
     private static func write(_ stamp: LogicalTime, _ bytes: inout [UInt8]) {

@@ -23,7 +23,7 @@ final class FakeServer: Sendable {
 
     /// Listens on a free port; `answer` receives each line and its number, from 1.
     init(
-        greeting: String = "INFO {\"server_name\":\"n1\",\"wiber_version\":\"0\",\"http_port\":1}",
+        handshake: String = "INFO {\"server_name\":\"n1\",\"wiber_version\":\"0\",\"http_port\":1}",
         answer: @escaping @Sendable (String, Int) -> Answer
     ) throws {
         let (listener, port) = try Self.listen()
@@ -33,7 +33,7 @@ final class FakeServer: Sendable {
             // A process that another test starts must not keep it open.
             _ = fcntl(socket, F_SETFD, FD_CLOEXEC)
             close(listener)
-            serve(socket, greeting, answer)
+            serve(socket, handshake, answer)
             close(socket)
         }
     }
@@ -60,10 +60,10 @@ final class FakeServer: Sendable {
 
     private func serve(
         _ socket: Int32,
-        _ greeting: String,
+        _ handshake: String,
         _ answer: (String, Int) -> Answer
     ) {
-        guard Self.send(socket, [greeting]) else { return }
+        guard Self.send(socket, [handshake]) else { return }
         var pending: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 16 << 10)
         var number = 0

@@ -67,7 +67,7 @@ struct LineClientTests {
     }
 
     @Test func `a first line other than INFO is refused`() throws {
-        let server = try FakeServer(greeting: "HTTP/1.1 400 Bad Request") { _, _ in .close([]) }
+        let server = try FakeServer(handshake: "HTTP/1.1 400 Bad Request") { _, _ in .close([]) }
         #expect(throws: ClientError.self) { try LineClient(servers: server.address) }
     }
 

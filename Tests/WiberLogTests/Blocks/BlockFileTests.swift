@@ -24,7 +24,7 @@ struct BlockFileTests {
                 baseSequence: Sequence(1),
                 previousTerm: .zero,
                 previousChecksum: 0,
-                rewrite: 1,
+                generation: 1,
                 isCompressed: true,
                 configuration: Array("not a chunk, and not looked at".utf8)
             )
@@ -127,7 +127,7 @@ struct BlockFileTests {
         for bytes in sample.stored.flippedBits {
             try sample.put(bytes)
             let damage = try #require(sample.damages().first)
-            guard case .bytes(_, let offset, let patch)? = damage.cure else {
+            guard case .bytes(_, let offset, let patch)? = damage.repairAction else {
                 continue
             }
             try sample.disk.write(Self.path, at: offset, patch)
@@ -199,7 +199,7 @@ struct BlockFileTests {
 
     @Test func `a name says whether the file is compressed`() {
         let name = SegmentName(path: Self.path)
-        #expect(name?.isCompressed == true && name?.rewrite == 1)
+        #expect(name?.isCompressed == true && name?.generation == 1)
         #expect(name.map { "d/" + $0.text } == Self.path)
         for text in ["1.z.seg", "z.seg", "01z.seg", "0z.seg", "1zz.seg"] {
             let base = Self.path.split(separator: ".")[0].dropFirst(2)

@@ -59,14 +59,14 @@ struct EraseTests {
             for segment in driver.store.closedSegments(group, from: Sequence(sequence), to: end)
             where !driver.store.isErased(segment, through: entry) {
                 let path = segment.path
-                let hasBegun = driver.store.beginRewrite(group, path, erasedThrough: entry)
+                let hasBegun = driver.store.beginCompaction(group, path, erasedThrough: entry)
                 #expect(hasBegun)
-                while driver.store.isRewriting {
-                    if let plan = driver.store.rewritePlan(byteBudget: 64 << 10) {
+                while driver.store.isCompacting {
+                    if let plan = driver.store.compactionPlan(byteBudget: 64 << 10) {
                         let chunks = try plan.run(on: driver.disk).map {
                             $0.erasing { $0.rawValue == sequence } ?? $0
                         }
-                        let count = driver.store.rewrite(chunks)
+                        let count = driver.store.appendCompacted(chunks)
                         #expect(count > 0)
                     }
                     try driver.settle()

@@ -20,12 +20,12 @@ struct ExpansionTests {
         driver.store.flushAll()
         try driver.settle()
         while let segment = next(driver) {
-            guard driver.store.beginRewrite(Self.group, segment.path, isCompressed: true) else {
+            guard driver.store.beginCompaction(Self.group, segment.path, isCompressed: true) else {
                 break
             }
-            while driver.store.isRewriting {
-                if let plan = driver.store.rewritePlan(byteBudget: 2_000) {
-                    #expect(driver.store.rewrite(try plan.run(on: driver.disk)) > 0)
+            while driver.store.isCompacting {
+                if let plan = driver.store.compactionPlan(byteBudget: 2_000) {
+                    #expect(driver.store.appendCompacted(try plan.run(on: driver.disk)) > 0)
                 }
                 try driver.settle()
             }

@@ -149,7 +149,7 @@ struct LostFileTests {
             identity: LogDriver.identity
         )
         let start = try #require(driver.store.firstIndex(Self.group))
-        #expect(recovery.impairedBy.map(\.cure) == [.start(Self.group, start)])
+        #expect(recovery.impairedBy.map(\.repairAction) == [.start(Self.group, start)])
     }
 
     private func damage(_ store: LogStore, _ disk: MemoryDisk) -> Damage? {
@@ -169,7 +169,7 @@ struct LostFileTests {
             token += 1
             try #require(token < 1_000, "\(damage)")
             let isTaken =
-                switch damage.cure {
+                switch damage.repairAction {
                 case .bytes(_, let offset, let bytes):
                     store.repair(Self.group, damage.path, offset: offset, with: bytes, token: token)
                 case .entry(_, let position):

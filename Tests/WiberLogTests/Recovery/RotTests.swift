@@ -101,8 +101,11 @@ struct RotTests {
     }
 
     /// The write that a repair action results in, with entries taken from `log`.
-    private func bytes(_ cure: Cure, _ log: [Chunk]) -> (offset: Int, bytes: [UInt8]) {
-        switch cure {
+    private func bytes(
+        _ repairAction: RepairAction,
+        _ log: [Chunk]
+    ) -> (offset: Int, bytes: [UInt8]) {
+        switch repairAction {
         case .bytes(_, let offset, let bytes): return (offset, bytes)
         case .entry(_, let position):
             let entry = log.first { $0.id.index == position.index }
@@ -131,8 +134,8 @@ struct RotTests {
                 var result = Result { try plan.run(on: disk) }
                 for _ in 0..<100 {
                     guard case .failure(LogError.damaged(let list)) = result else { break }
-                    let cure = try #require(list.first?.cure, "\(list)")
-                    let (offset, bytes) = bytes(cure, model.log)
+                    let repairAction = try #require(list.first?.repairAction, "\(list)")
+                    let (offset, bytes) = bytes(repairAction, model.log)
                     var file = disk.bytes(path)
                     file += [UInt8](repeating: 0, count: max(0, offset + bytes.count - file.count))
                     file.replaceSubrange(offset..<offset + bytes.count, with: bytes)

@@ -82,17 +82,17 @@ struct FullDiskTests {
         var driver = try LogDriver(MemoryDisk(), seed: 43)
         try RecyclingTests.work(&driver, rounds: 60)
         let segment = try #require(driver.store.closedSegment(group, after: .zero))
-        let isBegun = driver.store.beginRewrite(group, segment.path)
+        let isBegun = driver.store.beginCompaction(group, segment.path)
         #expect(isBegun)
         let log = try #require(driver.models[group]?.log)
-        #expect(driver.store.rewrite(Array(log.prefix(3))) == 3)
+        #expect(driver.store.appendCompacted(Array(log.prefix(3))) == 3)
         try driver.runFlush()
-        #expect(driver.store.rewrite(Array(log[3..<6])) == 3)
+        #expect(driver.store.appendCompacted(Array(log[3..<6])) == 3)
         let waiting = driver.store.nextFlush()
         let job = try #require(waiting)
         driver.disk.fillUp(at: 1)
         #expect(throws: DiskError.self) { try job.run(on: driver.disk) }
-        driver.store.cancelRewrite()
+        driver.store.cancelCompaction()
         let again = driver.store.renew(job)
         try again.run(on: driver.disk)
         driver.store.complete(again)
@@ -103,17 +103,17 @@ struct FullDiskTests {
 
     @Test func `no WAL file is created until the disk has space again`() throws {
         var host = try Host()
-        for _ in 0..<200 where !host.driver.store.isOutOfRoom {
+        for _ in 0..<200 where !host.driver.store.isOutOfSpace {
             host.driver.append(GroupID(9), count: 8)
             try host.run()
         }
-        #expect(host.driver.store.isOutOfRoom)
+        #expect(host.driver.store.isOutOfSpace)
         let files = host.driver.disk.paths.filter { $0.hasPrefix("wal/") }
         try host.run()
         #expect(host.driver.disk.paths.filter { $0.hasPrefix("wal/") } == files)
         host.driver.disk.setFull(false)
         try host.run()
-        #expect(host.waiting == nil && !host.driver.store.isOutOfRoom)
+        #expect(host.waiting == nil && !host.driver.store.isOutOfSpace)
         #expect(host.driver.models[GroupID(9)]?.durable == host.driver.store.lastIndex(GroupID(9)))
         try RecyclingTests.work(&host.driver, rounds: 60)
         _ = try host.driver.reopen(host.driver.disk.afterPowerCut(seed: 2))

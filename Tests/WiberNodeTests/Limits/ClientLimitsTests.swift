@@ -5,21 +5,21 @@ import WiberBase
 
 @Suite("Limits on clients")
 struct ClientLimitsTests {
-    private func lab(nodes: Int = 1, _ change: (inout ClientLimits) -> Void) -> NodeLab {
-        var options = NodeLab.Options()
+    private func harness(nodes: Int = 1, _ change: (inout ClientLimits) -> Void) -> NodeHarness {
+        var options = NodeHarness.Options()
         options.nodes = nodes
         options.topics = [TopicConfiguration(name: "news", replicas: nodes)]
         change(&options.limits.clients)
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") })
-        lab.run(for: .seconds(1))
-        return lab
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        harness.run(for: .seconds(1))
+        return harness
     }
 
-    private func nats(_ lab: NodeLab, _ text: String = "") -> LabClient {
-        let client = lab.connect(to: 0)
-        lab.send(client, Array(("CONNECT {\"verbose\":false}\r\n" + text).utf8))
-        lab.run(for: .milliseconds(5))
+    private func nats(_ harness: NodeHarness, _ text: String = "") -> LabClient {
+        let client = harness.connect(to: 0)
+        harness.send(client, Array(("CONNECT {\"verbose\":false}\r\n" + text).utf8))
+        harness.run(for: .milliseconds(5))
         return client
     }
 
@@ -30,36 +30,38 @@ struct ClientLimitsTests {
         return connection
     }
 
-    private func used(_ lab: NodeLab) -> Int { lab.machines[0].core?.clientMemory.used ?? -1 }
+    private func used(_ harness: NodeHarness) -> Int {
+        harness.machines[0].core?.clientMemory.used ?? -1
+    }
 
     private func filler(_ count: Int) -> String { String(repeating: "x", count: count) }
 
     @Test func `stuck subscribers are disconnected, and one that reads gets everything`() {
-        let lab = lab { $0.memoryBytes = 200_000 }
-        let healthy = nats(lab, "SUB feed 1\r\n")
-        let stuck = (0..<4).map { _ in nats(lab, "SUB feed 1\r\n") }
-        for client in stuck { lab.handle(0, .writable(connection(client), false)) }
-        let publisher = nats(lab)
+        let harness = harness { $0.memoryBytes = 200_000 }
+        let healthy = nats(harness, "SUB feed 1\r\n")
+        let stuck = (0..<4).map { _ in nats(harness, "SUB feed 1\r\n") }
+        for client in stuck { harness.handle(0, .writable(connection(client), false)) }
+        let publisher = nats(harness)
         for _ in 0..<30 {
-            lab.send(publisher, Array("PUB feed 10000\r\n\(filler(10_000))\r\n".utf8))
-            lab.run(for: .milliseconds(5))
-            #expect(used(lab) <= 200_000)
+            harness.send(publisher, Array("PUB feed 10000\r\n\(filler(10_000))\r\n".utf8))
+            harness.run(for: .milliseconds(5))
+            #expect(used(harness) <= 200_000)
         }
         #expect(stuck.allSatisfy { $0.isClosed })
         #expect(stuck[0].replies == ["-ERR 'Client Memory Exceeded: unread output'"])
         #expect(healthy.messages.count == 30 && !healthy.isClosed && !publisher.isClosed)
-        #expect(used(lab) < 1_000)  // One subscription remains.
+        #expect(used(harness) < 1_000)  // One subscription remains.
     }
 
     @Test func `old half-sent messages go before a larger one that is still arriving`() {
-        let lab = lab { $0.memoryBytes = 300_000 }
-        let stuck = (0..<5).map { _ in nats(lab, "PUB a 30000\r\n" + filler(20_000)) }
-        let text = (0..<5).map { _ in lab.connect(to: 0) }
-        for client in text { lab.send(client, Array(("PUB news " + filler(25_000)).utf8)) }
-        lab.run(for: .seconds(1))
-        let healthy = nats(lab, "PUB a 250000\r\n" + filler(240_000))
-        lab.send(healthy, Array((filler(10_000) + "\r\nPING\r\n").utf8))
-        #expect(lab.run { healthy.replies.contains("PONG") })
+        let harness = harness { $0.memoryBytes = 300_000 }
+        let stuck = (0..<5).map { _ in nats(harness, "PUB a 30000\r\n" + filler(20_000)) }
+        let text = (0..<5).map { _ in harness.connect(to: 0) }
+        for client in text { harness.send(client, Array(("PUB news " + filler(25_000)).utf8)) }
+        harness.run(for: .seconds(1))
+        let healthy = nats(harness, "PUB a 250000\r\n" + filler(240_000))
+        harness.send(healthy, Array((filler(10_000) + "\r\nPING\r\n").utf8))
+        #expect(harness.run { healthy.replies.contains("PONG") })
         #expect(
             stuck.contains { $0.replies == ["-ERR 'Client Memory Exceeded: incomplete input'"] }
         )
@@ -67,118 +69,118 @@ struct ClientLimitsTests {
     }
 
     @Test func `subscriptions count, and are refunded`() {
-        let lab = lab { $0.memoryBytes = 100_000 }
-        let modest = nats(lab, "SUB a 1\r\nSUB b.* 2\r\n")
-        let greedy = nats(lab, (0..<1_000).map { "SUB s.\($0) \($0)\r\n" }.joined())
+        let harness = harness { $0.memoryBytes = 100_000 }
+        let modest = nats(harness, "SUB a 1\r\nSUB b.* 2\r\n")
+        let greedy = nats(harness, (0..<1_000).map { "SUB s.\($0) \($0)\r\n" }.joined())
         #expect(greedy.replies == ["-ERR 'Client Memory Exceeded: subscriptions'"])
-        #expect(!modest.isClosed && used(lab) > 0)
-        lab.send(modest, Array("UNSUB 1\r\nUNSUB 2\r\n".utf8))
-        #expect(lab.run { used(lab) == 0 })
+        #expect(!modest.isClosed && used(harness) > 0)
+        harness.send(modest, Array("UNSUB 1\r\nUNSUB 2\r\n".utf8))
+        #expect(harness.run { used(harness) == 0 })
     }
 
     @Test func `a payload that many clients wait for counts once`() {
-        let lab = lab { $0.memoryBytes = 100_000 }
-        let readers = (0..<10).map { _ in nats(lab, "SUB feed 1\r\n") }
-        for client in readers { lab.handle(0, .writable(connection(client), false)) }
-        _ = nats(lab, "PUB feed 50000\r\n\(filler(50_000))\r\n")
-        #expect((50_000..<70_000).contains(used(lab)))
-        for client in readers { lab.handle(0, .writable(connection(client), true)) }
-        #expect(lab.run { readers.allSatisfy { $0.messages.count == 1 } })
-        for client in readers { lab.disconnect(client) }
-        #expect(lab.run { used(lab) == 0 })
+        let harness = harness { $0.memoryBytes = 100_000 }
+        let readers = (0..<10).map { _ in nats(harness, "SUB feed 1\r\n") }
+        for client in readers { harness.handle(0, .writable(connection(client), false)) }
+        _ = nats(harness, "PUB feed 50000\r\n\(filler(50_000))\r\n")
+        #expect((50_000..<70_000).contains(used(harness)))
+        for client in readers { harness.handle(0, .writable(connection(client), true)) }
+        #expect(harness.run { readers.allSatisfy { $0.messages.count == 1 } })
+        for client in readers { harness.disconnect(client) }
+        #expect(harness.run { used(harness) == 0 })
     }
 
     @Test func `output that waits in the host counts, and is discarded`() {
-        let lab = lab { $0.memoryBytes = 100_000 }
-        let client = lab.connect(to: 0)
-        lab.handle(0, .backlog(connection(client), WriteBacklog(own: 200_000)))
-        #expect(lab.run { client.isClosed })
-        #expect(lab.story.contains { $0.contains("abort \(connection(client))") })
-        #expect(used(lab) == 0)
+        let harness = harness { $0.memoryBytes = 100_000 }
+        let client = harness.connect(to: 0)
+        harness.handle(0, .backlog(connection(client), WriteBacklog(own: 200_000)))
+        #expect(harness.run { client.isClosed })
+        #expect(harness.story.contains { $0.contains("abort \(connection(client))") })
+        #expect(used(harness) == 0)
     }
 
     @Test func `a publisher pauses for a slower subscriber once half the budget is used`() {
-        let lab = lab { $0.memoryBytes = 100_000 }
-        let reader = nats(lab, "SUB feed 1\r\n")
-        let publisher = nats(lab)
-        lab.handle(0, .writable(connection(reader), false))
-        lab.handle(0, .backlog(connection(reader), WriteBacklog(own: 60_000)))
-        lab.send(publisher, Array("PUB feed 1\r\nx\r\n".utf8))
-        lab.run(for: .milliseconds(50))
-        let client = lab.machines[0].core?.nats.clients[connection(publisher)]
+        let harness = harness { $0.memoryBytes = 100_000 }
+        let reader = nats(harness, "SUB feed 1\r\n")
+        let publisher = nats(harness)
+        harness.handle(0, .writable(connection(reader), false))
+        harness.handle(0, .backlog(connection(reader), WriteBacklog(own: 60_000)))
+        harness.send(publisher, Array("PUB feed 1\r\nx\r\n".utf8))
+        harness.run(for: .milliseconds(50))
+        let client = harness.machines[0].core?.nats.clients[connection(publisher)]
         #expect(client?.isStalled == true)
-        #expect(lab.run(within: .seconds(1)) { client?.isStalled == false })
+        #expect(harness.run(within: .seconds(1)) { client?.isStalled == false })
     }
 
     @Test func `a client with an unanswered publish gets no error that it could mistake`() {
-        let lab = lab(nodes: 3) { $0.memoryBytes = 100_000 }
-        lab.isolate(0)
-        let client = lab.connect(to: 0)
-        lab.send(client, Array(("PUB news one\r\nPUB news " + filler(200_000)).utf8))
-        #expect(lab.run { client.isClosed })
+        let harness = harness(nodes: 3) { $0.memoryBytes = 100_000 }
+        harness.isolate(0)
+        let client = harness.connect(to: 0)
+        harness.send(client, Array(("PUB news one\r\nPUB news " + filler(200_000)).utf8))
+        #expect(harness.run { client.isClosed })
         #expect(client.replies == [])
     }
 
     @Test func `text subscribers take turns when one turn's deliveries would be too large`() {
-        let lab = lab { $0.memoryBytes = 80_000 }
-        let readers = (0..<20).map { _ in lab.connect(to: 0) }
-        for reader in readers { lab.ask(reader, "SUB news") }
-        lab.run(for: .milliseconds(100))
-        for _ in 0..<3 { #expect(lab.publish(node: 0, "news", filler(8_000)) != nil) }
-        #expect(lab.run { readers.allSatisfy { $0.messages.count == 3 } })
+        let harness = harness { $0.memoryBytes = 80_000 }
+        let readers = (0..<20).map { _ in harness.connect(to: 0) }
+        for reader in readers { harness.ask(reader, "SUB news") }
+        harness.run(for: .milliseconds(100))
+        for _ in 0..<3 { #expect(harness.publish(node: 0, "news", filler(8_000)) != nil) }
+        #expect(harness.run { readers.allSatisfy { $0.messages.count == 3 } })
     }
 
     @Test func `many large HISTORY replies at once are refused, and no client is disconnected`() {
-        let lab = lab(nodes: 3) { $0.memoryBytes = 1 << 20 }
-        for _ in 0..<10 { #expect(lab.publish(node: 0, "news", filler(10_000)) != nil) }
-        let readers = (0..<30).map { _ in lab.connect(to: 0) }
-        for reader in readers { lab.ask(reader, "HISTORY news") }
-        #expect(lab.run { readers.allSatisfy { $0.waiting == 0 || $0.isClosed } })
+        let harness = harness(nodes: 3) { $0.memoryBytes = 1 << 20 }
+        for _ in 0..<10 { #expect(harness.publish(node: 0, "news", filler(10_000)) != nil) }
+        let readers = (0..<30).map { _ in harness.connect(to: 0) }
+        for reader in readers { harness.ask(reader, "HISTORY news") }
+        #expect(harness.run { readers.allSatisfy { $0.waiting == 0 || $0.isClosed } })
         #expect(!readers.contains { $0.isClosed })
         #expect(readers.contains { $0.replies.first?.hasPrefix("OK ") == true })
         #expect(readers.contains { $0.replies.first?.hasPrefix("ERR OVERLOADED ") == true })
-        #expect(used(lab) == 0)
+        #expect(used(harness) == 0)
     }
 
     @Test func `a low max_pending spares a subscriber that reads`() {
-        let lab = lab { $0.pendingBytes = 1_024 }
-        let reader = nats(lab, "SUB feed 1\r\n")
-        _ = nats(lab, String(repeating: "PUB feed 1000\r\n\(filler(1_000))\r\n", count: 10))
-        #expect(lab.run { reader.messages.count == 10 })
-        lab.handle(0, .writable(connection(reader), false))
-        _ = nats(lab, String(repeating: "PUB feed 1000\r\n\(filler(1_000))\r\n", count: 2))
-        #expect(lab.run(within: .seconds(1)) { reader.isClosed })
+        let harness = harness { $0.pendingBytes = 1_024 }
+        let reader = nats(harness, "SUB feed 1\r\n")
+        _ = nats(harness, String(repeating: "PUB feed 1000\r\n\(filler(1_000))\r\n", count: 10))
+        #expect(harness.run { reader.messages.count == 10 })
+        harness.handle(0, .writable(connection(reader), false))
+        _ = nats(harness, String(repeating: "PUB feed 1000\r\n\(filler(1_000))\r\n", count: 2))
+        #expect(harness.run(within: .seconds(1)) { reader.isClosed })
     }
 
     @Test func `a silent client is closed after three of the configured intervals`() {
-        let lab = lab { $0.pingInterval = .milliseconds(500) }
-        let client = nats(lab)
-        #expect(lab.run(within: .seconds(3)) { client.isClosed })
+        let harness = harness { $0.pingInterval = .milliseconds(500) }
+        let client = nats(harness)
+        #expect(harness.run(within: .seconds(3)) { client.isClosed })
         #expect(client.replies == ["PING", "PING", "-ERR 'Stale Connection'"])
     }
 
     @Test func `a burst of new topics stops at max_topics, on every node`() {
-        let lab = lab(nodes: 3) { $0.topics = 3 }
-        let replies = lab.ask(node: 1, "PUB a x", "PUB b x", "PUB c x", "PUB d x")
+        let harness = harness(nodes: 3) { $0.topics = 3 }
+        let replies = harness.ask(node: 1, "PUB a x", "PUB b x", "PUB c x", "PUB d x")
         #expect(replies.count { $0 == "OK 1" } == 2, "\(replies)")
         #expect(replies.count { $0.hasPrefix("ERR LIMIT ") } == 2, "\(replies)")
         for place in 0..<3 {
             let topic = TopicConfiguration(name: "more", replicas: 1)
-            let outcome = lab.administer(at: place, .createTopic(topic))
+            let outcome = harness.administer(at: place, .createTopic(topic))
             #expect(outcome.map { "\($0)" }?.contains("max_topics") == true)
         }
     }
 
     @Test func `a reload applies to connected clients, and tells them the new max_payload`() {
-        let lab = lab { _ in }
-        let client = lab.connect(to: 0)
-        lab.send(client, Array("CONNECT {\"protocol\":1}\r\nPING\r\n".utf8))
-        lab.run(for: .milliseconds(100))
+        let harness = harness { _ in }
+        let client = harness.connect(to: 0)
+        harness.send(client, Array("CONNECT {\"protocol\":1}\r\nPING\r\n".utf8))
+        harness.run(for: .milliseconds(100))
         var limits = ClientLimits()
         limits.payloadBytes = 10
-        lab.handle(0, .limitsReloaded(limits))
-        #expect(lab.run { client.notices.last?.contains("\"max_payload\":10,") == true })
-        lab.send(client, Array("PUB a 11\r\n".utf8))
-        #expect(lab.run { client.replies.last == "-ERR 'Maximum Payload Violation'" })
+        harness.handle(0, .limitsReloaded(limits))
+        #expect(harness.run { client.notices.last?.contains("\"max_payload\":10,") == true })
+        harness.send(client, Array("PUB a 11\r\n".utf8))
+        #expect(harness.run { client.replies.last == "-ERR 'Maximum Payload Violation'" })
     }
 }

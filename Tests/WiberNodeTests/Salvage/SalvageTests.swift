@@ -10,14 +10,14 @@ struct SalvageTests {
     /// A stopped node with closed segments and a tail in its write-ahead log, and its messages.
     private func stopped(
         isCompressed: Bool = false
-    ) -> (lab: NodeLab, messages: [NodeLab.Stored]) {
-        let lab = NodeLab.news { $0.compression = isCompressed ? .zstd : .none }
-        lab.fill("news")
-        #expect(lab.publish(node: 0, "news", "the last message") != nil)
-        lab.run(for: .seconds(isCompressed ? 30 : 1))
-        let messages = lab.messages("news", 0)
-        lab.kill(0)
-        return (lab, messages)
+    ) -> (harness: NodeHarness, messages: [NodeHarness.Stored]) {
+        let harness = NodeHarness.news { $0.compression = isCompressed ? .zstd : .none }
+        harness.fill("news")
+        #expect(harness.publish(node: 0, "news", "the last message") != nil)
+        harness.run(for: .seconds(isCompressed ? 30 : 1))
+        let messages = harness.messages("news", 0)
+        harness.kill(0)
+        return (harness, messages)
     }
 
     private func news(on disk: MemoryDisk) throws -> TopicSalvage {
@@ -27,7 +27,7 @@ struct SalvageTests {
     /// Checks that the salvage invents nothing, and names every missing message; returns their number.
     private func missing(
         on disk: MemoryDisk,
-        of messages: [NodeLab.Stored],
+        of messages: [NodeHarness.Stored],
         _ what: String
     ) throws -> Int {
         let topic = try news(on: disk)
@@ -43,33 +43,33 @@ struct SalvageTests {
     }
 
     @Test func `an export restores like a backup, without the deleted messages`() throws {
-        let lab = NodeLab.news()
-        lab.fill("news")
-        #expect(lab.administer(at: 0, .purge(topic: "news", before: Sequence(400))) == .done)
-        #expect(lab.administer(at: 0, .remove(topic: "news", Sequence(500))) == .done)
-        #expect(lab.administer(at: 0, .erase(topic: "news", Sequence(900))) == .done)
-        #expect(lab.run { lab.isSettled("news") })
-        lab.kill(2)
-        let disk = lab.machines[2].disk
+        let harness = NodeHarness.news()
+        harness.fill("news")
+        #expect(harness.administer(at: 0, .purge(topic: "news", before: Sequence(400))) == .done)
+        #expect(harness.administer(at: 0, .remove(topic: "news", Sequence(500))) == .done)
+        #expect(harness.administer(at: 0, .erase(topic: "news", Sequence(900))) == .done)
+        #expect(harness.run { harness.isSettled("news") })
+        harness.kill(2)
+        let disk = harness.machines[2].disk
         #expect(try NodeSalvage(disk).isIntact)
         let blocks = try news(on: disk).blocks()
         #expect(disk.operations == 0, "a salvage never writes")
-        lab.start(2)
-        #expect(lab.becomesReady(2))
-        try lab.restore(blocks, as: "copy", at: 0)
-        #expect(lab.messages(of: "copy", at: 0) == lab.messages(of: "news", at: 0))
+        harness.start(2)
+        #expect(harness.becomesReady(2))
+        try harness.restore(blocks, as: "copy", at: 0)
+        #expect(harness.messages(of: "copy", at: 0) == harness.messages(of: "news", at: 0))
     }
 
     @Test(arguments: [false, true])
     func `damage anywhere in a segment costs only nearby messages`(isCompressed: Bool) throws {
-        let (lab, messages) = stopped(isCompressed: isCompressed)
-        let disk = lab.machines[0].disk
-        let path = try #require(lab.segments("news", 0).first)
+        let (harness, messages) = stopped(isCompressed: isCompressed)
+        let disk = harness.machines[0].disk
+        let path = try #require(harness.segments("news", 0).first)
         #expect(path.hasSuffix("z.seg") == isCompressed)
         let bytes = disk.bytes(path)
         var losses: [Int] = []
         for offset in stride(from: 0, to: bytes.count, by: bytes.count / 12) {
-            lab.erase(path, offset..<offset + 16, on: 0)
+            harness.erase(path, offset..<offset + 16, on: 0)
             losses.append(try missing(on: disk, of: messages, "zeros at \(offset)"))
             disk.set(path, bytes)
         }
@@ -83,14 +83,14 @@ struct SalvageTests {
     }
 
     @Test func `damage in the write-ahead log is named`() throws {
-        let (lab, messages) = stopped()
-        let disk = lab.machines[0].disk
-        for batch in try lab.batches(0).sorted(by: { $0.header.sequence < $1.header.sequence })
+        let (harness, messages) = stopped()
+        let disk = harness.machines[0].disk
+        for batch in try harness.batches(0).sorted(by: { $0.header.sequence < $1.header.sequence })
             .dropLast().suffix(6)
         {
             let bytes = disk.bytes(batch.path)
             for offset in [batch.offset, batch.offset + 200] {
-                lab.erase(batch.path, offset..<offset + 8, on: 0)
+                harness.erase(batch.path, offset..<offset + 8, on: 0)
                 #expect(try missing(on: disk, of: messages, "zeros at \(offset)") <= 20)
                 disk.set(batch.path, bytes)
             }
@@ -103,14 +103,14 @@ struct SalvageTests {
 
     @Test(arguments: ["super", "hard", "groups"])
     func `a lost bookkeeping file costs no message`(path: String) throws {
-        let (lab, messages) = stopped()
-        try lab.machines[0].disk.remove(path)
-        #expect(try missing(on: lab.machines[0].disk, of: messages, path) == 0)
+        let (harness, messages) = stopped()
+        try harness.machines[0].disk.remove(path)
+        #expect(try missing(on: harness.machines[0].disk, of: messages, path) == 0)
     }
 
     @Test func `a topic survives the loss of the meta log, with default settings`() throws {
-        let (lab, messages) = stopped()
-        let disk = lab.machines[0].disk
+        let (harness, messages) = stopped()
+        let disk = harness.machines[0].disk
         for path in disk.paths where path.hasPrefix("meta/") { try disk.remove(path) }
         #expect(try missing(on: disk, of: messages, "no meta log") == 0)
         #expect(try NodeSalvage(disk).warnings.contains { $0.contains("news are lost") })

@@ -8,8 +8,8 @@ import WiberWire
 struct LatencyTests {
     private func count(_ histogram: LatencyHistogram) -> UInt64 { histogram.counts.reduce(0, +) }
 
-    private func latencies(_ lab: NodeLab, _ place: Int) throws -> Latencies {
-        try #require(lab.machines[place].core).counters.latencies
+    private func latencies(_ harness: NodeHarness, _ place: Int) throws -> Latencies {
+        try #require(harness.machines[place].core).counters.latencies
     }
 
     @Test func `buckets include their bound, and are cumulative only for Prometheus`() {
@@ -48,12 +48,14 @@ struct LatencyTests {
     }
 
     @Test func `a publish counts on the client's node, and its commit on the leader`() throws {
-        let lab = NodeLab.news()
-        let leader = try #require(lab.leader("news"))
+        let harness = NodeHarness.news()
+        let leader = try #require(harness.leader("news"))
         let follower = (leader + 1) % 3
-        lab.ask(node: leader, "PUB news a", "PUB news b")
-        lab.ask(node: follower, "PUB news c", "PUBID news id d", "PUBID news id d")
-        let (onLeader, onFollower) = (try latencies(lab, leader), try latencies(lab, follower))
+        harness.ask(node: leader, "PUB news a", "PUB news b")
+        harness.ask(node: follower, "PUB news c", "PUBID news id d", "PUBID news id d")
+        let (onLeader, onFollower) = (
+            try latencies(harness, leader), try latencies(harness, follower)
+        )
         #expect(count(onLeader.publish) == 2)
         #expect(count(onFollower.publish) == 3)
         #expect(count(onLeader.commit) >= 2)
@@ -63,23 +65,23 @@ struct LatencyTests {
     }
 
     @Test func `a refused publish does not count`() throws {
-        let lab = NodeLab.news()
-        let client = lab.natsClient(0)
-        let refusal = lab.publish(client, "news", "Nats-Expected-Last-Sequence: 7")
+        let harness = NodeHarness.news()
+        let client = harness.natsClient(0)
+        let refusal = harness.publish(client, "news", "Nats-Expected-Last-Sequence: 7")
         #expect(refusal.contains("wrong last sequence"))
-        #expect(count(try latencies(lab, 0).publish) == 0)
-        _ = lab.publish(client, "news", "Nats-Expected-Last-Sequence: 0")
-        #expect(count(try latencies(lab, 0).publish) == 1)
+        #expect(count(try latencies(harness, 0).publish) == 0)
+        _ = harness.publish(client, "news", "Nats-Expected-Last-Sequence: 0")
+        #expect(count(try latencies(harness, 0).publish) == 1)
     }
 
     @Test func `publish latency includes the wait for the disks`() throws {
-        let lab = NodeLab.news()
-        for machine in lab.machines { machine.isDiskHung = true }
-        let client = lab.connect(to: 0)
-        lab.ask(client, "PUB news a")
-        lab.run(for: .milliseconds(150))
-        for machine in lab.machines { machine.isDiskHung = false }
-        #expect(lab.answers(client) == ["OK 1"])
-        #expect((145_000..<500_000).contains(try latencies(lab, 0).publish.sumMicroseconds))
+        let harness = NodeHarness.news()
+        for machine in harness.machines { machine.isDiskHung = true }
+        let client = harness.connect(to: 0)
+        harness.ask(client, "PUB news a")
+        harness.run(for: .milliseconds(150))
+        for machine in harness.machines { machine.isDiskHung = false }
+        #expect(harness.answers(client) == ["OK 1"])
+        #expect((145_000..<500_000).contains(try latencies(harness, 0).publish.sumMicroseconds))
     }
 }

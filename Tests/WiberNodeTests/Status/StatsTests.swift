@@ -8,102 +8,102 @@ struct StatsTests {
     private func text(_ bytes: [UInt8]?) -> String { String(decoding: bytes ?? [], as: UTF8.self) }
 
     /// A number in a node's statistics, by a key that occurs once.
-    private func stat(_ key: String, _ lab: NodeLab, _ place: Int) -> UInt64? {
-        let parts = text(lab.machines[place].core?.statsJSON()).split(separator: "\"\(key)\":")
+    private func stat(_ key: String, _ harness: NodeHarness, _ place: Int) -> UInt64? {
+        let parts = text(harness.machines[place].core?.statsJSON()).split(separator: "\"\(key)\":")
         return parts.count == 2 ? UInt64(parts[1].prefix { $0.isNumber }) : nil
     }
 
-    private func lab(nodes: Int, _ topics: [TopicConfiguration]) -> NodeLab {
-        var options = NodeLab.Options()
+    private func harness(nodes: Int, _ topics: [TopicConfiguration]) -> NodeHarness {
+        var options = NodeHarness.Options()
         options.nodes = nodes
         options.topics = topics
-        let lab = NodeLab(options)
-        #expect(lab.run { topics.allSatisfy { lab.isSettled($0.name) } })
-        return lab
+        let harness = NodeHarness(options)
+        #expect(harness.run { topics.allSatisfy { harness.isSettled($0.name) } })
+        return harness
     }
 
     /// The topic `news` on three of four nodes, and the fourth node.
-    private func labWithOutsider() throws -> (lab: NodeLab, outsider: Int) {
-        let lab = lab(nodes: 4, [TopicConfiguration(name: "news", replicas: 3)])
-        return (lab, try #require((0..<4).first { !lab.replicas("news").contains($0) }))
+    private func labWithOutsider() throws -> (harness: NodeHarness, outsider: Int) {
+        let harness = harness(nodes: 4, [TopicConfiguration(name: "news", replicas: 3)])
+        return (harness, try #require((0..<4).first { !harness.replicas("news").contains($0) }))
     }
 
     @Test func `forwarded and proxied messages count only on the client's node`() throws {
-        let (lab, outsider) = try labWithOutsider()
-        let subscriber = lab.connect(to: outsider)
-        lab.ask(subscriber, "SUB news 1")
-        lab.ask(node: outsider, "PUB news a", "PUB news b")
-        #expect(lab.run { subscriber.messages.count == 2 })
-        lab.run(for: .seconds(2))
+        let (harness, outsider) = try labWithOutsider()
+        let subscriber = harness.connect(to: outsider)
+        harness.ask(subscriber, "SUB news 1")
+        harness.ask(node: outsider, "PUB news a", "PUB news b")
+        #expect(harness.run { subscriber.messages.count == 2 })
+        harness.run(for: .seconds(2))
         for place in 0..<4 {
-            #expect(stat("published_messages", lab, place) == (place == outsider ? 2 : 0))
-            #expect(stat("delivered_messages", lab, place) == (place == outsider ? 2 : 0))
-            #expect(stat("connections", lab, place) == (place == outsider ? 1 : 0))
-            #expect(stat("topics", lab, place) == 1)
-            #expect(stat("messages", lab, place) == 2)
+            #expect(stat("published_messages", harness, place) == (place == outsider ? 2 : 0))
+            #expect(stat("delivered_messages", harness, place) == (place == outsider ? 2 : 0))
+            #expect(stat("connections", harness, place) == (place == outsider ? 1 : 0))
+            #expect(stat("topics", harness, place) == 1)
+            #expect(stat("messages", harness, place) == 2)
         }
     }
 
     @Test func `every node sees a topic become under-replicated, then leaderless`() throws {
-        let (lab, outsider) = try labWithOutsider()
-        let leader = try #require(lab.leader("news"))
-        let followers = lab.replicas("news").filter { $0 != leader }
-        lab.run(for: .seconds(3))
-        for place in 0..<4 { #expect(stat("under_replicated_topics", lab, place) == 0) }
+        let (harness, outsider) = try labWithOutsider()
+        let leader = try #require(harness.leader("news"))
+        let followers = harness.replicas("news").filter { $0 != leader }
+        harness.run(for: .seconds(3))
+        for place in 0..<4 { #expect(stat("under_replicated_topics", harness, place) == 0) }
 
-        lab.kill(followers[0])
-        for _ in 1...3 { #expect(lab.publish(node: leader, "news", "a") != nil) }
-        lab.run(for: .seconds(3))
+        harness.kill(followers[0])
+        for _ in 1...3 { #expect(harness.publish(node: leader, "news", "a") != nil) }
+        harness.run(for: .seconds(3))
         for place in [leader, followers[1], outsider] {
-            #expect(stat("under_replicated_topics", lab, place) == 1)
-            #expect(stat("leaderless_topics", lab, place) == 0)
-            #expect(stat("n\(followers[0] + 1)", lab, place) == 3)
-            #expect(stat("n\(followers[1] + 1)", lab, place) == 0)
+            #expect(stat("under_replicated_topics", harness, place) == 1)
+            #expect(stat("leaderless_topics", harness, place) == 0)
+            #expect(stat("n\(followers[0] + 1)", harness, place) == 3)
+            #expect(stat("n\(followers[1] + 1)", harness, place) == 0)
         }
 
-        lab.kill(leader)
-        lab.run(for: .seconds(3))
+        harness.kill(leader)
+        harness.run(for: .seconds(3))
         for place in [followers[1], outsider] {
-            #expect(stat("under_replicated_topics", lab, place) == 0)
-            #expect(stat("leaderless_topics", lab, place) == 1)
+            #expect(stat("under_replicated_topics", harness, place) == 0)
+            #expect(stat("leaderless_topics", harness, place) == 1)
         }
     }
 
     @Test func `a single node's topics are healthy`() {
-        let lab = lab(nodes: 1, [TopicConfiguration(name: "news", replicas: 1)])
-        #expect(stat("under_replicated_topics", lab, 0) == 0)
-        #expect(stat("leaderless_topics", lab, 0) == 0)
-        #expect(stat("n1", lab, 0) == 0)
+        let harness = harness(nodes: 1, [TopicConfiguration(name: "news", replicas: 1)])
+        #expect(stat("under_replicated_topics", harness, 0) == 0)
+        #expect(stat("leaderless_topics", harness, 0) == 0)
+        #expect(stat("n1", harness, 0) == 0)
     }
 
     @Test func `only a node with a replica knows the commit index`() throws {
-        let (lab, outsider) = try labWithOutsider()
+        let (harness, outsider) = try labWithOutsider()
         let replica = (outsider + 1) % 4
-        let index = try #require(lab.applied("news", replica))
-        let topic = { (place: Int) in text(lab.machines[place].core?.topicJSON("news")) }
+        let index = try #require(harness.applied("news", replica))
+        let topic = { (place: Int) in text(harness.machines[place].core?.topicJSON("news")) }
         #expect(topic(replica).contains("\"commit_index\":\(index),"))
         #expect(topic(outsider).contains("\"commit_index\":null,"))
-        #expect(lab.machines[0].core?.nodeAddresses().map(\.name) == ["n1", "n2", "n3", "n4"])
+        #expect(harness.machines[0].core?.nodeAddresses().map(\.name) == ["n1", "n2", "n3", "n4"])
     }
 
     @Test func `a client is marked as slow only while it is not reading`() throws {
-        let lab = NodeLab(nodes: 1)
-        lab.ask(lab.connect(to: 0), "PING")
-        lab.run(for: .seconds(1))
-        let core = try #require(lab.machines[0].core)
+        let harness = NodeHarness(nodes: 1)
+        harness.ask(harness.connect(to: 0), "PING")
+        harness.run(for: .seconds(1))
+        let core = try #require(harness.machines[0].core)
         let connection = try #require(core.sessions.keys.first)
         let query = try MonitoringQuery([])
         for isWritable in [false, true] {
-            lab.handle(0, .writable(connection, isWritable))
+            harness.handle(0, .writable(connection, isWritable))
             #expect(text(core.connzJSON(query)).contains("\"slow\"") == !isWritable)
-            #expect(stat("slow_consumers", lab, 0) == (isWritable ? 0 : 1))
+            #expect(stat("slow_consumers", harness, 0) == (isWritable ? 0 : 1))
         }
     }
 
     @Test func `topics are searched by substring, sorted and paged`() throws {
         let names = ["orders-us", "jobs", "orders-eu", "old-orders"]
-        let lab = lab(nodes: 1, names.map { TopicConfiguration(name: $0, replicas: 1) })
-        let core = try #require(lab.machines[0].core)
+        let harness = harness(nodes: 1, names.map { TopicConfiguration(name: $0, replicas: 1) })
+        let core = try #require(harness.machines[0].core)
         func page(_ search: String, _ offset: Int, _ limit: Int) -> String {
             let (json, total) = core.topicsPage(search: search, offset: offset, limit: limit)
             let rows = text(json).split(separator: "{\"name\":\"").dropFirst()
@@ -125,7 +125,7 @@ struct StatsTests {
             topic.subjects = subjects[name] ?? []
             return topic
         }
-        let core = try #require(lab(nodes: 1, topics).machines[0].core)
+        let core = try #require(harness(nodes: 1, topics).machines[0].core)
         #expect(core.topicName(capturing: "shop.1.eu") == "eu")
         #expect(core.topicName(capturing: "shop.*.eu") == nil)
         #expect(core.topicName(capturing: "eu") == nil)

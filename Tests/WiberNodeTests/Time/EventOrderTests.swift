@@ -7,16 +7,20 @@ import WiberTime
 @Suite("Event-time subscriptions")
 struct EventOrderTests {
     /// Publishes one message per event time, in milliseconds since 1970.
-    private func publish(_ lab: NodeLab, _ events: [UInt64], at place: Int = 0) {
-        let client = lab.connect(to: place)
-        lab.ask(client, events.map { "PUBAT news \($0 * 1_000_000) \($0)" })
-        #expect(lab.answers(client).allSatisfy { $0.hasPrefix("OK") })
-        lab.disconnect(client)
+    private func publish(_ harness: NodeHarness, _ events: [UInt64], at place: Int = 0) {
+        let client = harness.connect(to: place)
+        harness.ask(client, events.map { "PUBAT news \($0 * 1_000_000) \($0)" })
+        #expect(harness.answers(client).allSatisfy { $0.hasPrefix("OK") })
+        harness.disconnect(client)
     }
 
-    private func subscribe(_ lab: NodeLab, _ place: Int, _ options: String = "") -> LabClient {
-        let client = lab.connect(to: place)
-        lab.ask(client, "SUB news 1 ORDER 100ms" + options)
+    private func subscribe(
+        _ harness: NodeHarness,
+        _ place: Int,
+        _ options: String = ""
+    ) -> LabClient {
+        let client = harness.connect(to: place)
+        harness.ask(client, "SUB news 1 ORDER 100ms" + options)
         return client
     }
 
@@ -24,19 +28,19 @@ struct EventOrderTests {
         client.messages.compactMap { $0.split(separator: " ").last.flatMap { UInt64($0) } }
     }
 
-    private func timeEntries(_ lab: NodeLab, _ place: Int) -> Int {
-        lab.chunks("news", place).count { $0.header.kind == .time }
+    private func timeEntries(_ harness: NodeHarness, _ place: Int) -> Int {
+        harness.chunks("news", place).count { $0.header.kind == .time }
     }
 
     @Test func `every replica and every replay gives the same order`() {
-        let lab = NodeLab.news()
-        let live = (0..<3).map { subscribe(lab, $0) }
-        publish(lab, [300, 250, 500, 100, 450])
-        lab.run(for: .seconds(2))
-        publish(lab, [490, 520, 510])
-        lab.run(for: .seconds(2))
-        let (replay, dropping) = (subscribe(lab, 1), subscribe(lab, 2, " DROP"))
-        lab.run(for: .milliseconds(100))
+        let harness = NodeHarness.news()
+        let live = (0..<3).map { subscribe(harness, $0) }
+        publish(harness, [300, 250, 500, 100, 450])
+        harness.run(for: .seconds(2))
+        publish(harness, [490, 520, 510])
+        harness.run(for: .seconds(2))
+        let (replay, dropping) = (subscribe(harness, 1), subscribe(harness, 2, " DROP"))
+        harness.run(for: .milliseconds(100))
         for client in live + [replay] {
             #expect(events(client) == [250, 300, 100, 450, 500, 490, 510, 520])
             #expect(client.replies.dropFirst() == ["LATE news 4", "LATE news 6"])
@@ -47,60 +51,60 @@ struct EventOrderTests {
     @Test func `a quiet topic gets one time entry, without subscribers and after a failover`()
         throws
     {
-        let lab = NodeLab.news()
-        #expect(lab.publish(node: 0, "news", "plain") == 1)
-        lab.run(for: .seconds(3))
-        #expect(timeEntries(lab, 0) == 0)
-        publish(lab, [1])
-        lab.run(for: .milliseconds(900))
-        #expect(timeEntries(lab, 0) == 0)
-        lab.run(for: .milliseconds(300))
-        #expect(timeEntries(lab, 0) == 1)
-        publish(lab, [2])
-        for place in 0..<3 { lab.kill(place) }
-        for place in 0..<3 { lab.start(place) }
-        lab.run(for: .seconds(10))
-        for place in 0..<3 { #expect(timeEntries(lab, place) == 2) }
+        let harness = NodeHarness.news()
+        #expect(harness.publish(node: 0, "news", "plain") == 1)
+        harness.run(for: .seconds(3))
+        #expect(timeEntries(harness, 0) == 0)
+        publish(harness, [1])
+        harness.run(for: .milliseconds(900))
+        #expect(timeEntries(harness, 0) == 0)
+        harness.run(for: .milliseconds(300))
+        #expect(timeEntries(harness, 0) == 1)
+        publish(harness, [2])
+        for place in 0..<3 { harness.kill(place) }
+        for place in 0..<3 { harness.start(place) }
+        harness.run(for: .seconds(10))
+        for place in 0..<3 { #expect(timeEntries(harness, place) == 2) }
     }
 
     @Test func `a subscription that waits for its topic keeps its order`() {
-        let lab = NodeLab(nodes: 1)
-        let client = subscribe(lab, 0)
-        #expect(lab.answers(client) == ["OK subscribed to news"])
-        publish(lab, [20, 10])
-        lab.run(for: .seconds(2))
+        let harness = NodeHarness(nodes: 1)
+        let client = subscribe(harness, 0)
+        #expect(harness.answers(client) == ["OK subscribed to news"])
+        publish(harness, [20, 10])
+        harness.run(for: .seconds(2))
         #expect(events(client) == [10, 20])
     }
 
     @Test func `a relayed subscription survives the loss of its replica`() throws {
-        var options = NodeLab.Options()
+        var options = NodeHarness.Options()
         options.nodes = 4
         options.topics = [TopicConfiguration(name: "news", replicas: 3)]
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") })
-        let place = try #require((0..<4).first { !lab.replicas("news").contains($0) })
-        let client = subscribe(lab, place)
-        publish(lab, [900, 830, 820, 950, 860], at: place)
-        #expect(lab.run { client.messages.count == 2 })
-        let relay = try #require(lab.machines[place].core?.relays.all.values.first)
-        lab.kill(lab.replicas("news")[relay.replica % 3])
-        lab.run(for: .seconds(5))
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        let place = try #require((0..<4).first { !harness.replicas("news").contains($0) })
+        let client = subscribe(harness, place)
+        publish(harness, [900, 830, 820, 950, 860], at: place)
+        #expect(harness.run { client.messages.count == 2 })
+        let relay = try #require(harness.machines[place].core?.relays.all.values.first)
+        harness.kill(harness.replicas("news")[relay.replica % 3])
+        harness.run(for: .seconds(5))
         #expect(events(client) == [820, 830, 860, 900, 950])
         #expect(client.replies == ["OK subscribed to news"])
     }
 
     @Test func `a subscriber is disconnected when the node's reorder memory is full`() {
-        var options = NodeLab.Options()
+        var options = NodeHarness.Options()
         options.nodes = 1
         options.topics = [TopicConfiguration(name: "news", replicas: 1)]
         options.limits.reorderBytes = 2_000
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") })
-        let client = subscribe(lab, 0)
-        publish(lab, Array(1...50))
-        lab.run(for: .milliseconds(100))
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        let client = subscribe(harness, 0)
+        publish(harness, Array(1...50))
+        harness.run(for: .milliseconds(100))
         #expect(client.isClosed)
-        #expect(lab.machines[0].core?.clock.reorderMemory.byteCount == 0)
+        #expect(harness.machines[0].core?.clock.reorderMemory.byteCount == 0)
     }
 
     @Test(arguments: [
@@ -110,8 +114,8 @@ struct EventOrderTests {
         ("SUB news ORDER 250", "BAD_WINDOW"), ("SUB news ORDER 1s CURSOR x", "BAD_ARGUMENTS"),
     ])
     func `bad input gets an error and stores nothing`(line: String, code: String) {
-        let lab = NodeLab(nodes: 1)
-        #expect(lab.ask(node: 0, line).first?.hasPrefix("ERR \(code) ") == true)
-        #expect(lab.messages("news", 0).isEmpty)
+        let harness = NodeHarness(nodes: 1)
+        #expect(harness.ask(node: 0, line).first?.hasPrefix("ERR \(code) ") == true)
+        #expect(harness.messages("news", 0).isEmpty)
     }
 }

@@ -180,7 +180,7 @@ struct Replica {
         var messages = UInt64(stay.count) + 1
         var bytes = stay.reduce(length) { $0 + $1.length }
         // A new leader counts only the oldest messages that it has loaded.
-        let loaded = Set((0..<topic.front.count).map { topic.front[$0].sequence })
+        let loaded = Set((0..<topic.head.count).map { topic.head[$0].sequence })
         for oldest in stay where loaded.contains(oldest.sequence) {
             guard messages > retention.maxMessages ?? .max || bytes > retention.maxBytes ?? .max
             else { break }

@@ -52,7 +52,7 @@ extension TopicHarness {
             replicas[leader].apply(through: index)
             // The driver may feed a chunk at its commit, to avoid loading it later.
             if Bool.random(using: &random), let chunk = replicas[leader].chunk(at: index) {
-                replicas[leader].topic.feedFront(chunk)
+                replicas[leader].topic.feedHead(chunk)
             }
         }
         for node in 0..<3 where node != leader {

@@ -183,7 +183,7 @@ struct TopicHarness {
 
     mutating func seal() {
         guard let leader, !replicas[leader].topic.isBuilderEmpty else { return }
-        loadFront(leader)
+        loadHead(leader)
         let expiry = replicas[leader].wall
         let first = max(replicas[leader].topic.tail.firstSequence, replicas[leader].rollup)
         let chunk = replicas[leader].topic.seal(
@@ -203,7 +203,7 @@ struct TopicHarness {
         guard let leader, replicas[leader].topic.isBuilderEmpty,
             replicas[leader].applied == replicas[leader].lastIndex
         else { return false }
-        loadFront(leader)
+        loadHead(leader)
         let wall = replicas[leader].wall
         let first = replicas[leader].topic.tail.firstSequence
         let chunk = replicas[leader].topic.trimChunk(
@@ -228,15 +228,15 @@ struct TopicHarness {
         #expect(isExact ? actual == first : actual <= first, "seed \(seed), \(chunk.header)")
     }
 
-    private mutating func loadFront(_ leader: Int) {
+    private mutating func loadHead(_ leader: Int) {
         if !isExact, Bool.random(using: &random) { return }
-        while let sequence = replicas[leader].topic.frontNeeds {
+        while let sequence = replicas[leader].topic.headNeeds {
             let end = isExact ? replicas[leader].lastIndex : replicas[leader].applied
             let chunk = replicas[leader].log.first {
                 $0.header.nextSequence > sequence && $0.header.count > 0
             }
             guard let chunk, chunk.header.index <= end else { return }
-            replicas[leader].topic.feedFront(chunk)
+            replicas[leader].topic.feedHead(chunk)
         }
     }
 

@@ -143,11 +143,11 @@ struct ImportTests {
     @Test func `retention starts only after the restore ends`() throws {
         var topic = topic()
         _ = try restore(messages([1, 2, 3]), &topic)
-        #expect(!topic.mayTrim && topic.frontNeeds == nil)
+        #expect(!topic.mayTrim && topic.headNeeds == nil)
         var free = topic.configuration
         free.isRestoring = false
         topic.configure(free)
-        #expect(topic.mayTrim && topic.frontNeeds == Sequence(1))
+        #expect(topic.mayTrim && topic.headNeeds == Sequence(1))
         #expect(
             topic.control(.noOp, [], group: GroupID(7), entry: .zero, wall: Timestamp(1 << 60))
                 .header.baseTime == Timestamp(1 << 60)
@@ -165,10 +165,10 @@ struct ImportTests {
         free.isRestoring = false
         topic.configure(free)
         var needed: [UInt64] = []
-        while let next = topic.frontNeeds {
+        while let next = topic.headNeeds {
             needed.append(next.rawValue)
             let chunk = try #require(chunks.first { $0.header.nextSequence > next })
-            topic.feedFront(chunk)
+            topic.feedHead(chunk)
             try #require(needed.count < 10)
         }
         #expect(needed == [5, 10, 20, 30])
@@ -182,7 +182,7 @@ struct ImportTests {
         topic.appended(chunks[chunks.count - 1], digester: digester)
         topic.applied(chunks[chunks.count - 1])
         #expect(topic.firstSequence == Sequence(30) && topic.liveMessages == 1)
-        #expect(topic.frontNeeds == nil)
+        #expect(topic.headNeeds == nil)
     }
 
     @Test func `a duplicate of a restored ID gets the original sequence`() throws {

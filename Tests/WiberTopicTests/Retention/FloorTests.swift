@@ -31,8 +31,8 @@ struct FloorTests {
     }
 
     private func trimmed(_ topic: inout TopicState, expiry: UInt64 = 1_000) -> Chunk? {
-        while let next = topic.frontNeeds {
-            topic.feedFront(chunks()[Int(next.rawValue) - 1])
+        while let next = topic.headNeeds {
+            topic.feedHead(chunks()[Int(next.rawValue) - 1])
         }
         let entry = EntryID(index: LogIndex(11), term: Term(1))
         return topic.trimChunk(

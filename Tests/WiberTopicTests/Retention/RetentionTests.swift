@@ -81,11 +81,11 @@ struct RetentionTests {
         let unaware = follower.sealed(at: 2, term: 2)
         #expect(unaware.header.firstSequence == Sequence(1))
         follower.applied(unaware)
-        #expect(follower.frontNeeds == Sequence(1))
-        follower.feedFront(old)
-        #expect(follower.frontNeeds == Sequence(3))
-        follower.feedFront(unaware)
-        #expect(follower.frontNeeds == nil)
+        #expect(follower.headNeeds == Sequence(1))
+        follower.feedHead(old)
+        #expect(follower.headNeeds == Sequence(3))
+        follower.feedHead(unaware)
+        #expect(follower.headNeeds == nil)
         _ = follower.publish("a", wall: 4)
         #expect(follower.sealed(at: 3, term: 2).header.firstSequence == Sequence(3))
     }
@@ -96,11 +96,11 @@ struct RetentionTests {
         var other = TopicState(configuration: configuration(limits))
         for wall in UInt64(1)...3 { _ = other.publish("a", wall: wall) }
         // Simulate a leader that had not loaded the oldest messages.
-        other.front.reset()
+        other.head.reset()
         let old = other.sealed(at: 1)
         topic.follow(old)
         _ = topic.publish("b", wall: 4)
-        topic.feedFront(old)
+        topic.feedHead(old)
         #expect(topic.sealed(at: 2).header.firstSequence == Sequence(4))
     }
 
@@ -115,12 +115,12 @@ struct RetentionTests {
             let chunk = topic.sealed(at: index)
             topic.applied(chunk)
             chunks.append(chunk)
-            #expect(topic.front.count <= FrontCursor.rowsMax + ChunkHeader.countMax)
-            #expect(topic.front.aheadCount == 0)
-            while let sequence = topic.frontNeeds,
+            #expect(topic.head.count <= HeadCursor.rowsMax + ChunkHeader.countMax)
+            #expect(topic.head.aheadCount == 0)
+            while let sequence = topic.headNeeds,
                 let chunk = chunks.first(where: { $0.header.nextSequence > sequence })
             {
-                topic.feedFront(chunk)
+                topic.feedHead(chunk)
             }
         }
         #expect(topic.liveMessages == 20_000)

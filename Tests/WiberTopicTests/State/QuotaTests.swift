@@ -82,7 +82,7 @@ struct QuotaTests {
         #expect(topic.publish("z", wall: 2) == full, "the removal was given up, too")
         _ = topic.purge(.keep(newest: 1))
         let entry = EntryID(index: LogIndex(2), term: Term(1))
-        topic.feedFront(first)
+        topic.feedHead(first)
         let trim = topic.trimChunk(
             group: GroupID(7),
             entry: entry,

@@ -8,7 +8,7 @@ struct FrameRandomTests {
     @Test func `random bytes are refused and never trap`() {
         for seed in 0..<UInt64(20_000) {
             var random = RandomSource(seed: seed)
-            let lane = Lane.receiving(garbage(64, &random))
+            let lane = PeerLink.receiving(garbage(64, &random))
             #expect(lane.frames == [], "seed \(seed)")
         }
     }
@@ -20,7 +20,7 @@ struct FrameRandomTests {
             var body = garbage(48, &random)
             // Small numbers, so that lengths and counts often fit.
             for index in body.indices where Bool.random(using: &random) { body[index] &= 3 }
-            let lane = Lane.receiving(sealed(kind: kind, body))
+            let lane = PeerLink.receiving(sealed(kind: kind, body))
             #expect(lane.frames.count == (lane.damage == nil ? 1 : 0), "seed \(seed)")
         }
     }
@@ -32,7 +32,7 @@ struct FrameRandomTests {
                 FrameSamples.all[Int.random(in: 0..<FrameSamples.all.count, using: &random)]
             }
             let bytes = FrameSamples.bytes(frames)
-            var lane = Lane()
+            var lane = PeerLink()
             var start = 0
             while start < bytes.count {
                 let end = min(bytes.count, start + Int.random(in: 1...300, using: &random))
@@ -50,7 +50,7 @@ struct FrameRandomTests {
             var bytes = FrameSamples.bytes()
             bytes[Int.random(in: 0..<FrameHeader.size, using: &random)] ^= 1
             let broken = FrameSamples.bytes([.goodbye]) + bytes
-            var lane = Lane()
+            var lane = PeerLink()
             var start = 0
             while start < broken.count {
                 let end = min(broken.count, start + Int.random(in: 1...100, using: &random))

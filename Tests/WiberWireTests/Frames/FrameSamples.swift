@@ -6,7 +6,7 @@ import WiberBase
 enum FrameSamples {
     static let all: [Frame] = [
         .hello(hello), .helloReply(reply(nil)), .helloReply(reply(.otherStore)), .goodbye,
-        .beat(beat(true)), .beat(beat(false)),
+        .heartbeat(heartbeat(true)), .heartbeat(heartbeat(false)),
         .raft(GroupID(7), []), .raft(GroupID(.max), Array(0...200)),
         .forwardPublish(forward), .forwardReply(stored), .forwardReply(refused),
         .forwardReply(full),
@@ -102,8 +102,8 @@ enum FrameSamples {
         )
     }
 
-    private static func beat(_ isDiskStalled: Bool) -> Beat {
-        var beat = Beat(
+    private static func heartbeat(_ isDiskStalled: Bool) -> Heartbeat {
+        var heartbeat = Heartbeat(
             incarnation: 3,
             sentAt: 1_000_000_001,
             wall: Timestamp(1_795_394_164_000_000_001),
@@ -113,9 +113,9 @@ enum FrameSamples {
             echo: 999,
             echoAge: 12
         )
-        beat.clockError = 10_000_000
-        beat.clusterTime = Timestamp(1_795_394_164_000_000_002)
-        return beat
+        heartbeat.clockError = 10_000_000
+        heartbeat.clusterTime = Timestamp(1_795_394_164_000_000_002)
+        return heartbeat
     }
 
     private static let forward = ForwardPublish(
@@ -167,7 +167,7 @@ enum FrameSamples {
 }
 
 /// The receiving end of a peer link.
-struct Lane {
+struct PeerLink {
     private var reader = FrameReader()
     private(set) var frames: [Frame] = []
     var damage: CodecError? { reader.damage }
@@ -181,8 +181,8 @@ struct Lane {
     }
 
     /// A link that has received these bytes in one piece.
-    static func receiving(_ bytes: some Collection<UInt8>) -> Lane {
-        var lane = Lane()
+    static func receiving(_ bytes: some Collection<UInt8>) -> PeerLink {
+        var lane = PeerLink()
         lane.receive(bytes)
         return lane
     }

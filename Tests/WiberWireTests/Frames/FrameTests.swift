@@ -6,14 +6,14 @@ import WiberBase
 @Suite("Frames between nodes")
 struct FrameTests {
     @Test func `every frame round-trips`() {
-        let lane = Lane.receiving(FrameSamples.bytes())
+        let lane = PeerLink.receiving(FrameSamples.bytes())
         #expect(lane.frames == FrameSamples.all)
         #expect(lane.damage == nil)
         #expect(lane.pendingByteCount == 0)
     }
 
     @Test func `frames round-trip one byte at a time`() {
-        var lane = Lane()
+        var lane = PeerLink()
         for byte in FrameSamples.bytes() { lane.receive([byte]) }
         #expect(lane.frames == FrameSamples.all)
         #expect(lane.pendingByteCount == 0)
@@ -22,7 +22,7 @@ struct FrameTests {
     @Test func `frames round-trip when split at any offset`() {
         let bytes = FrameSamples.bytes()
         for cut in bytes.indices {
-            var lane = Lane.receiving(bytes[..<cut])
+            var lane = PeerLink.receiving(bytes[..<cut])
             lane.receive(bytes[cut...])
             #expect(lane.frames == FrameSamples.all, "cut at \(cut)")
         }
@@ -35,7 +35,7 @@ struct FrameTests {
             ends.append(FrameSamples.bytes(Array(FrameSamples.all[..<count])).count)
         }
         for count in bytes.indices {
-            let lane = Lane.receiving(bytes[..<count])
+            let lane = PeerLink.receiving(bytes[..<count])
             let whole = ends.prefix { $0 <= count }
             #expect(lane.frames == Array(FrameSamples.all[..<whole.count]), "\(count) bytes")
             #expect(lane.damage == nil)
@@ -49,7 +49,7 @@ struct FrameTests {
         for bit in 0..<sample.count * 8 {
             var bytes = sample
             bytes[bit / 8] ^= 1 << (bit % 8)
-            let lane = Lane.receiving(bytes)
+            let lane = PeerLink.receiving(bytes)
             #expect(lane.frames == [], "bit \(bit)")
             #expect(lane.damage != nil, "bit \(bit)")
         }
@@ -57,11 +57,11 @@ struct FrameTests {
 
     @Test func `a header with any bit flipped is refused before its body arrives`() {
         let sample = FrameSamples.bytes([.raft(GroupID(1), [1, 2, 3])])[..<FrameHeader.size]
-        #expect(Lane.receiving(sample).damage == nil)
+        #expect(PeerLink.receiving(sample).damage == nil)
         for bit in 0..<FrameHeader.size * 8 {
             var bytes = sample
             bytes[bit / 8] ^= 1 << (bit % 8)
-            let lane = Lane.receiving(bytes)
+            let lane = PeerLink.receiving(bytes)
             #expect(lane.damage == .checksumMismatch(field: "frame header"), "bit \(bit)")
         }
     }
@@ -72,14 +72,14 @@ struct FrameTests {
         let body = Array(sample[FrameHeader.size...])
         let isOpen = sample[4] == FrameKind.raft.rawValue
         for count in 0..<body.count where !isOpen || count < 8 {
-            let lane = Lane.receiving(sealed(kind: sample[4], Array(body[..<count])))
+            let lane = PeerLink.receiving(sealed(kind: sample[4], Array(body[..<count])))
             #expect(lane.frames == [], "\(count) of \(body.count) bytes")
             #expect(lane.damage != nil)
         }
-        let lane = Lane.receiving(sealed(kind: sample[4], body + [0]))
-        let isGreeting = FrameKind(rawValue: sample[4])?.isGreeting ?? false
-        #expect(lane.frames.isEmpty || isOpen || isGreeting)
-        if isGreeting {
+        let lane = PeerLink.receiving(sealed(kind: sample[4], body + [0]))
+        let isHandshake = FrameKind(rawValue: sample[4])?.isHandshake ?? false
+        #expect(lane.frames.isEmpty || isOpen || isHandshake)
+        if isHandshake {
             #expect(lane.frames == [FrameSamples.all[index]], "a later release may add fields")
         }
     }
@@ -91,23 +91,23 @@ struct FrameTests {
         for bit in 0..<body.count * 8 {
             var bytes = body
             bytes[bit / 8] ^= 1 << (bit % 8)
-            let lane = Lane.receiving(sealed(kind: sample[4], bytes))
+            let lane = PeerLink.receiving(sealed(kind: sample[4], bytes))
             #expect(lane.frames.count == (lane.damage == nil ? 1 : 0), "bit \(bit)")
         }
     }
 
     @Test func `frames use the negotiated version, and the handshake uses a fixed one`() {
         var bytes: [UInt8] = []
-        let greeting = FrameSamples.all[0]
-        FrameWriter.write(greeting, sequence: 0, version: 6, into: &bytes)
+        let handshake = FrameSamples.all[0]
+        FrameWriter.write(handshake, sequence: 0, version: 6, into: &bytes)
         FrameWriter.write(.goodbye, sequence: 1, version: 6, into: &bytes)
-        #expect(bytes[5] == WireVersions.greeting)
-        var lane = Lane.receiving(bytes)
-        #expect(lane.frames == [greeting])
+        #expect(bytes[5] == WireVersions.handshake)
+        var lane = PeerLink.receiving(bytes)
+        #expect(lane.frames == [handshake])
         #expect(lane.damage == .invalid(field: "version", value: 6))
-        lane = Lane(version: 6)
+        lane = PeerLink(version: 6)
         lane.receive(bytes)
-        #expect(lane.frames == [greeting, .goodbye])
+        #expect(lane.frames == [handshake, .goodbye])
         #expect(lane.damage == nil)
     }
 
@@ -124,13 +124,13 @@ struct FrameTests {
         #expect(body[0] == HelloRefusal.version.rawValue)
         body[0] = 77
         reply.refusal = .unknown
-        #expect(Lane.receiving(sealed(kind: 2, body)).frames == [.helloReply(reply)])
+        #expect(PeerLink.receiving(sealed(kind: 2, body)).frames == [.helloReply(reply)])
     }
 
     @Test func `frames before corruption are delivered, and none after it`() {
         let sample = FrameSamples.bytes([.goodbye])
         let damaged = sealed(kind: 200, [])
-        var lane = Lane.receiving(sample + damaged + sample)
+        var lane = PeerLink.receiving(sample + damaged + sample)
         #expect(lane.frames == [.goodbye])
         #expect(lane.damage == .invalid(field: "kind", value: 200))
         let isSound = lane.receive(sample)
@@ -142,15 +142,15 @@ struct FrameTests {
     @Test func `the error names the invalid field`() {
         func damage(length: Int = 0, version: UInt8 = 5) -> CodecError? {
             let header = header(length: length, kind: 3, version: version, bodyChecksum: 0)
-            return Lane.receiving(header).damage
+            return PeerLink.receiving(header).damage
         }
         #expect(damage(length: 1 << 24) == .invalid(field: "length", value: 1 << 24))
         #expect(damage(version: 9) == .invalid(field: "version", value: 9))
         var sample = FrameSamples.bytes([.createTopic([])])
         sample[FrameHeader.size] ^= 1
-        #expect(Lane.receiving(sample).damage == .checksumMismatch(field: "frame"))
+        #expect(PeerLink.receiving(sample).damage == .checksumMismatch(field: "frame"))
         sample[6] ^= 1
-        #expect(Lane.receiving(sample).damage == .checksumMismatch(field: "frame header"))
+        #expect(PeerLink.receiving(sample).damage == .checksumMismatch(field: "frame header"))
     }
 
     @Test
@@ -159,24 +159,24 @@ struct FrameTests {
         let count = FrameHeader.lengthMax - FrameHeader.stampSize - 8
         let frame = Frame.raft(GroupID(1), [UInt8](repeating: 7, count: count))
         let bytes = FrameSamples.bytes([frame])
-        var lane = Lane()
+        var lane = PeerLink()
         for start in stride(from: 0, to: bytes.count, by: 60_000) {
             lane.receive(bytes[start..<min(bytes.count, start + 60_000)])
         }
         #expect(lane.frames == [frame])
         let larger = header(length: FrameHeader.lengthMax + 1, kind: 5, bodyChecksum: 0)
         #expect(
-            Lane.receiving(larger).damage
+            PeerLink.receiving(larger).damage
                 == .invalid(field: "length", value: UInt64(FrameHeader.lengthMax) + 1)
         )
     }
 
     @Test func `a report with too many replicas is refused`() {
         let most = Frame.topicReport(FrameSamples.report(replicas: TopicReport.replicasMax))
-        #expect(Lane.receiving(FrameSamples.bytes([most])).frames == [most])
+        #expect(PeerLink.receiving(FrameSamples.bytes([most])).frames == [most])
         let more = Frame.topicReport(FrameSamples.report(replicas: TopicReport.replicasMax + 1))
         #expect(
-            Lane.receiving(FrameSamples.bytes([more])).damage
+            PeerLink.receiving(FrameSamples.bytes([more])).damage
                 == .invalid(field: "replicas", value: UInt64(TopicReport.replicasMax) + 1)
         )
     }
@@ -196,7 +196,7 @@ struct FrameTests {
             into: &bytes
         )
         let expected = [1, 2, 3] + chunk.bytes + chunk.bytes
-        #expect(Lane.receiving(bytes).frames == [.raft(GroupID(9), expected)])
+        #expect(PeerLink.receiving(bytes).frames == [.raft(GroupID(9), expected)])
     }
 }
 

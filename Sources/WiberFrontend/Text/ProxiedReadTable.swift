@@ -1,15 +1,15 @@
 import WiberShard
 
 /// Relays by their connection to a replica, and which of them each client has.
-struct RelayTable {
+struct ProxiedReadTable {
     /// All of them.
-    private(set) var all: [ConnectionID: Relay] = [:]
+    private(set) var all: [ConnectionID: ProxiedRead] = [:]
     private var ofSession: [ConnectionID: Set<ConnectionID>] = [:]
     private var inboxBytes: [ConnectionID: Int] = [:]
 
     var count: Int { all.count }
 
-    subscript(_ connection: ConnectionID) -> Relay? {
+    subscript(_ connection: ConnectionID) -> ProxiedRead? {
         get { all[connection] }
         set {
             let before = all.removeValue(forKey: connection)

@@ -7,7 +7,7 @@ public import WiberBase
 /// with a known index and term, the originals are fetched from any replica. Otherwise the group is
 /// suspect (docs/invariants.md, "Suspect logs"). Its log then restarts after its segments, and
 /// catches up on everything that was committed when the process started.
-struct Wound: Sendable {
+struct WALDamage: Sendable {
     /// The entries and holes that the WAL had after the segments.
     var rows: [BatchRow]
     /// Whether unknown entries may be lost.

@@ -58,13 +58,13 @@ final class MemoryArchive: ArchiveStore, @unchecked Sendable {
     }
 }
 
-extension NodeLab {
+extension NodeHarness {
     func runArchive(_ place: Int, _ token: UInt64, _ job: ArchiveJob) {
-        onMachine(place, after: microseconds(500...5_000)) { lab, _ in
-            guard !lab.archive.isHung else { return lab.runArchive(place, token, job) }
-            if job.isWriting { lab.archive.willPut() }
-            let result = Result { () throws(ArchiveError) in try job.run(on: lab.archive) }
-            lab.handle(place, .archiveCompleted(token: token, result))
+        onMachine(place, after: microseconds(500...5_000)) { harness, _ in
+            guard !harness.archive.isHung else { return harness.runArchive(place, token, job) }
+            if job.isWriting { harness.archive.willPut() }
+            let result = Result { () throws(ArchiveError) in try job.run(on: harness.archive) }
+            harness.handle(place, .archiveCompleted(token: token, result))
         }
     }
 

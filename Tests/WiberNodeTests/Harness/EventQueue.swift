@@ -1,7 +1,7 @@
 import WiberBase
 
 /// What is to happen, by time; what is due at the same time happens in the order it was added.
-struct Agenda<Action> {
+struct EventQueue<Action> {
     private struct Item {
         let at: Instant
         let order: UInt64

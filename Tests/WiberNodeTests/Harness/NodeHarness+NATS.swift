@@ -4,7 +4,7 @@ import WiberBase
 @testable import WiberNode
 
 /// Publishes with headers, and what they are told.
-extension NodeLab {
+extension NodeHarness {
     /// A client of NATS that hears its acknowledgements.
     func natsClient(_ place: Int) -> LabClient {
         let client = connect(to: place)

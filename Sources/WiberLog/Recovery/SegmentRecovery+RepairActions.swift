@@ -15,12 +15,12 @@ extension SegmentRecovery {
                 guard result.closed.isEmpty, file.base == hard.logStart else { throw error }
                 throw error.cured(by: start, path: file.path, offset: 0)
             }
-            header.rewrite = file.name.rewrite
+            header.generation = file.name.generation
             header.isCompressed = file.name.isCompressed
-            let cure =
-                reader.cure(of: group.group, at: 0, with: header.encode())
+            let repairAction =
+                reader.repairAction(of: group.group, at: 0, with: header.encode())
                 ?? replacement(header)
-            throw error.cured(by: cure, path: file.path, offset: 0)
+            throw error.cured(by: repairAction, path: file.path, offset: 0)
         }
     }
 
@@ -36,16 +36,16 @@ extension SegmentRecovery {
     /// The repair recreates its header, and its chunks are fetched afterwards.
     func missingFile(_ base: LogIndex, what: String) -> Damage? {
         if result.closed.isEmpty, hard.logStart > LogIndex(1) {
-            return Damage(path: directory, offset: 0, what: what, cure: start)
+            return Damage(path: directory, offset: 0, what: what, repairAction: start)
         }
         let sequence = result.closed.last?.trailer.nextSequence ?? Sequence(1)
         guard let header = expectedHeader(base, sequence) else { return nil }
         let path = directory + "/" + header.name
-        let cure = Cure.bytes(group.group, offset: 0, header.encode())
-        return Damage(path: path, offset: 0, what: what, cure: cure)
+        let repairAction = RepairAction.bytes(group.group, offset: 0, header.encode())
+        return Damage(path: path, offset: 0, what: what, repairAction: repairAction)
     }
 
-    private var start: Cure { .start(group.group, hard.logStart) }
+    private var start: RepairAction { .start(group.group, hard.logStart) }
 
     private func expectedHeader(
         _ base: LogIndex,
@@ -76,16 +76,16 @@ extension SegmentRecovery {
     ///
     /// Another replica's copy of the entry would not fit the file's offsets.
     func replacingFile(_ error: LogError) -> LogError {
-        guard case .damaged(var list) = error, case .entry? = list.first?.cure,
-            let header = rewritten[list[0].path]
+        guard case .damaged(var list) = error, case .entry? = list.first?.repairAction,
+            let header = compacted[list[0].path]
         else { return error }
-        list[0].cure = replacement(header)
+        list[0].repairAction = replacement(header)
         return .damaged(list)
     }
 
-    private func replacement(_ header: SegmentHeader) -> Cure {
+    private func replacement(_ header: SegmentHeader) -> RepairAction {
         var header = header
-        header.rewrite = 0
+        header.generation = 0
         header.isCompressed = false
         return .file(group.group, path: directory + "/" + header.name, header.encode())
     }
@@ -110,8 +110,9 @@ extension SegmentRecovery {
         if let (bytes, trailer) = segment.footer() {
             // Repair can truncate an uncompressed file after the footer, but not a compressed one.
             let isFitting = !reader.isCompressed || trailer.fileSize >= reader.size
-            let cure = isFitting ? reader.cure(of: group.group, at: segment.end, with: bytes) : nil
-            damage.cure = cure ?? replacement(header)
+            let repairAction =
+                isFitting ? reader.repairAction(of: group.group, at: segment.end, with: bytes) : nil
+            damage.repairAction = repairAction ?? replacement(header)
         }
         return .damaged([damage])
     }

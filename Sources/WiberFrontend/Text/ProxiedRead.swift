@@ -4,7 +4,7 @@ import WiberTime
 import WiberWire
 
 /// A request that a replica on another node answers, because this one has none.
-struct Relay {
+struct ProxiedRead {
     enum Purpose {
         /// One request, whose reply goes to the reply slot.
         case request(String)
@@ -13,7 +13,7 @@ struct Relay {
     }
     let session: ConnectionID
     let group: GroupID
-    let replySlot: UInt64
+    let ticket: UInt64
     var purpose: Purpose
     /// The replica that is asked; others follow if it does not answer.
     var replica: Int

@@ -7,8 +7,8 @@ import WiberTopic
 @testable import WiberNode
 
 /// A cluster in one process, on simulated time: everything that happens follows from the seed.
-final class NodeLab {
-    typealias Action = (NodeLab) -> Void
+final class NodeHarness {
+    typealias Action = (NodeHarness) -> Void
 
     struct Options {
         var nodes = 3
@@ -18,7 +18,7 @@ final class NodeLab {
         var topics: [TopicConfiguration] = []
         var autoCreateTopics = true
         var limits = NodeLimits()
-        var log = NodeLab.smallLog
+        var log = NodeHarness.smallLog
         /// The tags of the first machines.
         var tags: [[String]] = []
         var diskQuota: UInt64?
@@ -66,7 +66,7 @@ final class NodeLab {
     var linkDelay = Instant.Span.seconds(0)
     /// The time that a read from disk takes; `nil` for fast disks.
     var slowReads: Instant.Span?
-    private var agenda = Agenda<Action>()
+    private var events = EventQueue<Action>()
     private var clients = 0
 
     init(_ options: Options = Options()) {
@@ -97,7 +97,7 @@ final class NodeLab {
     // MARK: Time
 
     func after(_ span: Instant.Span, _ action: @escaping Action) {
-        agenda.add(action, at: now + span)
+        events.add(action, at: now + span)
     }
 
     /// Microseconds at random.
@@ -107,7 +107,7 @@ final class NodeLab {
 
     func run(for span: Instant.Span) {
         let end = now + span
-        while let next = agenda.nextTime, next <= end { runNext() }
+        while let next = events.nextTime, next <= end { runNext() }
         now = end
     }
 
@@ -115,7 +115,7 @@ final class NodeLab {
     func run(within span: Instant.Span = .seconds(20), until condition: () -> Bool) -> Bool {
         let end = now + span
         while !condition() {
-            guard let next = agenda.nextTime, next <= end else {
+            guard let next = events.nextTime, next <= end else {
                 now = end
                 return condition()
             }
@@ -125,7 +125,7 @@ final class NodeLab {
     }
 
     private func runNext() {
-        guard let (time, action) = agenda.popFirst() else { return }
+        guard let (time, action) = events.popFirst() else { return }
         now = max(now, time)
         action(self)
     }
@@ -282,20 +282,20 @@ final class NodeLab {
     private func scheduleTurn(_ place: Int) {
         guard machines[place].core != nil, !machines[place].isTurnScheduled else { return }
         machines[place].isTurnScheduled = true
-        onMachine(place, after: microseconds(1...20)) { lab, _ in lab.endTurn(place) }
+        onMachine(place, after: microseconds(1...20)) { harness, _ in harness.endTurn(place) }
     }
 
     /// Lets something happen later, unless the process has ended by then.
     func onMachine(
         _ place: Int,
         after span: Instant.Span,
-        _ action: @escaping (NodeLab, Machine) -> Void
+        _ action: @escaping (NodeHarness, Machine) -> Void
     ) {
         let epoch = machines[place].epoch
-        after(span) { lab in
-            let machine = lab.machines[place]
+        after(span) { harness in
+            let machine = harness.machines[place]
             guard machine.epoch == epoch, machine.core != nil else { return }
-            action(lab, machine)
+            action(harness, machine)
         }
     }
 
@@ -315,11 +315,11 @@ final class NodeLab {
         if let timer = machine.timer, timer <= deadline { return }
         machine.timer = deadline
         onMachine(place, after: max(deadline.since(now), .init(nanoseconds: 1_000))) {
-            lab,
+            harness,
             machine in
             guard machine.timer == deadline else { return }
             machine.timer = nil
-            lab.handle(place, .tick)
+            harness.handle(place, .tick)
         }
     }
 
@@ -364,16 +364,16 @@ final class NodeLab {
                 return .markCompleted
             }
         case .runRead(let token, let plan):
-            onMachine(place, after: slowReads ?? microseconds(50...2_000)) { lab, machine in
+            onMachine(place, after: slowReads ?? microseconds(50...2_000)) { harness, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                lab.handle(place, .readCompleted(token: token, result))
+                harness.handle(place, .readCompleted(token: token, result))
             }
         case .runRecovery(let token, let plan):
-            onMachine(place, after: microseconds(50...2_000)) { lab, machine in
+            onMachine(place, after: microseconds(50...2_000)) { harness, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                lab.handle(place, .recoveryCompleted(token: token, result))
+                harness.handle(place, .recoveryCompleted(token: token, result))
             }
         case .runArchive(let token, let job): runArchive(place, token, job)
         case .trace(let event):
@@ -396,12 +396,14 @@ final class NodeLab {
         _ job: @escaping (Machine) throws(DiskError) -> ShardEvent
     ) {
         let slow = slowWrites.map { $0.lowerBound * 1_000...$0.upperBound * 1_000 }
-        onMachine(place, after: microseconds(slow ?? 100...milliseconds * 1_000)) { lab, machine in
-            guard !machine.isDiskHung else { return lab.run(place, kind, within: 20, job) }
-            do throws(DiskError) { lab.handle(place, try job(machine)) } catch {
-                guard error.isNoSpace else { return lab.failed(place, "\(error)") }
-                lab.handle(place, .diskFull(kind, path: error.path))
-                lab.run(place, kind, within: 200, job)
+        onMachine(place, after: microseconds(slow ?? 100...milliseconds * 1_000)) {
+            harness,
+            machine in
+            guard !machine.isDiskHung else { return harness.run(place, kind, within: 20, job) }
+            do throws(DiskError) { harness.handle(place, try job(machine)) } catch {
+                guard error.isNoSpace else { return harness.failed(place, "\(error)") }
+                harness.handle(place, .diskFull(kind, path: error.path))
+                harness.run(place, kind, within: 200, job)
             }
         }
     }

@@ -5,7 +5,7 @@ import WiberLog
 
 @testable import WiberNode
 
-extension NodeLab {
+extension NodeHarness {
     /// Stops a node, and replaces its disk with a recovered one-node cluster.
     func recover(_ place: Int) throws {
         kill(place)
@@ -34,16 +34,16 @@ extension TopicSalvage {
     func blocks() throws -> [[UInt8]] {
         var blocks: [[UInt8]] = []
         try forEachBlock(backup: UniqueID(high: 1, low: 1), takenAt: .zero) { blocks.append($0) }
-        try NodeLab.check(blocks)
+        try NodeHarness.check(blocks)
         return blocks
     }
 
     /// The salvaged messages.
-    func stored() throws -> [NodeLab.Stored] {
-        var found: [NodeLab.Stored] = []
+    func stored() throws -> [NodeHarness.Stored] {
+        var found: [NodeHarness.Stored] = []
         try forEachMessage { message in
             let text = String(decoding: message.body.payload, as: UTF8.self)
-            found.append(NodeLab.Stored(sequence: message.sequence.rawValue, text: text))
+            found.append(NodeHarness.Stored(sequence: message.sequence.rawValue, text: text))
         }
         return found
     }

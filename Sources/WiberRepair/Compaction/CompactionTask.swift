@@ -2,7 +2,7 @@ import WiberBase
 import WiberLog
 
 /// A segment that is being written anew.
-struct RewriteTask {
+struct CompactionTask {
     /// How much one read brings, about, in bytes.
     static let stepBytes = 512 << 10
     /// The same where it is compressed, which takes the shard's time.
@@ -30,13 +30,13 @@ struct RewriteTask {
 }
 
 /// Where the search for segments is that are to be written anew.
-struct Rewriting {
+struct CompactionProgress {
     /// Below the disk's reserve, so many bytes must still be free: two segments.
     static let roomMin: UInt64 = 128 << 20
     /// How many segments are looked at in one sweep.
     static let lookedAtMax = 64
 
-    var task: RewriteTask?
+    var task: CompactionTask?
     /// The place in the list of groups, and the last segment that was looked at.
     var slot = 0
     var after = LogIndex.zero

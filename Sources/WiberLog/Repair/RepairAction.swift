@@ -58,7 +58,7 @@ public struct ChunkPosition: Hashable, Sendable {
 ///
 /// Uncompacted segments are identical on all replicas, so a peer's copy of an entry fits at the
 /// same offset.
-public enum Cure: Hashable, Sendable {
+public enum RepairAction: Hashable, Sendable {
     /// Fetch the entry at this position from another replica.
     case entry(GroupID, ChunkPosition)
     /// Write these bytes, which were derived from the intact data, at the offset.
@@ -84,14 +84,21 @@ public enum Cure: Hashable, Sendable {
 
 extension LogError {
     /// Attaches a repair action to this error, and treats an unreadable sector as damage.
-    func cured(by cure: Cure, path: String, offset: Int) -> LogError {
+    func cured(by repairAction: RepairAction, path: String, offset: Int) -> LogError {
         switch self {
         case .disk(let error):
-            .damaged([Damage(path: path, offset: offset, what: "\(error)", cure: cure)])
+            .damaged([
+                Damage(path: path, offset: offset, what: "\(error)", repairAction: repairAction)
+            ])
         case .damaged(let list):
             .damaged(
                 list.map { damage in
-                    Damage(path: damage.path, offset: damage.offset, what: damage.what, cure: cure)
+                    Damage(
+                        path: damage.path,
+                        offset: damage.offset,
+                        what: damage.what,
+                        repairAction: repairAction
+                    )
                 }
             )
         case .wrongNode, .unknownFormat, .level: self

@@ -2,7 +2,7 @@ import Testing
 import WiberBase
 
 /// What was published on which connection, and a check of the logs against the replies.
-final class Ledger {
+final class ClientHistory {
     private struct Publish {
         let text: String
         /// Its place among the requests of its connection.
@@ -19,7 +19,7 @@ final class Ledger {
         }
     }
 
-    func publish(_ lab: NodeLab, _ client: LabClient, _ topic: String, count added: Int) {
+    func publish(_ harness: NodeHarness, _ client: LabClient, _ topic: String, count added: Int) {
         if !published.contains(where: { $0.client === client }) { published.append((client, [])) }
         guard let entry = published.firstIndex(where: { $0.client === client }) else { return }
         var requests: [String] = []
@@ -30,7 +30,7 @@ final class Ledger {
             published[entry].publishes.append(Publish(text: text, place: place))
             requests.append("PUB \(topic) \(text)")
         }
-        lab.ask(client, requests)
+        harness.ask(client, requests)
     }
 
     private func outcome(_ client: LabClient, _ publish: Publish) -> Reply? {
@@ -41,10 +41,10 @@ final class Ledger {
     ///
     /// Everything acknowledged is there once, at its sequence, in the order of its connection;
     /// what was refused is nowhere; the rest at most once. All replicas are alike in every byte.
-    func check(_ lab: NodeLab, _ topic: String) {
-        let living = lab.replicas(topic)
+    func check(_ harness: NodeHarness, _ topic: String) {
+        let living = harness.replicas(topic)
         guard let first = living.first else { return }
-        let log = lab.messages(topic, first)
+        let log = harness.messages(topic, first)
         var places: [String: [UInt64]] = [:]
         for message in log { places[message.text, default: []].append(message.sequence) }
         let sequences = log.map(\.sequence)
@@ -65,12 +65,12 @@ final class Ledger {
                 }
             }
         }
-        let digests = lab.digests(topic, first)
+        let digests = harness.digests(topic, first)
         for other in living.dropFirst() {
-            for (index, digest) in lab.digests(topic, other) where digests[index] != nil {
+            for (index, digest) in harness.digests(topic, other) where digests[index] != nil {
                 #expect(digests[index] == digest, "entry \(index) of n\(other + 1) differs")
             }
-            #expect(lab.applied(topic, other) == lab.applied(topic, first))
+            #expect(harness.applied(topic, other) == harness.applied(topic, first))
         }
     }
 }

@@ -2,12 +2,12 @@ import WiberBase
 import WiberWire
 
 /// A connection that another node opened to send us its frames.
-final class IncomingLane {
+final class IncomingLink {
     let address: String
     let since: Instant
     /// The node, once its HELLO was accepted.
     var node: NodeID?
-    var reader = FrameReader(firstFrameMax: IncomingLane.helloMax)
+    var reader = FrameReader(firstFrameMax: IncomingLink.helloMax)
     /// Whether the connection is closing, so that its remaining bytes are ignored.
     var isRefused = false
 

@@ -2,7 +2,7 @@ import WiberBase
 import WiberNode
 
 /// The lab's network: FIFO connections with delays, cuts that hold bytes back, resets.
-extension NodeLab {
+extension NodeHarness {
     // MARK: What tests do
 
     /// Connects a client to a node; a node that is down closes at once.
@@ -95,30 +95,30 @@ extension NodeLab {
 
     func dial(_ place: Int, _ connection: ConnectionID, _ port: Int) {
         let target = port % 1_000
-        onMachine(place, after: microseconds(50...500)) { lab, machine in
-            let other = lab.machines[target]
-            guard other.core != nil, !lab.isCut(place, target) else {
-                let isSilent = other.isSilent || lab.isCut(place, target)
-                return lab.onMachine(place, after: isSilent ? .seconds(1) : .milliseconds(1)) {
-                    lab,
+        onMachine(place, after: microseconds(50...500)) { harness, machine in
+            let other = harness.machines[target]
+            guard other.core != nil, !harness.isCut(place, target) else {
+                let isSilent = other.isSilent || harness.isCut(place, target)
+                return harness.onMachine(place, after: isSilent ? .seconds(1) : .milliseconds(1)) {
+                    harness,
                     _ in
                     let reason = isSilent ? "timed out" : "refused"
-                    lab.handle(place, .dialFailed(connection, reason: reason))
+                    harness.handle(place, .dialFailed(connection, reason: reason))
                 }
             }
-            let accepted = lab.accept(other)
+            let accepted = harness.accept(other)
             let link = Link(
                 dialer: .node(place, epoch: machine.epoch, connection),
                 acceptor: .node(target, epoch: other.epoch, accepted)
             )
-            lab.add(link)
-            lab.handle(
+            harness.add(link)
+            harness.handle(
                 target,
                 port < 5_000
                     ? .clientOpened(accepted, address: machine.name)
                     : .peerAccepted(accepted, address: machine.name)
             )
-            lab.send(.opened, on: link, from: 1)
+            harness.send(.opened, on: link, from: 1)
         }
     }
 
@@ -141,8 +141,8 @@ extension NodeLab {
         guard let (link, side) = find(place, connection), !link.isClosed[side] else { return }
         link.isClosed[side] = true
         send(.end(wasReset: false), on: link, from: side)
-        onMachine(place, after: microseconds(10...100)) { lab, _ in
-            lab.handle(place, .closed(connection, wasReset: false))
+        onMachine(place, after: microseconds(10...100)) { harness, _ in
+            harness.handle(place, .closed(connection, wasReset: false))
         }
     }
 
@@ -150,7 +150,7 @@ extension NodeLab {
         let start = link.ends.allSatisfy { $0.node != nil } ? now + linkDelay : now
         let arrival = max(link.arrivals[side], start + microseconds(20...1_000))
         link.arrivals[side] = arrival
-        after(arrival.since(now)) { lab in lab.arrive(item, on: link, from: side) }
+        after(arrival.since(now)) { harness in harness.arrive(item, on: link, from: side) }
     }
 
     private func arrive(_ item: Link.Item, on link: Link, from side: Int) {

@@ -7,7 +7,7 @@ import WiberTopic
 @testable import WiberNode
 
 /// What tests see of a node.
-extension NodeLab {
+extension NodeHarness {
     /// A message of a topic's committed log.
     struct Stored: Equatable {
         var sequence: UInt64
@@ -18,15 +18,15 @@ extension NodeLab {
     static func news(
         seed: UInt64 = 1,
         _ change: (inout TopicConfiguration) -> Void = { _ in }
-    ) -> NodeLab {
+    ) -> NodeHarness {
         var topic = TopicConfiguration(name: "news", replicas: 3)
         change(&topic)
         var options = Options()
         options.seed = seed
         options.topics = [topic]
-        let lab = NodeLab(options)
-        #expect(lab.run { lab.isSettled("news") })
-        return lab
+        let harness = NodeHarness(options)
+        #expect(harness.run { harness.isSettled("news") })
+        return harness
     }
 
     private func group(_ topic: String, _ place: Int) -> (core: ShardCore, group: Group)? {

@@ -5,7 +5,7 @@ public import WiberBase
 ///
 /// The new file has its own name, and takes effect once it is durable under that name. The old file
 /// stays unchanged until then, so a power cut loses nothing. It is deleted afterwards.
-struct Rewrite: Sendable {
+struct SegmentCompaction: Sendable {
     let slot: Int
     let source: ClosedSegment
     /// The last entry whose erasures the new file reflects.
@@ -43,8 +43,8 @@ struct Rewrite: Sendable {
     /// Queues the new file's header, or returns `false` if the compaction count would overflow.
     mutating func begin(directory: String) -> Bool {
         var header = source.header
-        guard header.rewrite < .max else { return false }
-        header.rewrite += 1
+        guard header.generation < .max else { return false }
+        header.generation += 1
         header.isCompressed = blocks != nil
         var segment = ActiveSegment(header, directory: directory)
         segment.erasedThrough = erasedThrough
@@ -88,7 +88,7 @@ struct Rewrite: Sendable {
 }
 
 /// The part of a compaction that one flush performs.
-struct RewriteStep: Sendable {
+struct CompactionStep: Sendable {
     let slot: Int
     let source: ClosedSegment
     /// The new segment, if this flush finishes it.
@@ -122,7 +122,7 @@ public struct SegmentSummary: Sendable {
         baseSequence = trailer.baseSequence
         nextSequence = trailer.nextSequence
         let sequences = trailer.nextSequence.rawValue &- trailer.baseSequence.rawValue
-        roomCount = segment.header.rewrite > 0 ? trailer.keptCount : sequences
+        roomCount = segment.header.generation > 0 ? trailer.keptCount : sequences
         erasedThrough = trailer.erasedThrough
         path = segment.path
         isCompressed = segment.header.isCompressed

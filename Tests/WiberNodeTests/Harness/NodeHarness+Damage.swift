@@ -5,7 +5,7 @@ import WiberBase
 @testable import WiberNode
 
 /// Disks that lie, and what nodes did about it.
-extension NodeLab {
+extension NodeHarness {
     /// The segment files of a topic on one node, oldest first.
     func segments(_ topic: String, _ place: Int) -> [String] {
         machines[place].disk.paths.filter { $0.hasPrefix("topics/") && $0.contains("-\(topic)/") }

@@ -2,7 +2,7 @@ import WiberBase
 import WiberReplica
 
 /// What a follower fetches that lacks closed segments.
-struct PullTask {
+struct SegmentFetch {
     /// The most topics that fetch at a time; the others are sent entries, or wait.
     static let countMax = 4
     /// The most bytes of entries that are asked for at once, unless one is larger: more from a node
@@ -39,7 +39,7 @@ struct PullTask {
 }
 
 /// What a leader has offered a node of a topic.
-struct PullOffer {
+struct FetchOffer {
     /// The first entry that the node lacked then, and since when that is so.
     var first: LogIndex
     var since: Instant

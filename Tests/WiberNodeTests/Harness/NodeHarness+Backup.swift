@@ -6,7 +6,7 @@ import WiberTopic
 @testable import WiberNode
 
 /// Backups and restores in the lab, as the command line does them.
-extension NodeLab {
+extension NodeHarness {
     /// Begins a backup; returns its number and its first block.
     func beginBackup(_ topic: String, at place: Int) -> (session: UInt64, block: [UInt8])? {
         guard

@@ -4,7 +4,7 @@ import WiberTopic
 @testable import WiberNode
 
 /// Single messages in the lab, as the HTTP port asks for them.
-extension NodeLab {
+extension NodeHarness {
     /// What becomes of a question for a message of `news`.
     func read(_ query: MessageQuery, at place: Int, topic: String = "news") -> AdminOutcome? {
         administer(at: place, within: .seconds(15), .readMessage(topic: topic, query))

@@ -6,7 +6,7 @@ import WiberBase
 
 /// See docs/invariants.md, "Page cache".
 @Suite("A crash during compaction, followed by a power cut")
-struct RewriteCrashTests {
+struct CompactionCrashTests {
     private static let group = GroupID(7)
 
     /// A log in which the compaction of a closed segment has just begun.
@@ -18,15 +18,15 @@ struct RewriteCrashTests {
         driver.store.flushAll()
         try driver.settle()
         let segment = try #require(driver.store.closedSegment(Self.group, after: .zero))
-        let hasBegun = driver.store.beginRewrite(Self.group, segment.path, isCompressed: true)
+        let hasBegun = driver.store.beginCompaction(Self.group, segment.path, isCompressed: true)
         try #require(hasBegun)
         return driver
     }
 
     private func finish(_ driver: inout LogDriver) throws {
-        while driver.store.isRewriting {
-            if let plan = driver.store.rewritePlan(byteBudget: 2_000) {
-                _ = driver.store.rewrite(try plan.run(on: driver.disk))
+        while driver.store.isCompacting {
+            if let plan = driver.store.compactionPlan(byteBudget: 2_000) {
+                _ = driver.store.appendCompacted(try plan.run(on: driver.disk))
             }
             try driver.settle()
         }

@@ -6,7 +6,7 @@ import WiberBase
 /// admitted message joins `rows` directly if they reach that far. In a long topic, or on a new
 /// leader, the message waits in `ahead` instead. It is dropped from there once it is committed,
 /// because it can then be loaded from the log.
-struct FrontCursor {
+struct HeadCursor {
     struct Row {
         var sequence: Sequence
         var time: Timestamp
@@ -83,12 +83,12 @@ struct FrontCursor {
     }
 
     /// Drops all rows, because a truncation can change them and restore an earlier first message.
-    mutating func reset() { self = FrontCursor() }
+    mutating func reset() { self = HeadCursor() }
 }
 
 extension Chunk {
     /// Calls `visit` with each message's sequence, timestamp and size, without reading bodies.
-    func forEachRow(_ visit: (FrontCursor.Row) -> Void) {
+    func forEachRow(_ visit: (HeadCursor.Row) -> Void) {
         guard header.kind == .messages else { return }
         bytes.withUnsafeBytes { raw in
             var reader = ByteReader(raw, at: ChunkHeader.size)
@@ -98,7 +98,7 @@ extension Chunk {
                     (try? reader.integer(UInt32.self)) != nil
                 else { return }
                 visit(
-                    FrontCursor.Row(
+                    HeadCursor.Row(
                         sequence: Sequence(header.baseSequence.rawValue &+ offset),
                         time: Timestamp(header.baseTime.rawValue &+ UInt64(delta)),
                         length: length & ~ChunkHeader.erasedRow

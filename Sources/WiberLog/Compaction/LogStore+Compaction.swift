@@ -26,7 +26,7 @@ extension LogStore {
     }
 
     /// Whether a compaction is in progress.
-    public var isRewriting: Bool { rewrite != nil }
+    public var isCompacting: Bool { compaction != nil }
 
     /// Starts to compact a closed segment, and cancels any other compaction.
     ///
@@ -36,42 +36,47 @@ extension LogStore {
     ///   - erasedThrough: The last entry whose erasures the caller applies.
     ///   - isCompressed: Whether the new file is compressed.
     /// - Returns: `false` if the group is not in service or has no such synced segment.
-    public mutating func beginRewrite(
+    public mutating func beginCompaction(
         _ group: GroupID,
         _ path: String,
         erasedThrough: LogIndex = .zero,
         isCompressed: Bool = false
     ) -> Bool {
-        cancelRewrite()
+        cancelCompaction()
         guard let slot = slots[group], !groups[slot].isImpaired,
             let source = groups[slot].closed.first(where: { $0.path == path }),
             source.trailer.lastIndex < groups[slot].synced, group != .meta
         else { return false }
         let blocks = isCompressed ? BlockWriter(blockLength: options.blockLength) : nil
-        rewrite = Rewrite(slot, source, blocks, erasedThrough: erasedThrough)
+        compaction = SegmentCompaction(slot, source, blocks, erasedThrough: erasedThrough)
         return true
     }
 
     /// Plans the compaction's next read, or returns `nil` if it needs no entries now.
-    public func rewritePlan(byteBudget: Int) -> ReadPlan? {
-        guard let rewrite, rewrite.closed == nil, rewrite.steps.isEmpty, isCurrent(rewrite),
-            var plan = plan(groups[rewrite.slot].id, from: rewrite.next, byteBudget: byteBudget)
+    public func compactionPlan(byteBudget: Int) -> ReadPlan? {
+        guard let compaction, compaction.closed == nil, compaction.steps.isEmpty,
+            isCurrent(compaction),
+            var plan = plan(
+                groups[compaction.slot].id,
+                from: compaction.next,
+                byteBudget: byteBudget
+            )
         else { return nil }
-        plan.isForRewrite = true
+        plan.isForCompaction = true
         return plan
     }
 
     /// The index of the next entry that the compaction needs, if any.
-    public var rewriteNext: LogIndex? {
-        rewrite.flatMap { $0.closed == nil && isCurrent($0) ? $0.next : nil }
+    public var compactionNext: LogIndex? {
+        compaction.flatMap { $0.closed == nil && isCurrent($0) ? $0.next : nil }
     }
 
     /// Adds the segment's next entries to the compaction, and skips entries outside its range.
     ///
     /// - Parameter chunks: Verified entries, in the form in which they will be written.
     /// - Returns: The number of entries taken, or 0 if they do not belong to this log.
-    public mutating func rewrite(_ chunks: [Chunk]) -> Int {
-        guard var work = rewrite, work.closed == nil, isCurrent(work) else { return 0 }
+    public mutating func appendCompacted(_ chunks: [Chunk]) -> Int {
+        guard var work = compaction, work.closed == nil, isCurrent(work) else { return 0 }
         let log = groups[work.slot]
         var count = 0
         for chunk in chunks where chunk.header.index == work.next {
@@ -91,18 +96,18 @@ extension LogStore {
                 break
             }
         }
-        if let closed = work.closed, !closed.trailer.isRewritten(from: work.source.trailer) {
-            cancelRewrite()
+        if let closed = work.closed, !closed.trailer.isCompacted(from: work.source.trailer) {
+            cancelCompaction()
             return 0
         }
-        rewrite = work
+        compaction = work
         return count
     }
 
     /// Cancels the compaction and deletes its unfinished file.
-    public mutating func cancelRewrite() {
-        guard let work = rewrite else { return }
-        rewrite = nil
+    public mutating func cancelCompaction() {
+        guard let work = compaction else { return }
+        compaction = nil
         guard let path = work.unfinishedPath else { return }
         removals.append(path)
         leaving.add(path, work.byteCount)
@@ -130,7 +135,7 @@ extension LogStore {
             let location = index(plan.group, at: time, byteBudget: plan.byteBudget)
             if case .segment(let found) = location { renewed = found }
         }
-        renewed?.isForRewrite = plan.isForRewrite
+        renewed?.isForCompaction = plan.isForCompaction
         if plan.frame != nil,
             let position = log.closed.firstIndex(where: { $0.path == renewed?.path })
         {
@@ -139,7 +144,7 @@ extension LogStore {
         return renewed
     }
 
-    private func isCurrent(_ work: Rewrite) -> Bool {
+    private func isCurrent(_ work: SegmentCompaction) -> Bool {
         !groups[work.slot].isImpaired
             && groups[work.slot].closed.contains { $0.path == work.source.path }
     }
@@ -147,12 +152,12 @@ extension LogStore {
     // MARK: Jobs
 
     /// Takes the compaction's pending writes for the flush thread.
-    mutating func takeRewrite() -> (steps: [DiskStep], step: RewriteStep?) {
-        guard let work = rewrite, !work.steps.isEmpty, let path = work.unfinishedPath else {
+    mutating func takeCompactionStep() -> (steps: [DiskStep], step: CompactionStep?) {
+        guard let work = compaction, !work.steps.isEmpty, let path = work.unfinishedPath else {
             return ([], nil)
         }
-        rewrite?.steps = []
-        let step = RewriteStep(
+        compaction?.steps = []
+        let step = CompactionStep(
             slot: work.slot,
             source: work.source,
             closed: work.closed,
@@ -162,14 +167,14 @@ extension LogStore {
     }
 
     /// Records a flush's part of a compaction, and swaps in the new segment after the last part.
-    mutating func noteRewritten(_ step: RewriteStep?) {
+    mutating func noteCompacted(_ step: CompactionStep?) {
         guard let step else { return }
-        guard rewrite?.source.path == step.source.path else {
+        guard compaction?.source.path == step.source.path else {
             if let closed = step.closed { leaving.add([closed]) }
             return removals.append(step.path)  // The compaction was cancelled meanwhile.
         }
         guard let closed = step.closed else { return }
-        rewrite = nil
+        compaction = nil
         guard !groups[step.slot].isImpaired,
             let index = groups[step.slot].closed.firstIndex(where: { $0.path == step.source.path })
         else {
@@ -181,16 +186,16 @@ extension LogStore {
         dirtyFiles.remove(step.source.path)
         if groups[step.slot].eraseThrough > .zero { overwriting.insert(step.source.path) }
         remove([step.source.path])
-        counters.rewrites += 1
+        counters.compactions += 1
         let freed = step.source.size - closed.size
-        counters.rewrittenBytes += UInt64(closed.size)
+        counters.compactedBytes += UInt64(closed.size)
         counters.freedBytes += UInt64(max(0, freed))
     }
 }
 
 extension SegmentTrailer {
     /// Whether this segment has the same entries as `old`.
-    fileprivate func isRewritten(from old: SegmentTrailer) -> Bool {
+    fileprivate func isCompacted(from old: SegmentTrailer) -> Bool {
         baseIndex == old.baseIndex && last == old.last && lastChecksum == old.lastChecksum
             && baseSequence == old.baseSequence && nextSequence == old.nextSequence
             && removalCount == old.removalCount && firstTime == old.firstTime

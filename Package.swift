@@ -116,9 +116,9 @@ let package = Package(
         pure(
             "WiberCluster",
             [
-                "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair",
-                "WiberReplica", "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic",
-                "WiberTransport", "WiberWire",
+                "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberReplica",
+                "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
+                "WiberWire",
             ]
         ),
         pure(
@@ -176,7 +176,7 @@ let package = Package(
         .target(
             name: "WiberConfig",
             dependencies: [
-                "WiberBase", "WiberNode", "WiberShard", "WiberTime", "WiberWire",
+                "WiberBase", "WiberShard", "WiberTime", "WiberWire",
                 .product(name: "Yams", package: "Yams"),
             ],
             swiftSettings: settings

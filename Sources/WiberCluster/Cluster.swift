@@ -1,4 +1,3 @@
-package import WiberRepair
 package import WiberReplica
 package import WiberShard
 package import WiberStorage
@@ -25,15 +24,13 @@ package final class Cluster {
         _ shard: ShardContext,
         _ storage: Storage,
         _ transport: Transport,
-        _ replicas: Replicas,
-        _ repair: Repair
+        _ replicas: Replicas
     ) {
         let lower = ClusterDependencies(
             shard: shard,
             storage: storage,
             transport: transport,
-            replicas: replicas,
-            repair: repair
+            replicas: replicas
         )
         meta = MetaStore(lower)
         topicSync = TopicSync(lower, meta)

@@ -1,4 +1,3 @@
-import WiberRepair
 import WiberReplica
 import WiberShard
 import WiberStorage
@@ -10,5 +9,4 @@ struct ClusterDependencies {
     let storage: Storage
     let transport: Transport
     let replicas: Replicas
-    let repair: Repair
 }

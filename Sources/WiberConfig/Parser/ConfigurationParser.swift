@@ -1,5 +1,4 @@
 import WiberBase
-import WiberNode
 import WiberShard
 import WiberTime
 import WiberWire

@@ -1,6 +1,5 @@
 package import Foundation
 package import WiberBase
-import WiberNode
 package import WiberShard
 import Yams
 

@@ -60,7 +60,7 @@ public final class ShardCore {
         transport = Transport(shard, storage)
         replicas = Replicas(shard, storage, transport, seed: seed)
         repair = Repair(shard, storage, transport, replicas)
-        cluster = Cluster(shard, storage, transport, replicas, repair)
+        cluster = Cluster(shard, storage, transport, replicas)
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
         frontend = Frontend(
             shard,

@@ -154,7 +154,7 @@ extension SafetyChecker {
                     machine.durable[group]?.votedFor = .zero
                 }
                 machine.sealed[group] = machine.durable[group]
-            case .superblock, .whole: break
+            case .superblock, .intact: break
             }
         }
     }

@@ -34,7 +34,8 @@ struct FooterRebuild {
             damage.repairAction = reader.repairAction(of: trailer.group, at: end, with: bytes)
         }
         if damage.repairAction == nil, reader.isCompressed {
-            damage.repairAction = .entry(trailer.group, ChunkPosition(header))  // Rewrite the whole file.
+            // The whole file is rewritten.
+            damage.repairAction = .entry(trailer.group, ChunkPosition(header))
         }
         return .damaged([damage])
     }

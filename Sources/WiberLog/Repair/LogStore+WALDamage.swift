@@ -3,7 +3,7 @@ public import WiberBase
 /// Repairs groups whose entries in the write-ahead log were damaged.
 extension LogStore {
     /// The groups with intact segments and damage in the write-ahead log, in ascending order.
-    public var woundedGroups: [GroupID] {
+    public var groupsWithWALDamage: [GroupID] {
         groups.filter { $0.walDamage != nil && $0.recovery == nil }.map(\.id).sorted()
     }
 

@@ -63,7 +63,7 @@ extension ShardCore {
 
     /// Whether a retry or a timeout is pending, so that the sweep runs every 20 ms instead of every 100.
     private var hasWork: Bool {
-        replicas.groups.hasRetries || replicas.readIndex.hasUnasked || frontend.proxy.hasRetries
+        replicas.groups.hasRetries || replicas.readIndex.hasRetries || frontend.proxy.hasRetries
             || repair.hasWork
             || broker.autoCreation.isWaiting || broker.messages.isReading
             || cluster.membership.joining != nil || shard.isStopping

@@ -206,7 +206,7 @@ package final class ReadIndex {
     package func hasReads(_ slot: Int) -> Bool { !states[slot].reads.isEmpty }
 
     /// Whether a read is waiting for ``retryReads()``.
-    package var hasUnasked: Bool { !unaskedReads.isEmpty }
+    package var hasRetries: Bool { !unaskedReads.isEmpty }
 
     /// Forgets the reads of a group without answering them.
     package func dropReads(_ slot: Int) { states[slot].reads = [:] }

@@ -40,7 +40,7 @@ package final class Readiness {
     }
 
     /// No other node can repair a topic's only replica, so waiting for that would never end.
-    package func recoveryReadiness(ignoringSoleReplicas: Bool) -> String? {
+    package func recoveryProblem(ignoringSoleReplicas: Bool) -> String? {
         let waiting = groups.filter {
             $0.awaitsActivation(on: shard.selfID) && !log.store.isRemoved($0.id)
         }
@@ -74,7 +74,7 @@ package final class Readiness {
             return explained(Bootstrap.reason(formation.formationObstacles))
         }
         if let divergence = log.store.divergences.first { return "\(divergence)" }
-        if let reason = recoveryReadiness(ignoringSoleReplicas: meta.state.nodes.count > 1) {
+        if let reason = recoveryProblem(ignoringSoleReplicas: meta.state.nodes.count > 1) {
             return reason
         }
         guard groups.meta.leader != nil else {

@@ -39,8 +39,8 @@ package final class ShardInspector {
     }
 
     /// Why the node does not serve yet, if a group is being repaired.
-    package var recoveryReadiness: String? {
-        cluster.readiness.recoveryReadiness(ignoringSoleReplicas: false)
+    package var recoveryProblem: String? {
+        cluster.readiness.recoveryProblem(ignoringSoleReplicas: false)
     }
 
     /// A topic that is where it may not be, though there are nodes for it; `nil` if there is none.

@@ -91,7 +91,7 @@ final class GuideObserver {
         node.silentSince = nil
         guard let view = machine.core?.inspector.view(of: Guide.topicName) else {
             let isRepairing =
-                !node.corrupt.isEmpty && machine.core?.inspector.recoveryReadiness != nil
+                !node.corrupt.isEmpty && machine.core?.inspector.recoveryProblem != nil
             node.role = machine.isUp ? (isRepairing ? .repairing : .starting) : .down
             node.leader = nil
             node.log.removeAll { [durable = node.durable] in $0.index > durable }

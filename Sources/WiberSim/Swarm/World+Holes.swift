@@ -128,7 +128,7 @@ extension World {
     /// would find.
     private func isIntact(_ machine: Machine) -> Bool {
         guard let core = machine.core, machine.damageCount == 0, machine.impaired.isEmpty,
-            core.inspector.recoveryReadiness == nil, !machine.isWiped,
+            core.inspector.recoveryProblem == nil, !machine.isWiped,
             !core.inspector.isRepairing  // A replica under repair has no view.
         else { return false }
         for slot in 0..<core.inspector.groupCount {

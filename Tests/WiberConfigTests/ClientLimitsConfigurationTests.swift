@@ -2,6 +2,7 @@ import Testing
 import WiberNode
 
 @testable import WiberConfig
+import WiberShard
 
 @Suite("Limits on clients in a configuration")
 struct ClientLimitsConfigurationTests {

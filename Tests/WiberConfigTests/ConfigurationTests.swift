@@ -2,6 +2,7 @@ import Foundation
 import Testing
 import WiberBase
 import WiberNode
+import WiberShard
 import WiberTime
 
 @testable import WiberConfig

@@ -1,5 +1,6 @@
 import Testing
 import WiberNode
+import WiberShard
 
 @testable import WiberHTTP
 

@@ -3,11 +3,12 @@ import WiberBase
 import WiberMeta
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Missing replicas and `cluster balance`")
 struct BalanceTests {
     private func shortTopics(_ harness: NodeHarness, at place: Int = 0) -> Double? {
-        let metrics = harness.machines[place].core?.healthMetrics()
+        let metrics = harness.machines[place].core?.metrics()
         return metrics?.first { $0.name == "wiber_topics_missing_replicas" }?.value
     }
 

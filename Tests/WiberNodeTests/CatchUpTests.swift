@@ -3,6 +3,8 @@ import WiberBase
 import WiberLog
 
 @testable import WiberNode
+@testable import WiberRepair
+@testable import WiberShard
 
 @Suite("A replica that lacks closed segments fetches them")
 struct CatchUpTests {
@@ -46,10 +48,10 @@ struct CatchUpTests {
         let other = 1 - leader
         harness.start(2)
         expectEqual(harness)
-        #expect(harness.counters(2).catchUps >= 1)
-        #expect(harness.counters(2).catchUpBytes > 4 << 10)
-        #expect(harness.counters(other).repairsServed > 0)
-        #expect(harness.counters(leader).repairsServed == 0)
+        #expect(harness.counter("catch_ups", 2) >= 1)
+        #expect(harness.counter("catch_up_bytes", 2) > 4 << 10)
+        #expect(harness.counter("repairs_served", other) > 0)
+        #expect(harness.counter("repairs_served", leader) == 0)
         // It is on its own disk.
         harness.cutPower(2)
         harness.start(2)
@@ -61,7 +63,7 @@ struct CatchUpTests {
         _ = try leaveBehind(harness, 2)
         harness.start(2)
         expectEqual(harness)
-        #expect(harness.counters(2).catchUps == 0)
+        #expect(harness.counter("catch_ups", 2) == 0)
     }
 
     @Test func `from the leader if the other replica is not there`() throws {
@@ -74,7 +76,7 @@ struct CatchUpTests {
                 harness.applied("news", 2) == harness.applied("news", leader)
             }
         )
-        #expect(harness.counters(2).catchUps >= 1)
+        #expect(harness.counter("catch_ups", 2) >= 1)
         harness.start(1 - leader)
         expectEqual(harness)
     }
@@ -85,16 +87,16 @@ struct CatchUpTests {
         _ = try leaveBehind(harness, 2, rounds: 300)
         harness.start(2)
         harness.fill("news", rounds: 200)
-        #expect((0..<2).contains { harness.counters($0).catchUpPacedOffers > 0 })
+        #expect((0..<2).contains { harness.counter("catch_up_paced_offers", $0) > 0 })
         expectEqual(harness)
-        #expect(harness.counters(2).catchUpBytes > 0)
+        #expect(harness.counter("catch_up_bytes", 2) > 0)
         harness.kill(2)
         harness.fill("news", rounds: 80)
         harness.run(for: .seconds(2))
-        let paced = (0..<2).map { harness.counters($0).catchUpPacedOffers }
+        let paced = (0..<2).map { harness.counter("catch_up_paced_offers", $0) }
         harness.start(2)
         expectEqual(harness)
-        #expect((0..<2).map { harness.counters($0).catchUpPacedOffers } == paced)
+        #expect((0..<2).map { harness.counter("catch_up_paced_offers", $0) } == paced)
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
@@ -102,12 +104,12 @@ struct CatchUpTests {
         let harness = harness(seed: seed)
         _ = try leaveBehind(harness, 2, rounds: 300)
         harness.start(2)
-        #expect(harness.run { harness.counters(2).catchUpBytes > 3_000 })
+        #expect(harness.run { harness.counter("catch_up_bytes", 2) > 3_000 })
         harness.kill(2)
         harness.run(for: .seconds(2))  // Longer than a leader waits for one that gets no further.
         harness.start(2)
         expectEqual(harness)
-        #expect(harness.counters(2).catchUps > 0)
+        #expect(harness.counter("catch_ups", 2) > 0)
     }
 
     @Test func `the parts grow as long as commits hardly feel it, and the pauses when they do`() {
@@ -169,7 +171,7 @@ struct CatchUpTests {
         let harness = harness(seed: seed)
         let leader = try leaveBehind(harness, 2, rounds: 80)
         harness.start(2)
-        _ = harness.run { harness.counters(2).catchUpBytes > 0 }
+        _ = harness.run { harness.counter("catch_up_bytes", 2) > 0 }
         harness.kill(leader)
         #expect(harness.run(within: .seconds(20)) { harness.leader("news") == 1 - leader })
         harness.start(leader)
@@ -184,7 +186,7 @@ struct CatchUpTests {
         _ = try leaveBehind(harness, 2, rounds: 80)
         for round in 1...4 as ClosedRange<UInt64> {
             harness.start(2)
-            _ = harness.run { harness.counters(2).catchUpBytes > round * 3_000 }
+            _ = harness.run { harness.counter("catch_up_bytes", 2) > round * 3_000 }
             harness.cutPower(2)
         }
         harness.start(2)

@@ -3,6 +3,8 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberCluster
+@testable import WiberShard
 
 @Suite("Commands are not answered from what is out of date")
 struct CommandTests {
@@ -19,6 +21,6 @@ struct CommandTests {
         harness.run(for: .seconds(2))
         let leader = try #require(harness.leader("news"))
         harness.isolate(leader)
-        #expect(harness.administer(at: leader, command) == .late(ShardCore.commandUnknown))
+        #expect(harness.administer(at: leader, command) == .late(CommandRouter.commandUnknown))
     }
 }

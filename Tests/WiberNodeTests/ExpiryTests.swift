@@ -4,6 +4,8 @@ import WiberLog
 
 @testable import WiberNode
 @testable import WiberTopic
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("Messages with a time to live, and the floor")
 struct ExpiryTests {
@@ -48,7 +50,7 @@ struct ExpiryTests {
         harness.run(for: .seconds(30))
         expectThere(harness, [2, 4])
         let leader = harness.leader("news") ?? 0
-        #expect(harness.counters(leader).messagesExpired == 2)
+        #expect(harness.counter("messages_expired", leader) == 2)
     }
 
     @Test func `a limit that was lifted takes nothing when a node starts alone`() throws {
@@ -189,12 +191,12 @@ struct ExpiryTests {
         harness.run(for: .seconds(10))
         harness.start(2)
         #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") })
-        #expect(harness.counters(2).snapshotsInstalled == 1)
+        #expect(harness.counter("snapshots_installed", 2) == 1)
         expectThere(harness, Array(401...440))
         #expect(harness.administer(at: 1, .transfer(topic: "news", node: "n3")) == .done)
         harness.run(for: .seconds(120))
         expectThere(harness, (UInt64(401)...440).filter { $0 % 2 == 0 })
-        #expect(harness.counters(2).messagesExpired == 20)
+        #expect(harness.counter("messages_expired", 2) == 20)
     }
 
     @Test func `a restored topic lets go what is due`() throws {

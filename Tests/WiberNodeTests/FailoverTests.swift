@@ -2,6 +2,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("Nodes that fail")
 struct FailoverTests {
@@ -121,7 +123,7 @@ struct FailoverTests {
         let (harness, leader, other) = try labWithLeader()
         harness.resetLinks(from: other, to: leader)
         let isTried = harness.run(within: .seconds(5)) {
-            harness.machines[other].core?.view(of: "news")?.leader == nil
+            harness.machines[other].core?.inspector.view(of: "news")?.leader == nil
         }
         #expect(!isTried)
     }
@@ -221,7 +223,7 @@ struct FailoverTests {
             harness.kill(place)
             harness.start(place)
             let core = try #require(harness.machines[place].core)
-            for _ in 0..<100 { #expect(numbers.insert(core.token()).inserted) }
+            for _ in 0..<100 { #expect(numbers.insert(core.shard.token()).inserted) }
         }
     }
 }

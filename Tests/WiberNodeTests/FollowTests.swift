@@ -4,6 +4,7 @@ import WiberMeta
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Who follows a topic hears of all that happens to it")
 struct FollowTests {

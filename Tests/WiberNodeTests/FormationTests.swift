@@ -3,6 +3,8 @@ import WiberBase
 import WiberRaft
 
 @testable import WiberNode
+@testable import WiberTransport
+@testable import WiberReplica
 
 @Suite("A cluster that forms")
 struct FormationTests {
@@ -37,7 +39,7 @@ struct FormationTests {
         for round in 0..<2_000 where harness.formed.isEmpty {
             harness.run(for: .milliseconds(2))
             for place in 0..<3 {
-                guard let view = harness.machines[place].core?.view(ShardCore.metaSlot),
+                guard let view = harness.machines[place].core?.inspector.view(GroupTable.metaSlot),
                     view.role == .candidate || view.role == .leader
                 else { continue }
                 #expect((view.term.rawValue - 1) % 3 == UInt64(place))
@@ -121,7 +123,7 @@ extension NodeHarness {
 
     /// The machines that belong to a cluster.
     fileprivate var formed: [Int] {
-        machines.indices.filter { machines[$0].core?.isFormed == true }
+        machines.indices.filter { machines[$0].core?.inspector.isFormed == true }
     }
 
     /// Whether every machine has heard of every other one's store.

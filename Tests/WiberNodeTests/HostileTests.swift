@@ -4,6 +4,9 @@ import WiberMeta
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberTransport
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("Bytes from anybody")
 struct HostileTests {
@@ -89,7 +92,7 @@ struct HostileTests {
             var bytes: [UInt8] = []
             let frame = Self.frame(&random, core)
             FrameWriter.write(frame, sequence: UInt32(truncatingIfNeeded: number), into: &bytes)
-            core.incoming[connection]?.reader = FrameReader()
+            core.transport.links.incoming[connection]?.reader = FrameReader()
             harness.receive(victim, connection, bytes)
             if number % 200 == 0 { harness.run(for: .milliseconds(1)) }
         }

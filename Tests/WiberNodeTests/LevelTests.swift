@@ -7,6 +7,10 @@ import WiberTopic
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberTransport
+@testable import WiberCluster
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("Nodes of different releases in one cluster")
 struct LevelTests {
@@ -106,7 +110,7 @@ struct LevelTests {
         let place = try #require(harness.machines.firstIndex { $0.core?.decidesMeta == true })
         let core = try #require(harness.machines[place].core)
         let last = core.groups[0].raft?.lastIndex
-        core.propose(.markTestLevel)
+        core.cluster.meta.propose(.markTestLevel)
         #expect(core.groups[0].raft?.lastIndex == last, "it is not proposed either")
     }
 
@@ -231,7 +235,7 @@ struct LevelTests {
             entry: EntryID(index: raft.lastIndex.next, term: raft.currentTerm),
             wall: Timestamp(1)
         )
-        core.propose(0, chunk)
+        core.replicas.consensus.propose(0, chunk)
         #expect(harness.run { harness.machines[0].failure != nil })
         #expect(
             harness.machines[0].failure?.contains("Start node n1 with the same release") == true

@@ -2,6 +2,7 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Nobody hears that there is no topic before that is sure")
 struct LookupTests {
@@ -17,7 +18,7 @@ struct LookupTests {
     private func restart(_ harness: NodeHarness) {
         harness.kill(2)
         harness.start(2)
-        #expect(harness.machines[2].core?.view(of: "news") == nil)
+        #expect(harness.machines[2].core?.inspector.view(of: "news") == nil)
     }
 
     @Test func `a node that has just started answers for topics that it does not know yet`() {
@@ -44,7 +45,7 @@ struct LookupTests {
         for (place, name) in [(0, "nothing"), (2, "nothing"), (3, "a.b")] {
             #expect(replies[place].hasPrefix("ERR NO_TOPIC Topic '\(name)' does not exist."))
         }
-        #expect(harness.machines[2].core?.lookups.isEmpty == true)
+        #expect(harness.machines[2].core?.metric("wiber_topic_lookups") == 0)
     }
 
     @Test func `without a leader nobody can tell`() {

@@ -6,6 +6,8 @@ import WiberRaft
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("Nodes join a cluster, leave it, and take the place of others")
 struct MembershipTests {
@@ -31,7 +33,7 @@ struct MembershipTests {
 
     /// Whether these machines, and no others, are the cluster, and all of them know it.
     private func isCluster(_ harness: NodeHarness, of places: [Int], voters: Int) -> Bool {
-        let stores = Set(places.compactMap { harness.machines[$0].core?.storeID })
+        let stores = Set(places.compactMap { harness.machines[$0].core?.inspector.storeID })
         return stores.count == places.count
             && places.allSatisfy { place in
                 guard let (state, configuration) = meta(harness, place) else { return false }
@@ -133,7 +135,7 @@ struct MembershipTests {
         }
         harness.run(for: .seconds(20))
         for place in new {
-            #expect(harness.machines[place].core?.isFormed == false)
+            #expect(harness.machines[place].core?.inspector.isFormed == false)
             #expect(harness.machines[place].core?.readiness()?.contains("add-node") == true)
         }
         for place in new {
@@ -154,7 +156,7 @@ struct MembershipTests {
             harness.machines[place].forcesBootstrap = true
             harness.start(place)
         }
-        #expect(harness.run { new.allSatisfy { harness.machines[$0].core?.isFormed == true } })
+        #expect(harness.run { new.allSatisfy { harness.machines[$0].core?.inspector.isFormed == true } })
         harness.start(0)
         #expect(harness.run { harness.machines[0].failure != nil })
         #expect(harness.machines[0].failure?.contains("the configured nodes belong to") == true)

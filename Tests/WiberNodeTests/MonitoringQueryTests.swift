@@ -2,6 +2,7 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberFrontend
 
 @Suite("What the monitoring pages are asked for")
 struct MonitoringQueryTests {

@@ -7,6 +7,10 @@ import WiberTopic
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberCluster
+@testable import WiberReplica
+@testable import WiberTransport
+@testable import WiberShard
 
 @Suite("Topics are created, moved and deleted while they are used")
 struct MoveTests {
@@ -156,7 +160,7 @@ struct MoveTests {
         #expect(harness.run(within: .seconds(30)) { isHeld(harness, by: back) })
         // Another member than before: its votes of that time count for nothing.
         let core = try #require(harness.machines[away].core)
-        #expect(core.ownMember(of: group(harness)).since > .zero)
+        #expect(core.replicas.lifecycle.ownMember(of: group(harness)).since > .zero)
         for _ in 0..<2 {
             harness.cutPower(away)
             harness.start(away)
@@ -187,7 +191,7 @@ struct MoveTests {
         #expect(
             harness.run(within: .seconds(90)) {
                 (0..<3).allSatisfy { place in
-                    harness.machines[place].core?.isMetaCurrent == true
+                    harness.machines[place].core?.cluster.meta.isCurrent == true
                         && harness.segments("extra", place).isEmpty
                         && harness.machines[place].core?.meta.group(named: "extra") == nil
                 }
@@ -368,7 +372,7 @@ struct MoveTests {
         let dead = harness.addMachine("n4")
         #expect(harness.administer(at: 0, .addNode(harness.address(dead))) == .done)
         harness.start(dead)
-        #expect(harness.run { harness.machines[0].core?.isUp(NodeID(4)) == true })
+        #expect(harness.run { harness.machines[0].core?.peers.isUp(NodeID(4)) == true })
         #expect(harness.administer(at: 0, .drain(node: "n3", true)) == .done)
         #expect(harness.run { harness.machines[0].core?.meta.movingCount == 4 })
         harness.kill(dead)

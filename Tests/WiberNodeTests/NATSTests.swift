@@ -2,6 +2,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberFrontend
+@testable import WiberShard
 
 @Suite("Clients that speak NATS")
 struct NATSTests {
@@ -72,13 +74,13 @@ struct NATSTests {
         let writer = harness.connect(to: 0)
         harness.send(writer, Array("CONNECT {}\r\n".utf8))
         harness.run(for: .milliseconds(100))
-        let pauses = harness.counters(0).readingPauses
+        let pauses = harness.counter("reading_pauses", 0)
         guard case .node(_, _, let connection)? = reader.link?.ends[1] else { return }
         harness.handle(0, .writable(connection, false))
         let text = String(repeating: "x", count: 1_000)
         for _ in 0..<80 { harness.send(writer, Array("PUB load 1000\r\n\(text)\r\n".utf8)) }
         harness.run(for: .seconds(1))
-        #expect(harness.counters(0).readingPauses > pauses)
+        #expect(harness.counter("reading_pauses", 0) > pauses)
         let ended = harness.story.last { $0.contains("reading ") }
         #expect(ended?.hasSuffix("true") == true, "\(ended ?? "")")
         harness.handle(0, .writable(connection, true))
@@ -106,7 +108,7 @@ struct NATSTests {
         var most = 0
         #expect(
             harness.run {
-                most = max(most, harness.machines[0].core?.nats.pendingBytes ?? 0)
+                most = max(most, harness.machines[0].core?.frontend.router.nats.pendingBytes ?? 0)
                 return readers.allSatisfy { count($0) == 2 * 30 * 50 }
             }
         )
@@ -125,7 +127,7 @@ struct NATSTests {
         var most = 0
         #expect(
             harness.run {
-                most = max(most, harness.machines[0].core?.nats.pendingBytes ?? 0)
+                most = max(most, harness.machines[0].core?.frontend.router.nats.pendingBytes ?? 0)
                 return count(reader) == 30 * 1_000
             }
         )
@@ -142,7 +144,7 @@ struct NATSTests {
             return client
         }
         func listeners(_ place: Int) -> Int {
-            harness.machines[place].core?.nats.listenerCount ?? 0
+            harness.machines[place].core?.frontend.router.nats.listenerCount ?? 0
         }
         let before = listeners(0)
         let client = subscribe(1)

@@ -3,6 +3,7 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Quotas of topics and of nodes")
 struct QuotaTests {

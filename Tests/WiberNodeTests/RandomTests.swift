@@ -3,6 +3,7 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Anything at any time")
 struct RandomTests {

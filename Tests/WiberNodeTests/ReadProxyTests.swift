@@ -3,6 +3,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberFrontend
 
 @Suite("A node without a replica reads through others, whatever happens to them")
 struct ReadProxyTests {
@@ -20,7 +21,7 @@ struct ReadProxyTests {
     }
 
     private func current(_ harness: NodeHarness, _ place: Int) -> ProxiedRead? {
-        harness.machines[place].core?.relays.all.values.first
+        harness.machines[place].core?.frontend.proxy.reads.all.values.first
     }
 
     /// The machine that a relay asks.
@@ -61,7 +62,7 @@ struct ReadProxyTests {
         harness.ask(follower, "SUB news 1")
         #expect(harness.run { follower.messages.count == 1 })
         harness.run(for: .seconds(20))
-        #expect(harness.machines[place].core?.counters.badRequests == 0)
+        #expect(harness.machines[place].core?.metric("wiber_bad_requests_total") == 0)
         harness.cut(place, try asked(harness, place))
         #expect(harness.publish(node: 0, "news", "new") == 2)
         #expect(harness.run { follower.messages.count == 2 })

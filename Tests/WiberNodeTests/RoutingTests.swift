@@ -3,6 +3,9 @@ import WiberBase
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberTransport
+@testable import WiberShard
+@testable import WiberFrontend
 
 @Suite("Routing of NATS messages between nodes")
 struct RoutingTests {
@@ -40,7 +43,7 @@ struct RoutingTests {
         harness.handle(0, .writable(link, isWritable))
     }
 
-    private var stalledCount: Int { harness.machines[0].core?.nats.stalled.count ?? -1 }
+    private var stalledCount: Int { harness.machines[0].core?.frontend.router.nats.stalled.count ?? -1 }
 
     @Test(arguments: 0...2)
     func `every worker gets an equal share, wherever the publisher is`(place: Int) {
@@ -69,7 +72,7 @@ struct RoutingTests {
             harness.run(for: harness.microseconds(50...150))
         }
         harness.run(for: .seconds(1))
-        #expect(harness.machines[2].core?.nats.listenerCount == 1_006)
+        #expect(harness.machines[2].core?.frontend.router.nats.listenerCount == 1_006)
         expectEqualShares(all, from: 2)
     }
 
@@ -93,7 +96,7 @@ struct RoutingTests {
         harness.send(publisher, Array("SUB more 1\r\n".utf8))
         publish(10, from: publisher)
         #expect(stalledCount == 0 && healthy.messages.count == 11)
-        #expect(harness.counters(0).natsRoutedLost == 10)
+        #expect(harness.counter("nats_messages_unrouted", 0) == 10)
         #expect(harness.story.count { $0.contains("dropping core messages") } == 1)
         harness.heal()
         try setWritable(true, towards: 2)
@@ -111,7 +114,7 @@ struct RoutingTests {
         #expect(stalledCount == 1)
         try setWritable(true, towards: 2)
         #expect(stalledCount == 0 && slow.messages.count == 10)
-        #expect(harness.counters(0).natsRoutedLost == 0)
+        #expect(harness.counter("nats_messages_unrouted", 0) == 0)
     }
 
     @Test(arguments: [false, true])
@@ -124,7 +127,7 @@ struct RoutingTests {
         harness.begin(client, "news", [])
         harness.run(for: .seconds(12))
         #expect(
-            client.messages.count == 1 && harness.machines[place].core?.owesNATSReplies == false
+            client.messages.count == 1 && harness.machines[place].core?.inspector.owesNATSReplies == false
         )
         #expect(harness.publish(client, "news").contains("\"err_code\":10008"))
     }

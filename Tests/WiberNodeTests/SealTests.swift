@@ -3,6 +3,7 @@ import WiberBase
 import WiberLog
 
 @testable import WiberNode
+@testable import WiberStorage
 
 /// See docs/invariants.md, "Torn writes".
 @Suite("The seal of a log that rests")
@@ -18,16 +19,16 @@ struct SealTests {
             #expect(harness.publish(node: 0, "news", "\(round)") != nil)
             // Now and then the batch that gives a file free comes at once, and says it as well.
             guard harness.run(within: .milliseconds(15), until: { core.store.needsSeal }) else {
-                #expect(!core.hasLogJob)
+                #expect(!core.storage.log.hasLogJob)
                 continue
             }
             sealed += 1
             let rest = harness.now
-            #expect(harness.run { !core.store.needsSeal && !core.hasLogJob })
+            #expect(harness.run { !core.store.needsSeal && !core.storage.log.hasLogJob })
             #expect(harness.now.since(rest) <= .milliseconds(25))
-            let turns = core.counters.turns
+            let turns = core.turnCount
             harness.run(for: .seconds(1))
-            #expect(core.counters.turns - turns <= 40)  // Beats and sweeps, as ever.
+            #expect(core.turnCount - turns <= 40)  // Beats and sweeps, as ever.
         }
         #expect(sealed > 5)
     }

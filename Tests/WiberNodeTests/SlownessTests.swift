@@ -3,13 +3,14 @@ import WiberBase
 import WiberLog
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Slow disks and links")
 struct SlownessTests {
     static let speeds: [ClosedRange<UInt64>] = [1_000...5_000, 4_900...5_000]
 
     private func term(_ harness: NodeHarness, _ place: Int) -> Term? {
-        harness.machines[place].core?.view(of: "news")?.term
+        harness.machines[place].core?.inspector.view(of: "news")?.term
     }
 
     private func isStored(_ harness: NodeHarness, at place: Int, topic: String = "news") -> Bool {
@@ -94,6 +95,6 @@ struct SlownessTests {
         harness.slowReads = .seconds(2)
         harness.start(2)
         #expect(harness.run(within: .seconds(120)) { harness.isSettled("news") })
-        #expect(harness.machines[2].core?.counters.catchUpBytes ?? 0 > 0)
+        #expect(harness.machines[2].core?.metric("wiber_catch_up_bytes_total") ?? 0 > 0)
     }
 }

@@ -5,6 +5,9 @@ import WiberWire
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberRepair
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("A replica that lacks what has left the topic gets a snapshot")
 struct SnapshotTests {
@@ -65,14 +68,14 @@ struct SnapshotTests {
         try moveOn(harness, past: last)
         harness.start(2)
         expectEqual(harness)
-        #expect(harness.counters(2).snapshotsInstalled == 1)
+        #expect(harness.counter("snapshots_installed", 2) == 1)
         #expect(firstIndex(harness, 2) > last)
         #expect(harness.segments("news", 2).allSatisfy { $0.contains("-news/1/") })
         // It is on its own disk.
         harness.cutPower(2)
         harness.start(2)
         expectEqual(harness)
-        #expect(harness.counters(2).snapshotsInstalled == 0)
+        #expect(harness.counter("snapshots_installed", 2) == 0)
     }
 
     @Test func `who was away for a moment gets entries`() throws {
@@ -83,7 +86,7 @@ struct SnapshotTests {
         harness.run(for: .milliseconds(500))
         harness.start(2)
         expectEqual(harness)
-        #expect(harness.counters(2).snapshotsInstalled == 0)
+        #expect(harness.counter("snapshots_installed", 2) == 0)
     }
 
     @Test func `a subscription goes on behind a snapshot`() throws {
@@ -99,7 +102,7 @@ struct SnapshotTests {
         try moveOn(harness, past: last)
         harness.heal()
         expectEqual(harness)
-        #expect(harness.counters(2).snapshotsInstalled == 1)
+        #expect(harness.counter("snapshots_installed", 2) == 1)
         let sequence = try #require(harness.publish(node: 0, "news", "after the snapshot"))
         #expect(harness.run { client.messages.contains { $0.hasPrefix("MSG news \(sequence) ") } })
     }
@@ -121,7 +124,7 @@ struct SnapshotTests {
                     first: Chunk.control(header).bytes,
                     configuration: []
                 )
-                core.receiveSnapshot(snapshot, from: NodeID(1))
+                core.repair.snapshots.receive(snapshot, from: NodeID(1))
                 let isUsed = core.groups[slot].raft != nil
                 #expect(isUsed != core.store.isInstalling(group), "group \(group)")
             }
@@ -223,7 +226,7 @@ struct SnapshotTests {
         harness.start(2)
         expectEqual(harness)
         #expect(firstIndex(harness, 2) == first)
-        #expect(harness.counters(2).snapshotsInstalled == 1)
+        #expect(harness.counter("snapshots_installed", 2) == 1)
         #expect(kept.allSatisfy { harness.segments("news", 2).contains($0) })
         harness.cutPower(2)
         harness.start(2)

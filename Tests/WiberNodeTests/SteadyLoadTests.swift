@@ -4,6 +4,7 @@ import WiberLog
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberReplica
 
 @Suite("What holds while publishing never pauses")
 struct SteadyLoadTests {

@@ -3,6 +3,8 @@ import WiberBase
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberCluster
+@testable import WiberReplica
 
 @Suite("Topics across failover and restart")
 struct TopicTests {
@@ -67,8 +69,8 @@ struct TopicTests {
         #expect(harness.ask(node: 0, "PUB news hello").first == "OK 1")
         _ = harness.run(within: .seconds(15)) { false }
         for machine in harness.machines {
-            #expect(machine.core?.isAwake(group) == false)
-            let report = machine.core?.currentReport(group)
+            #expect(machine.core?.groups.isActive(group) == false)
+            let report = machine.core?.cluster.reports.current(group)
             #expect(report?.messages == 1)
             #expect(report?.replicas.allSatisfy { $0.isCurrent } == true)
         }

@@ -4,6 +4,8 @@ import WiberMeta
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberCluster
+@testable import WiberShard
 
 @Suite("A topic's leader is chosen by somebody who runs the cluster")
 struct TransferTests {
@@ -134,9 +136,9 @@ struct TransferTests {
             harness.handle(0, .admin(UInt64(number), .transfer(topic: "news", node: "n3")))
         }
         harness.run(for: .milliseconds(100))
-        #expect(harness.machines[0].outcomes.count == 70 - ShardCore.adminTasksMax)
+        #expect(harness.machines[0].outcomes.count == 70 - CommandRouter.tasksMax)
         harness.run(for: .seconds(4))
         #expect(harness.machines[0].outcomes.count == 70)
-        #expect(harness.machines[0].core?.adminTasks.isEmpty == true)
+        #expect(harness.machines[0].core?.cluster.commands.taskCount == 0)
     }
 }

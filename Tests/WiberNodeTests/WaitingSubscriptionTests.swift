@@ -2,6 +2,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberFrontend
+@testable import WiberShard
 
 @Suite("A subscription waits for its topic and never creates it")
 struct WaitingSubscriptionTests {
@@ -53,7 +55,7 @@ struct WaitingSubscriptionTests {
         let closing = subscriber(harness, at: 0, "SUB news")
         harness.disconnect(closing)
         harness.run(for: .milliseconds(100))
-        var waiting = harness.machines[0].core?.waitingSubscriptions
+        var waiting = harness.machines[0].core?.frontend.subscriptions.waitingSubscriptions
         #expect(waiting?.take(Array("news".utf8)).isEmpty == true)
         #expect(harness.publish(node: 0, "news", "one") == 1)
         harness.run(for: .seconds(1))
@@ -80,6 +82,6 @@ struct WaitingSubscriptionTests {
         #expect(harness.publish(node: 0, "alerts", "one") == 1)
         let history = harness.ask(node: 1, "HISTORY news").joined()
         #expect(history.contains(#""subject":"alerts""#), "\(history)")
-        #expect(harness.machines[0].core?.view(of: "alerts") == nil)
+        #expect(harness.machines[0].core?.inspector.view(of: "alerts") == nil)
     }
 }

@@ -36,7 +36,7 @@ package final class Backups {
     }
 
     /// The most backups that are read here at a time.
-    private static let backupsMax = 16
+    static let backupsMax = 16
 
     /// How long a backup waits for whoever reads it.
     private static let backupWait = Instant.Span.seconds(60)

@@ -159,7 +159,7 @@ package final class MessageReader {
     }
 
     /// The most messages that are being looked for here at a time.
-    private static let messageReadsMax = 64
+    static let messageReadsMax = 64
 
     /// How long it may take to find one: a leader, the topic's subjects, the disk and its repair.
     private static let messageWait = Instant.Span.seconds(10)

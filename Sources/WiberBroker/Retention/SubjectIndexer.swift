@@ -136,7 +136,7 @@ package final class SubjectIndexer {
     }
 
     /// What was read for the index is there; it may have been begun anew meanwhile.
-    private func feedIndex(_ group: GroupID, _ token: UInt64, _ chunks: [Chunk]) {
+    func feedIndex(_ group: GroupID, _ token: UInt64, _ chunks: [Chunk]) {
         guard let slot = groups.slotOfGroup[group], let read = states[slot].indexRead,
             read.token == token
         else { return }

@@ -168,7 +168,7 @@ package final class CommandRouter {
             + " again."
     }
 
-    private static let commandUnknown =
+    static let commandUnknown =
         "The leader changed before it replied, so the command may or may not take effect."
         + " Check `wiber topic ls` or `wiber cluster status`, and run it again if necessary."
 

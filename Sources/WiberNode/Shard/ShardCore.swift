@@ -33,7 +33,7 @@ public final class ShardCore {
     /// A read-only view of the shard, for the simulator and for tests.
     package let inspector: ShardInspector
     /// The number of turns that have ended.
-    private var turnCount: UInt64 = 0
+    private(set) var turnCount: UInt64 = 0
 
     /// Starts a node from what its disk says.
     ///

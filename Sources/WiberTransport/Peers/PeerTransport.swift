@@ -13,7 +13,7 @@ package final class PeerTransport {
 
     private var peerOfLink: [ConnectionID: NodeID] = [:]
     /// Connections to the RPC port: the node, once its HELLO was accepted.
-    private var incoming: [ConnectionID: IncomingLink] = [:]
+    private(set) var incoming: [ConnectionID: IncomingLink] = [:]
     /// Frames on lanes that this node dialled: only answers to HELLO come there.
     private var outgoingReaders: [ConnectionID: FrameReader] = [:]
     /// Not later than the time at which the next node is to be dialled.

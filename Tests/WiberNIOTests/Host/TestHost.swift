@@ -5,6 +5,7 @@ import WiberBase
 import WiberLog
 import WiberNIO
 import WiberNode
+import WiberShard
 
 /// A single-node cluster on free ports, with a new data directory.
 final class TestHost: Sendable {

@@ -8,6 +8,7 @@ import WiberLog
 import WiberNode
 
 @testable import WiberNIO
+import WiberShard
 
 @Suite("Hung and lost storage, and a stuck event loop", .timeLimit(.minutes(2)))
 final class WatchdogTests: Sendable {

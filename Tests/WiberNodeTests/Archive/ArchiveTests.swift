@@ -2,6 +2,7 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("What limits let go stays in the archive")
 struct ArchiveTests {

@@ -5,6 +5,9 @@ import WiberLog
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
+@testable import WiberBroker
+@testable import WiberReplica
 
 @Suite("A backup is a topic at one moment")
 struct BackupTests {
@@ -35,7 +38,7 @@ struct BackupTests {
         #expect(there.allSatisfy { saved[$0.sequence] == $0.text })
         let topic = try NodeHarness.topic(blocks)
         #expect(topic.nextSequence == Sequence(901) && topic.configuration.replicas == 3)
-        #expect(harness.machines[place].core?.backups.isEmpty == true)
+        #expect(harness.machines[place].core?.metric("wiber_backups_open") == 0)
     }
 
     @Test func `what is published and removed meanwhile changes nothing of it`() throws {
@@ -123,7 +126,7 @@ struct BackupTests {
         }
         #expect(none.contains("Topic 'nothing' does not exist"))
         let place = replicas[0]
-        for _ in 0..<ShardCore.backupsMax { #expect(harness.beginBackup("news", at: place) != nil) }
+        for _ in 0..<Backups.backupsMax { #expect(harness.beginBackup("news", at: place) != nil) }
         guard case .refused(let many)? = harness.administer(at: place, .beginBackup(topic: "news"))
         else {
             Issue.record("too many backups")

@@ -4,6 +4,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("A restored topic is what was backed up")
 struct RestoreTests {

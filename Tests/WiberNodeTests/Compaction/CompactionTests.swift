@@ -5,6 +5,7 @@ import WiberTopic
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("The room of what is gone comes back")
 struct CompactionTests {
@@ -150,13 +151,13 @@ struct CompactionTests {
         harness.ask(reader, "SUB news 1")
         #expect(isSame(harness.history("news", 1), history))
         #expect(
-            harness.counters(1).repairs
+            harness.counter("repairs", 1)
                 + (harness.machines[1].core?.store.counters.compactions ?? 0) > 0
         )
-        #expect(harness.counters(1).repairsFailed == 0)
+        #expect(harness.counter("repairs_failed", 1) == 0)
         #expect(harness.run { reader.messages.count >= 12 })
-        let passes = harness.counters(1).scrubPasses
-        #expect(harness.run(within: .seconds(60)) { harness.counters(1).scrubPasses > passes + 1 })
+        let passes = harness.counter("scrub_passes", 1)
+        #expect(harness.run(within: .seconds(60)) { harness.counter("scrub_passes", 1) > passes + 1 })
         for place in 0..<3 {
             #expect(isSame(harness.digests("news", place), harness.digests("news", 0)))
         }

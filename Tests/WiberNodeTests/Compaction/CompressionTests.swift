@@ -5,6 +5,7 @@ import WiberTopic
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Segments are compressed where the topic asks for it")
 struct CompressionTests {
@@ -137,9 +138,9 @@ struct CompressionTests {
         for flip in 0..<flips { harness.flip(path, bit: (byte + flip * 300) * 8, on: 1) }
         let reader = harness.connect(to: 1)
         harness.ask(reader, "SUB news 1")
-        let passes = harness.counters(1).scrubPasses
-        #expect(harness.run(within: .seconds(90)) { harness.counters(1).scrubPasses > passes + 1 })
-        #expect(harness.counters(1).repairsFailed == 0)
+        let passes = harness.counter("scrub_passes", 1)
+        #expect(harness.run(within: .seconds(90)) { harness.counter("scrub_passes", 1) > passes + 1 })
+        #expect(harness.counter("repairs_failed", 1) == 0)
         expectIntact(harness, log, "\(byte) \(flips)")
         #expect(harness.run { reader.messages.count >= log.count })
     }

@@ -5,6 +5,8 @@ import WiberTopic
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberRepair
+@testable import WiberShard
 
 @Suite("What is erased leaves every replica's disk (decision 15)")
 struct EraseTests {
@@ -39,7 +41,7 @@ struct EraseTests {
 
     private func isDone(_ harness: NodeHarness) -> Bool {
         harness.machines.allSatisfy { machine in
-            machine.core.map { $0.erasuresPending == 0 && !$0.isErasing } ?? true
+            machine.core.map { $0.inspector.erasures == 0 && !$0.repair.eraser.isErasing } ?? true
         }
     }
 
@@ -66,7 +68,7 @@ struct EraseTests {
         for place in 0..<3 {
             let history = harness.ask(node: place, "HISTORY news 1 10").first ?? ""
             #expect(history.contains("\"count\":2") && history.contains("after"))
-            #expect(harness.counters(place).erasures > 0)
+            #expect(harness.counter("erasures", place) > 0)
         }
         for place in 0..<3 { harness.cutPower(place) }
         for place in 0..<3 { harness.start(place) }
@@ -168,7 +170,7 @@ struct EraseTests {
         let backup = try #require(harness.beginBackup("news", at: leader))
         #expect(erase(harness, 2, at: leader) == .done)
         harness.run(for: .seconds(3))
-        #expect(harness.machines[leader].core?.erasuresPending == 1)
+        #expect(harness.machines[leader].core?.inspector.erasures == 1)
         #expect(harness.administer(at: leader, .endBackup(backup.session)) == .done)
         #expect(harness.run(within: .seconds(30)) { isDone(harness) })
         #expect(holders(harness) == [])

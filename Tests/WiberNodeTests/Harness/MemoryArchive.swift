@@ -3,6 +3,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 /// An archive for the lab.
 ///

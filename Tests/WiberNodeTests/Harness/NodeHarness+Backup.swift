@@ -4,6 +4,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 /// Backups and restores in the lab, as the command line does them.
 extension NodeHarness {

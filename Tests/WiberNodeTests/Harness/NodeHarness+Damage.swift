@@ -26,7 +26,10 @@ extension NodeHarness {
         machines[place].disk.set(path, bytes)
     }
 
-    func counters(_ place: Int) -> Counters { machines[place].core?.counters ?? Counters() }
+    /// The metric `wiber_<name>_total` of a node, or 0 if the node is down.
+    func counter(_ name: String, _ place: Int) -> UInt64 {
+        machines[place].core?.metric("wiber_\(name)_total") ?? 0
+    }
 
     /// Publishes until the oldest messages are on disk only, in chunks of about 1,300 bytes.
     func fill(_ topic: String, rounds: Int = 90) {

@@ -5,6 +5,8 @@ import WiberRaft
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
+@testable import WiberReplica
 
 /// What tests see of a node.
 extension NodeHarness {

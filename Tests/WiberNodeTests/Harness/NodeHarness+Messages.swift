@@ -2,6 +2,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 /// Single messages in the lab, as the HTTP port asks for them.
 extension NodeHarness {

@@ -5,6 +5,7 @@ import WiberLog
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 /// A cluster in one process, on simulated time: everything that happens follows from the seed.
 final class NodeHarness {

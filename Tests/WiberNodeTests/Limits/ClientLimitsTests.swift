@@ -2,6 +2,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberFrontend
+@testable import WiberShard
 
 @Suite("Limits on clients")
 struct ClientLimitsTests {
@@ -31,7 +33,7 @@ struct ClientLimitsTests {
     }
 
     private func used(_ harness: NodeHarness) -> Int {
-        harness.machines[0].core?.clientMemory.used ?? -1
+        harness.machines[0].core?.frontend.sessions.clientMemory.used ?? -1
     }
 
     private func filler(_ count: Int) -> String { String(repeating: "x", count: count) }
@@ -107,7 +109,7 @@ struct ClientLimitsTests {
         harness.handle(0, .backlog(connection(reader), WriteBacklog(own: 60_000)))
         harness.send(publisher, Array("PUB feed 1\r\nx\r\n".utf8))
         harness.run(for: .milliseconds(50))
-        let client = harness.machines[0].core?.nats.clients[connection(publisher)]
+        let client = harness.machines[0].core?.frontend.router.nats.clients[connection(publisher)]
         #expect(client?.isStalled == true)
         #expect(harness.run(within: .seconds(1)) { client?.isStalled == false })
     }

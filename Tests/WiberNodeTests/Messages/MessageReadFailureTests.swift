@@ -4,6 +4,8 @@ import WiberLog
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
+@testable import WiberBroker
 
 @Suite("Whoever asks for a message gets one answer, whatever happens")
 struct MessageReadFailureTests {
@@ -26,7 +28,7 @@ struct MessageReadFailureTests {
 
     @Test func `a node looks for so many at a time, and for others afterwards`() throws {
         let harness = coldLab()
-        let most = ShardCore.messageReadsMax
+        let most = MessageReader.messageReadsMax
         ask(harness, 1, Array(repeating: first, count: most + 3))
         #expect(harness.run { harness.machines[1].outcomes.count == most + 3 })
         let outcomes = harness.machines[1].outcomes
@@ -42,7 +44,7 @@ struct MessageReadFailureTests {
         let text = harness.message(first, at: 2)
         #expect(text.hasPrefix("late: Topic news has no leader"), "\(text)")
         #expect(!text.contains("not stored"))
-        #expect(harness.machines[2].core?.messageReads.isEmpty == true)
+        #expect(harness.machines[2].core?.metric("wiber_message_reads_open") == 0)
         harness.heal()
         #expect(harness.run { harness.sequence(first, at: 2) == 1 })
     }
@@ -55,7 +57,7 @@ struct MessageReadFailureTests {
         ask(harness, 1, [first, .last(subject: "news"), .at(Sequence(900)), .at(Sequence(2_000))])
         harness.run(for: .seconds(15))
         #expect(harness.machines[1].outcomes.count == 5)
-        #expect(harness.machines[1].core?.messageReads.isEmpty == true)
+        #expect(harness.machines[1].core?.metric("wiber_message_reads_open") == 0)
     }
 
     @Test func `a topic that leaves the node meanwhile is asked for elsewhere`() throws {
@@ -84,7 +86,7 @@ struct MessageReadFailureTests {
         let harness = coldLab()
         harness.flip(harness.segments("news", 1)[0], bit: 500 * 8, on: 1)
         #expect(harness.sequence(first, at: 1) == 1)
-        #expect(harness.counters(1).repairs == 1)
+        #expect(harness.counter("repairs", 1) == 1)
         for place in 0..<3 {
             harness.flip(harness.segments("news", place)[0], bit: 500 * 8, on: place)
         }
@@ -93,7 +95,7 @@ struct MessageReadFailureTests {
         #expect(
             harness.message(.next(subject: "news", from: Sequence(900)), at: 2).hasPrefix("late: ")
         )
-        #expect(harness.machines[2].core?.messageReads.isEmpty == true)
+        #expect(harness.machines[2].core?.metric("wiber_message_reads_open") == 0)
     }
 
     @Test func `a node whose log begins anew answers when it has everything`() throws {
@@ -113,13 +115,13 @@ struct MessageReadFailureTests {
         }
         harness.start(2)
         var asked = 0
-        while harness.counters(2).snapshotsInstalled == 0 || asked < 100, asked < 4_000 {
+        while harness.counter("snapshots_installed", 2) == 0 || asked < 100, asked < 4_000 {
             ask(harness, 2, [.at(Sequence(690)), .last(subject: "news")])
             asked += 2
             harness.run(for: .milliseconds(20))
         }
         harness.run(for: .seconds(15))
-        #expect(harness.counters(2).snapshotsInstalled > 0)
+        #expect(harness.counter("snapshots_installed", 2) > 0)
         #expect(harness.machines[2].outcomes.count == asked)
         for outcome in harness.machines[2].outcomes {
             switch outcome {

@@ -3,6 +3,7 @@ import WiberBase
 import WiberTopic
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("One message of a topic is read at any node")
 struct MessageReadTests {
@@ -25,8 +26,8 @@ struct MessageReadTests {
             #expect(message.hasPrefix("{\"sequence\":\(sequence),"))
             #expect(message == harness.historyMessage(sequence, at: place))
         }
-        #expect(harness.counters(place).messageReads == 6)
-        #expect(harness.machines[place].core?.messageReads.isEmpty == true)
+        #expect(harness.counter("message_reads", place) == 6)
+        #expect(harness.machines[place].core?.metric("wiber_message_reads_open") == 0)
     }
 
     @Test func `what is acknowledged at one node is there at every other`() {
@@ -170,7 +171,7 @@ struct MessageReadTests {
         #expect(
             harness.message(.since(Timestamp(.max)), at: place).hasPrefix("missing: Topic news has")
         )
-        #expect(harness.machines[place].core?.messageReads.isEmpty == true)
+        #expect(harness.machines[place].core?.metric("wiber_message_reads_open") == 0)
     }
 
     @Test func `by time what has gone is passed over`() throws {

@@ -4,6 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberShard
 
 /// See docs/invariants.md, "Durable mark", "Committed entries are never overwritten".
 @Suite("A disk that loses synced writes")
@@ -175,7 +176,7 @@ struct LostWriteTests {
         for text in ["precious-0", "precious-9"] {
             #expect(copies.first?.firstRange(of: Array(text.utf8)) != nil)
         }
-        #expect(core.counters.truncations == 0)
+        #expect(core.metric("wiber_raft_truncations_total") == 0)
         #expect(harness.publish(node: scene.behind, "news", "the others go on") == 3)
     }
 }

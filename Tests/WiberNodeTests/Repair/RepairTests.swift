@@ -33,7 +33,7 @@ struct RepairTests {
         let before = harness.machines[place].disk.bytes(path)
         for bit in [0, 3, 7] { harness.flip(path, bit: byte * 8 + bit, on: place) }
         #expect(isSame(harness.history("news", place), history))
-        #expect(harness.counters(place).repairs == 1)
+        #expect(harness.counter("repairs", place) == 1)
         #expect(isSame(harness.machines[place].disk.bytes(path), before))
         let kept = harness.machines[place].disk.paths.filter { $0.hasPrefix("quarantine/") }
         #expect(kept.count == 1)
@@ -43,7 +43,7 @@ struct RepairTests {
         )
         #expect(text.hasPrefix(path))
         #expect(isSame(harness.history("news", place), history))
-        #expect(harness.counters(place).repairs == 1, "it is damaged no more")
+        #expect(harness.counter("repairs", place) == 1, "it is damaged no more")
     }
 
     @Test func `pages of zeros, a lost end and damaged tables are repaired, in one history`() throws
@@ -59,7 +59,7 @@ struct RepairTests {
         // The trailer of the second follows at the next start: memory knows what it says.
         #expect(isSame(harness.machines[1].disk.bytes(paths[0]), before[0]))
         #expect(isSame(harness.machines[1].disk.bytes(paths[1]), before[1]))
-        #expect(harness.counters(1).repairsFailed == 0)
+        #expect(harness.counter("repairs_failed", 1) == 0)
     }
 
     @Test func `each replica damaged elsewhere: all are repaired from each other`() throws {
@@ -74,7 +74,7 @@ struct RepairTests {
         for client in clients { #expect(isSame(harness.answers(client).joined(), history)) }
         for place in 0..<3 {
             #expect(isSame(harness.machines[place].disk.bytes(path), before))
-            #expect(harness.counters(place).repairs > 3)
+            #expect(harness.counter("repairs", place) > 3)
         }
     }
 
@@ -91,7 +91,7 @@ struct RepairTests {
         harness.ask(reader, "SUB news 1")
         harness.start(behind)
         #expect(harness.run { reader.messages.count == 901 && harness.isSettled("news") })
-        #expect(harness.counters(leader).repairs == 1)
+        #expect(harness.counter("repairs", leader) == 1)
         for (place, line) in reader.messages.enumerated() {
             #expect(line.hasPrefix("MSG news \(place + 1) "))
         }
@@ -105,7 +105,7 @@ struct RepairTests {
         }
         let reply = harness.history("news", 2)
         #expect(reply.hasPrefix("ERR STORAGE"), "\(reply)")
-        #expect(harness.counters(2).repairsFailed == 1)
+        #expect(harness.counter("repairs_failed", 2) == 1)
         #expect(harness.publish(node: 2, "news", "still") == 902)
     }
 

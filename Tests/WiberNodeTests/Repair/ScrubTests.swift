@@ -3,6 +3,7 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("What nobody reads is verified, too")
 struct ScrubTests {
@@ -19,12 +20,12 @@ struct ScrubTests {
     @Test func `passes follow one another and read all that is in segments`() {
         let harness = harness()
         harness.run(for: .seconds(6))
-        let passes = harness.counters(1).scrubPasses
-        let bytes = harness.counters(1).scrubbedBytes
+        let passes = harness.counter("scrub_passes", 1)
+        let bytes = harness.counter("scrubbed_bytes", 1)
         harness.run(for: .seconds(5))
-        #expect(harness.counters(1).scrubPasses == passes + 1)
-        #expect(harness.counters(1).scrubbedBytes - bytes > 100_000)
-        #expect(harness.counters(1).damageFound == 0)
+        #expect(harness.counter("scrub_passes", 1) == passes + 1)
+        #expect(harness.counter("scrubbed_bytes", 1) - bytes > 100_000)
+        #expect(harness.counter("damage_found", 1) == 0)
     }
 
     @Test(arguments: [5, 30, 70, 5_000, -10, -60, -129, -140])
@@ -40,8 +41,8 @@ struct ScrubTests {
             let isSame = harness.machines[2].disk.bytes(path) == bytes
             #expect(isSame, "\(path) byte \(byte)")
         }
-        #expect(harness.counters(2).repairs == UInt64(paths.count - 1))
-        #expect(harness.counters(2).repairsFailed == 0)
+        #expect(harness.counter("repairs", 2) == UInt64(paths.count - 1))
+        #expect(harness.counter("repairs_failed", 2) == 0)
     }
 
     @Test func `what nobody can repair does not hold up the rest`() {
@@ -55,7 +56,7 @@ struct ScrubTests {
         harness.run(for: .seconds(40))
         let isSame = harness.machines[2].disk.bytes(path) == before
         #expect(isSame)
-        #expect(harness.counters(2).repairsFailed > 0)
-        #expect(harness.counters(2).scrubPasses > 0)
+        #expect(harness.counter("repairs_failed", 2) > 0)
+        #expect(harness.counter("scrub_passes", 2) > 0)
     }
 }

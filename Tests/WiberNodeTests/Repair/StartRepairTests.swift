@@ -5,6 +5,8 @@ import WiberTopic
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberShard
+@testable import WiberReplica
 
 @Suite("A log that was trimmed and has lost its start gets it from another replica")
 struct StartRepairTests {
@@ -62,7 +64,7 @@ struct StartRepairTests {
         for place in 0..<3 {
             #expect(firstIndex(harness, place) == first, "\(what)")
             #expect(harness.history("news", place) == harness.history("news", 0), "\(what)")
-            #expect(harness.counters(place).snapshotsInstalled == 0, "\(what)")
+            #expect(harness.counter("snapshots_installed", place) == 0, "\(what)")
             #expect(harness.machines[place].core?.store.impairedGroups == [], "\(what)")
         }
     }
@@ -126,8 +128,8 @@ struct StartRepairTests {
         harness.start(1)
         harness.start(2)
         #expect(harness.run(within: .seconds(60)) { harness.leader("news") != nil }, "\(harm)")
-        #expect(harness.counters(1).snapshotsSent == 0)
-        #expect(harness.counters(2).snapshotsInstalled == 0)
+        #expect(harness.counter("snapshots_sent", 1) == 0)
+        #expect(harness.counter("snapshots_installed", 2) == 0)
         harness.start(0)
         #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") }, "\(harm)")
         #expect(harness.machines.compactMap(\.failure) == [], "\(harm)")

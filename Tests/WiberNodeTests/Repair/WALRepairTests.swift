@@ -4,6 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberReplica
 
 @Suite("A node whose write-ahead log is damaged starts, and is whole before it counts")
 struct WALRepairTests {
@@ -59,7 +60,7 @@ struct WALRepairTests {
             ]
         )
         expectIntact(harness, log)
-        #expect(harness.counters(2).groupsHealed == 1)
+        #expect(harness.counter("groups_repaired", 2) == 1)
     }
 
     @Test func `a check of the directory names what waits for other replicas, also after a start`()

@@ -6,6 +6,7 @@ import WiberLog
 import WiberMeta
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Recovery from a lost majority")
 struct RecoveryTests {

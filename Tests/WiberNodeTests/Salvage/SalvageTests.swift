@@ -4,6 +4,7 @@ import WiberBase
 
 @testable import WiberLog
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Salvage of a stopped node")
 struct SalvageTests {

@@ -3,13 +3,28 @@ import WiberBase
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberReplica
+@testable import WiberTransport
+@testable import WiberStorage
+@testable import WiberShard
 
 @Suite("Latency histograms")
 struct LatencyTests {
+    private struct Latencies {
+        let publish: LatencyHistogram
+        let commit: LatencyHistogram
+        let fsync: LatencyHistogram
+    }
+
     private func count(_ histogram: LatencyHistogram) -> UInt64 { histogram.counts.reduce(0, +) }
 
     private func latencies(_ harness: NodeHarness, _ place: Int) throws -> Latencies {
-        try #require(harness.machines[place].core).counters.latencies
+        let core = try #require(harness.machines[place].core)
+        return Latencies(
+            publish: core.transport.clients.publishLatency,
+            commit: core.replicas.consensus.commitLatency.histogram,
+            fsync: core.storage.log.syncLatency
+        )
     }
 
     @Test func `buckets include their bound, and are cumulative only for Prometheus`() {
@@ -36,15 +51,15 @@ struct LatencyTests {
     }
 
     @Test func `entries are timed until their commit, but not across a role change`() {
-        var latencies = Latencies()
+        var latencies = CommitLatency()
         latencies.appended(LogIndex(1), inGroupAt: 2, at: .zero)
         latencies.appended(LogIndex(2), inGroupAt: 2, at: .zero)
         latencies.committed(through: LogIndex(9), inGroupAt: 1, at: .zero + .seconds(1))
         latencies.committed(through: LogIndex(1), inGroupAt: 2, at: .zero + .milliseconds(3))
         latencies.forgetAppends(inGroupAt: 2)
         latencies.committed(through: LogIndex(2), inGroupAt: 2, at: .zero + .seconds(1))
-        #expect(count(latencies.commit) == 1)
-        #expect(latencies.commit.sumMicroseconds == 3_000)
+        #expect(count(latencies.histogram) == 1)
+        #expect(latencies.histogram.sumMicroseconds == 3_000)
     }
 
     @Test func `a publish counts on the client's node, and its commit on the leader`() throws {

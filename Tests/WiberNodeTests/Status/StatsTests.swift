@@ -2,6 +2,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
+@testable import WiberFrontend
+@testable import WiberShard
 
 @Suite("Statistics, health and topic pages")
 struct StatsTests {
@@ -91,7 +93,7 @@ struct StatsTests {
         harness.ask(harness.connect(to: 0), "PING")
         harness.run(for: .seconds(1))
         let core = try #require(harness.machines[0].core)
-        let connection = try #require(core.sessions.keys.first)
+        let connection = try #require(core.frontend.sessions.connections.first)
         let query = try MonitoringQuery([])
         for isWritable in [false, true] {
             harness.handle(0, .writable(connection, isWritable))

@@ -82,7 +82,7 @@ struct ClockTests {
         #expect(harness.sequences(0) == [1, 2, 3])
         harness.run(for: .seconds(5))
         #expect(harness.sequences(0) == [1, 3])
-        #expect(harness.machines[0].core?.timeStatus.topicsAhead.map(\.name) == ["news"])
+        #expect(harness.machines[0].core?.inspector.timeStatus.topicsAhead.map(\.name) == ["news"])
         #expect(harness.publish(node: 0, "other", "right") == 1)
         #expect(harness.chunks("other", 0).allSatisfy { $0.lastTime <= harness.time(0).wall })
         harness.run(for: .seconds(12))

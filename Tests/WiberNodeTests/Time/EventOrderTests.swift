@@ -3,6 +3,8 @@ import WiberBase
 import WiberTime
 
 @testable import WiberNode
+@testable import WiberFrontend
+@testable import WiberShard
 
 @Suite("Event-time subscriptions")
 struct EventOrderTests {
@@ -86,7 +88,7 @@ struct EventOrderTests {
         let client = subscribe(harness, place)
         publish(harness, [900, 830, 820, 950, 860], at: place)
         #expect(harness.run { client.messages.count == 2 })
-        let relay = try #require(harness.machines[place].core?.relays.all.values.first)
+        let relay = try #require(harness.machines[place].core?.frontend.proxy.reads.all.values.first)
         harness.kill(harness.replicas("news")[relay.replica % 3])
         harness.run(for: .seconds(5))
         #expect(events(client) == [820, 830, 860, 900, 950])
@@ -104,7 +106,7 @@ struct EventOrderTests {
         publish(harness, Array(1...50))
         harness.run(for: .milliseconds(100))
         #expect(client.isClosed)
-        #expect(harness.machines[0].core?.clock.reorderMemory.byteCount == 0)
+        #expect(harness.machines[0].core?.shard.clock.reorderMemory.byteCount == 0)
     }
 
     @Test(arguments: [

@@ -1,6 +1,7 @@
 import Glibc
 import Testing
 import WiberNIO
+import WiberShard
 
 @testable import WiberNode
 
@@ -186,7 +187,8 @@ struct ShardHostTests {
         let other = try test.client()
         try other.send("PING\n")
         #expect(try other.line() == "PONG")
-        let sent = try await test.host.inspect { $0.counters.clientBytesSent }
+        let metrics = try await test.host.inspect { $0.metrics() }
+        let sent = try #require(metrics.first { $0.name == "wiber_client_bytes_sent_total" }).value
         #expect(sent < 450_000)
         await test.host.close()
     }

@@ -355,7 +355,7 @@ package final class MessageReader {
         return false
     }
 
-    private func place(at start: Timestamp, _ slot: Int) -> MessageLocation {
+    private func place(at start: Timestamp, _ slot: Int) -> SequenceLocation {
         let id = groups[slot].id
         switch log.store.index(id, at: start, byteBudget: 1) {
         case .memory(let index):

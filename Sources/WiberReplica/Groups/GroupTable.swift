@@ -7,7 +7,7 @@ import WiberTransport
 import WiberWire
 
 /// Where the message with a sequence is to be had.
-package enum MessageLocation {
+package enum SequenceLocation {
     case chunk(Chunk)
     case plan(ReadPlan)
     /// Nothing has this sequence; the next that exists is this one.
@@ -89,7 +89,7 @@ package final class GroupTable {
         of sequence: Sequence,
         _ slot: Int,
         byteBudget: Int = 1 << 20
-    ) -> MessageLocation {
+    ) -> SequenceLocation {
         let id = groups[slot].id
         switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
         case .memory(let index):

@@ -289,8 +289,10 @@ let package = Package(
         tests(
             "WiberNodeTests",
             [
-                "TestDisk", "WiberBackup", "WiberBase", "WiberLog", "WiberMeta", "WiberNode",
-                "WiberRaft", "WiberTime", "WiberTopic", "WiberWire",
+                "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
+                "WiberFrontend", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberTime",
+                "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         tests(
@@ -303,12 +305,17 @@ let package = Package(
         tests(
             "WiberNIOTests",
             [
-                "WiberBase", "WiberLog", "WiberNIO", "WiberNode", "WiberTopic",
+                "WiberBase", "WiberLog", "WiberNIO", "WiberNode", "WiberShard", "WiberTopic",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ]
         ),
-        tests("WiberConfigTests", ["WiberBase", "WiberConfig", "WiberNode", "WiberTime"]),
+        tests(
+            "WiberConfigTests",
+            [
+                "WiberBase", "WiberConfig", "WiberNode", "WiberShard", "WiberTime",
+            ]
+        ),
         tests(
             "WiberAdminClientTests",
             ["WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench"]
@@ -316,7 +323,7 @@ let package = Package(
         tests(
             "WiberHTTPTests",
             [
-                "WiberAdminClient", "WiberHTTP", "WiberNode",
+                "WiberAdminClient", "WiberHTTP", "WiberNode", "WiberShard",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
             ]

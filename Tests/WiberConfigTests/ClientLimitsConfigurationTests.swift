@@ -1,8 +1,8 @@
 import Testing
 import WiberNode
+import WiberShard
 
 @testable import WiberConfig
-import WiberShard
 
 @Suite("Limits on clients in a configuration")
 struct ClientLimitsConfigurationTests {

@@ -2,8 +2,8 @@ import Testing
 import WiberBase
 import WiberTopic
 
-@testable import WiberNode
 @testable import WiberCluster
+@testable import WiberNode
 @testable import WiberShard
 
 @Suite("Commands are not answered from what is out of date")

@@ -3,9 +3,9 @@ import WiberBase
 import WiberLog
 
 @testable import WiberNode
-@testable import WiberTopic
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
+@testable import WiberTopic
 
 @Suite("Messages with a time to live, and the floor")
 struct ExpiryTests {

@@ -2,8 +2,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("Nodes that fail")
 struct FailoverTests {

@@ -3,8 +3,8 @@ import WiberBase
 import WiberRaft
 
 @testable import WiberNode
-@testable import WiberTransport
 @testable import WiberReplica
+@testable import WiberTransport
 
 @Suite("A cluster that forms")
 struct FormationTests {

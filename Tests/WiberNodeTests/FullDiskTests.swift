@@ -3,8 +3,8 @@ import Testing
 import WiberBase
 
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 /// See docs/invariants.md, "Write errors".
 @Suite("A full disk")
@@ -76,7 +76,9 @@ struct FullDiskTests {
         #expect(harness.answers(client).allSatisfy { Reply($0).sequence != nil })
         #expect(harness.machines[full].core?.fullDisk != nil)
         #expect(harness.leader("news") != full)
-        for group in harness.machines[full].core.map({ Array($0.groups) }) ?? [] { #expect(!group.isLeader) }
+        for group in harness.machines[full].core.map({ Array($0.groups) }) ?? [] {
+            #expect(!group.isLeader)
+        }
         harness.machines[full].disk.setFull(false)
         #expect(harness.run { harness.isSettled("news") })
         #expect(harness.messages("news", full).count == 301)

@@ -4,9 +4,9 @@ import WiberMeta
 import WiberWire
 
 @testable import WiberNode
-@testable import WiberTransport
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
+@testable import WiberTransport
 
 @Suite("Bytes from anybody")
 struct HostileTests {

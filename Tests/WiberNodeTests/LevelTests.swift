@@ -6,11 +6,11 @@ import WiberRaft
 import WiberTopic
 import WiberWire
 
-@testable import WiberNode
-@testable import WiberTransport
 @testable import WiberCluster
-@testable import WiberShard
+@testable import WiberNode
 @testable import WiberReplica
+@testable import WiberShard
+@testable import WiberTransport
 
 @Suite("Nodes of different releases in one cluster")
 struct LevelTests {

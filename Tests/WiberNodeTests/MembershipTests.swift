@@ -6,8 +6,8 @@ import WiberRaft
 import WiberTopic
 
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("Nodes join a cluster, leave it, and take the place of others")
 struct MembershipTests {
@@ -156,7 +156,9 @@ struct MembershipTests {
             harness.machines[place].forcesBootstrap = true
             harness.start(place)
         }
-        #expect(harness.run { new.allSatisfy { harness.machines[$0].core?.inspector.isFormed == true } })
+        #expect(
+            harness.run { new.allSatisfy { harness.machines[$0].core?.inspector.isFormed == true } }
+        )
         harness.start(0)
         #expect(harness.run { harness.machines[0].failure != nil })
         #expect(harness.machines[0].failure?.contains("the configured nodes belong to") == true)

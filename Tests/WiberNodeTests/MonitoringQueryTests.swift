@@ -1,8 +1,8 @@
 import Testing
 import WiberBase
 
-@testable import WiberNode
 @testable import WiberFrontend
+@testable import WiberNode
 
 @Suite("What the monitoring pages are asked for")
 struct MonitoringQueryTests {

@@ -5,12 +5,12 @@ import WiberMeta
 import WiberRaft
 import WiberTopic
 
+@testable import WiberCluster
 @testable import WiberLog
 @testable import WiberNode
-@testable import WiberCluster
 @testable import WiberReplica
-@testable import WiberTransport
 @testable import WiberShard
+@testable import WiberTransport
 
 @Suite("Topics are created, moved and deleted while they are used")
 struct MoveTests {

@@ -4,8 +4,8 @@ import WiberMeta
 import WiberRaft
 
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("Topics are only on nodes that they may be on")
 struct PlacementTests {

@@ -2,8 +2,8 @@ import Testing
 import WiberBase
 import WiberTopic
 
-@testable import WiberNode
 @testable import WiberFrontend
+@testable import WiberNode
 
 @Suite("A node without a replica reads through others, whatever happens to them")
 struct ReadProxyTests {

@@ -2,10 +2,10 @@ import Testing
 import WiberBase
 import WiberTopic
 
-@testable import WiberNode
-@testable import WiberShard
 @testable import WiberBroker
+@testable import WiberNode
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("Messages leave from the middle of a topic")
 struct RemovalTests {
@@ -204,7 +204,11 @@ struct RemovalTests {
         let slot = try #require(core.slotOfName[Array("news".utf8)])
         core.groups[slot].topic.askForIndex()
         #expect(core.groups[slot].topic.indexNeeds() == Sequence(1))
-        core.broker.indexer.feedIndex(core.groups[slot].id, .max, harness.chunks("news", leader).suffix(1))
+        core.broker.indexer.feedIndex(
+            core.groups[slot].id,
+            .max,
+            harness.chunks("news", leader).suffix(1)
+        )
         let expected = "Nats-Expected-Last-Subject-Sequence: 1"
         let client = harness.natsClient(leader)
         #expect(harness.run { harness.publish(client, "news.a", expected).contains("\"seq\":4") })

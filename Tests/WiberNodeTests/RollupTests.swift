@@ -4,8 +4,8 @@ import WiberLog
 import WiberTopic
 
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("A rollup that takes more along than one chunk can name")
 struct RollupTests {

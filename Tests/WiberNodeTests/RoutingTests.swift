@@ -2,10 +2,10 @@ import Testing
 import WiberBase
 import WiberWire
 
-@testable import WiberNode
-@testable import WiberTransport
-@testable import WiberShard
 @testable import WiberFrontend
+@testable import WiberNode
+@testable import WiberShard
+@testable import WiberTransport
 
 @Suite("Routing of NATS messages between nodes")
 struct RoutingTests {
@@ -43,7 +43,9 @@ struct RoutingTests {
         harness.handle(0, .writable(link, isWritable))
     }
 
-    private var stalledCount: Int { harness.machines[0].core?.frontend.router.nats.stalled.count ?? -1 }
+    private var stalledCount: Int {
+        harness.machines[0].core?.frontend.router.nats.stalled.count ?? -1
+    }
 
     @Test(arguments: 0...2)
     func `every worker gets an equal share, wherever the publisher is`(place: Int) {
@@ -127,7 +129,8 @@ struct RoutingTests {
         harness.begin(client, "news", [])
         harness.run(for: .seconds(12))
         #expect(
-            client.messages.count == 1 && harness.machines[place].core?.inspector.owesNATSReplies == false
+            client.messages.count == 1
+                && harness.machines[place].core?.inspector.owesNATSReplies == false
         )
         #expect(harness.publish(client, "news").contains("\"err_code\":10008"))
     }

@@ -6,8 +6,8 @@ import WiberWire
 @testable import WiberLog
 @testable import WiberNode
 @testable import WiberRepair
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("A replica that lacks what has left the topic gets a snapshot")
 struct SnapshotTests {

@@ -2,8 +2,8 @@ import Testing
 import WiberBase
 import WiberWire
 
-@testable import WiberNode
 @testable import WiberCluster
+@testable import WiberNode
 @testable import WiberReplica
 
 @Suite("Topics across failover and restart")

@@ -3,8 +3,8 @@ import WiberBase
 import WiberMeta
 import WiberWire
 
-@testable import WiberNode
 @testable import WiberCluster
+@testable import WiberNode
 @testable import WiberShard
 
 @Suite("A topic's leader is chosen by somebody who runs the cluster")

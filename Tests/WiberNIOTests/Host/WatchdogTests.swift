@@ -6,9 +6,9 @@ import NIOPosix
 import Testing
 import WiberLog
 import WiberNode
+import WiberShard
 
 @testable import WiberNIO
-import WiberShard
 
 @Suite("Hung and lost storage, and a stuck event loop", .timeLimit(.minutes(2)))
 final class WatchdogTests: Sendable {

@@ -4,10 +4,10 @@ import WiberBase
 import WiberLog
 import WiberTopic
 
-@testable import WiberNode
-@testable import WiberShard
 @testable import WiberBroker
+@testable import WiberNode
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("A backup is a topic at one moment")
 struct BackupTests {

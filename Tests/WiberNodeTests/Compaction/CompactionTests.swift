@@ -157,7 +157,9 @@ struct CompactionTests {
         #expect(harness.counter("repairs_failed", 1) == 0)
         #expect(harness.run { reader.messages.count >= 12 })
         let passes = harness.counter("scrub_passes", 1)
-        #expect(harness.run(within: .seconds(60)) { harness.counter("scrub_passes", 1) > passes + 1 })
+        #expect(
+            harness.run(within: .seconds(60)) { harness.counter("scrub_passes", 1) > passes + 1 }
+        )
         for place in 0..<3 {
             #expect(isSame(harness.digests("news", place), harness.digests("news", 0)))
         }

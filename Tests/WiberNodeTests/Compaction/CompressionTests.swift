@@ -139,7 +139,9 @@ struct CompressionTests {
         let reader = harness.connect(to: 1)
         harness.ask(reader, "SUB news 1")
         let passes = harness.counter("scrub_passes", 1)
-        #expect(harness.run(within: .seconds(90)) { harness.counter("scrub_passes", 1) > passes + 1 })
+        #expect(
+            harness.run(within: .seconds(90)) { harness.counter("scrub_passes", 1) > passes + 1 }
+        )
         #expect(harness.counter("repairs_failed", 1) == 0)
         expectIntact(harness, log, "\(byte) \(flips)")
         #expect(harness.run { reader.messages.count >= log.count })

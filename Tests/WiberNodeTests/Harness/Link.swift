@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+
 @testable import WiberShard
 
 /// A connection of the lab: two ends, and what is under way between them, in order.

@@ -5,8 +5,8 @@ import WiberRaft
 import WiberTopic
 
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 /// What tests see of a node.
 extension NodeHarness {

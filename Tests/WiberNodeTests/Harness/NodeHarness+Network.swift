@@ -1,5 +1,6 @@
 import WiberBase
 import WiberNode
+
 @testable import WiberShard
 
 /// The lab's network: FIFO connections with delays, cuts that hold bytes back, resets.

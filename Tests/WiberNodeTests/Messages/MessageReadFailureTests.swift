@@ -3,9 +3,9 @@ import WiberBase
 import WiberLog
 import WiberTopic
 
+@testable import WiberBroker
 @testable import WiberNode
 @testable import WiberShard
-@testable import WiberBroker
 
 @Suite("Whoever asks for a message gets one answer, whatever happens")
 struct MessageReadFailureTests {

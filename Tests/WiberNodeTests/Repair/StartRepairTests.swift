@@ -5,8 +5,8 @@ import WiberTopic
 
 @testable import WiberLog
 @testable import WiberNode
-@testable import WiberShard
 @testable import WiberReplica
+@testable import WiberShard
 
 @Suite("A log that was trimmed and has lost its start gets it from another replica")
 struct StartRepairTests {

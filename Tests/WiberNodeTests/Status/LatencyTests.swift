@@ -4,9 +4,9 @@ import WiberWire
 
 @testable import WiberNode
 @testable import WiberReplica
-@testable import WiberTransport
-@testable import WiberStorage
 @testable import WiberShard
+@testable import WiberStorage
+@testable import WiberTransport
 
 @Suite("Latency histograms")
 struct LatencyTests {

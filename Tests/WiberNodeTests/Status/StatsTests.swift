@@ -1,8 +1,8 @@
 import Testing
 import WiberBase
 
-@testable import WiberNode
 @testable import WiberFrontend
+@testable import WiberNode
 @testable import WiberShard
 
 @Suite("Statistics, health and topic pages")

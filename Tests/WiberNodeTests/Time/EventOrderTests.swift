@@ -2,8 +2,8 @@ import Testing
 import WiberBase
 import WiberTime
 
-@testable import WiberNode
 @testable import WiberFrontend
+@testable import WiberNode
 @testable import WiberShard
 
 @Suite("Event-time subscriptions")
@@ -88,7 +88,9 @@ struct EventOrderTests {
         let client = subscribe(harness, place)
         publish(harness, [900, 830, 820, 950, 860], at: place)
         #expect(harness.run { client.messages.count == 2 })
-        let relay = try #require(harness.machines[place].core?.frontend.proxy.reads.all.values.first)
+        let relay = try #require(
+            harness.machines[place].core?.frontend.proxy.reads.all.values.first
+        )
         harness.kill(harness.replicas("news")[relay.replica % 3])
         harness.run(for: .seconds(5))
         #expect(events(client) == [820, 830, 860, 900, 950])

@@ -103,7 +103,7 @@ struct TransferTests {
         let leader = try #require(cores.firstIndex { $0.decidesMeta })
         let target = (leader + 1) % 3
         harness.kill(target)
-        cores[leader].receiveTransfer(
+        cores[leader].cluster.leadership.receive(
             TransferLeadership(group: .meta, node: cores[target].selfID)
         )
         let outcome = harness.administer(at: (leader + 2) % 3, .deleteTopic(name: "news"))

@@ -4,6 +4,7 @@ import WiberBase
 import WiberLog
 
 @testable import WiberNode
+@testable import WiberShard
 
 extension NodeHarness {
     /// Stops a node, and replaces its disk with a recovered one-node cluster.

@@ -4,6 +4,7 @@ import WiberTime
 import WiberWire
 
 @testable import WiberNode
+@testable import WiberShard
 
 @Suite("Wrong clocks")
 struct ClockTests {

@@ -108,7 +108,7 @@ struct EventOrderTests {
         publish(harness, Array(1...50))
         harness.run(for: .milliseconds(100))
         #expect(client.isClosed)
-        #expect(harness.machines[0].core?.shard.clock.reorderMemory.byteCount == 0)
+        #expect(harness.machines[0].core?.metric("wiber_reorder_held_bytes") == 0)
     }
 
     @Test(arguments: [

@@ -137,8 +137,7 @@ package final class Frontend {
 
     package func reload(_ new: ClientLimits) {
         if new.payloadBytes != shard.limits.clients.payloadBytes { announcer.infoChanged() }
-        shard.limits.clients = new
-        shard.limits.reloadedAt = shard.now
+        shard.reload(new)
         sessions.clientMemory.limit = new.memoryBytes
         for client in router.nats.clients.values where client.nextPing != client.firstPing {
             client.nextPing = min(client.nextPing, shard.now + new.pingInterval)

@@ -5,28 +5,37 @@ package import WiberTopic
 /// The time, settings, random source and effect buffer that all components of a shard share.
 package final class ShardContext {
     package let configuration: NodeConfiguration
-    package var limits: NodeLimits
+    /// Computes the digests for deduplication.
     package let digester: Digester
-    /// This node's number; it changes once, when a new node joins a cluster.
-    package var selfID: NodeID
-    package var random: RandomSource
     package let clock: NodeClock
+    /// The monotonic time at which the shard was created.
     package let startedAt: Instant
+
+    package private(set) var limits: NodeLimits
+    /// This node's number, which changes only when a new node joins a cluster.
+    package private(set) var selfID: NodeID
+    /// The seeded random source, whose draws must keep their order for a simulation to replay.
+    package var random: RandomSource
     package var diskPace = DiskPace()
-    /// Never the same in two processes of a node.
+
+    /// The host's clocks at the current event.
+    package private(set) var time: ShardTime
+    /// The monotonic clock at the current event.
+    package private(set) var now: Instant
+    /// The time of the next sweep, which handles retries and timeouts.
+    package private(set) var nextSweep = Instant.zero
+    private var nextTopicSweep = Instant.zero
+
+    /// Whether anything other than heartbeats has arrived since the last turn ended.
+    package private(set) var hasPendingWork = false
+    /// Whether the shutdown has begun.
+    package private(set) var isStopping = false
+    /// Whether the node is in lame duck mode, and asks its clients to move.
+    package private(set) var isLameDuck = false
+
+    private var pendingEffects: [ShardEffect] = []
     private var nextToken: UInt64
     private var nextDialedConnection: UInt64 = 1
-    package var nextSweep = Instant.zero
-    package var nextTopicSweep = Instant.zero
-    package private(set) var pendingEffects: [ShardEffect] = []
-    /// Whether anything but beats has come since the last turn ended.
-    package var hasPendingWork = false
-    /// The monotonic clock at the last event.
-    package private(set) var now: Instant
-    /// Whether the shutdown has begun.
-    package var isStopping = false
-    /// Whether the node is in lame duck mode, and asks its clients to move.
-    package var isLameDuck = false
 
     package init(
         configuration: NodeConfiguration,
@@ -44,18 +53,48 @@ package final class ShardContext {
         clock = NodeClock(settings: configuration.clock, time: time)
         startedAt = time.now
         random = RandomSource(seed: seed)
-        self.selfID = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID
+        selfID = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID
         nextToken = Self.firstToken(superblock)
-        if Mutant.nodeNumberListed.isOn { self.selfID = configuration.nodeID }
+        if Mutant.nodeNumberListed.isOn { selfID = configuration.nodeID }
         if Mutant.requestsNumberedAnew.isOn { nextToken = 1 }
     }
+
+    // MARK: The node
+
+    /// This node's entry in its own configuration; `nil` if it is not listed.
+    package var ownAddress: NodeAddress? {
+        configuration.nodes.first { $0.name == configuration.nodeName }
+    }
+
+    /// Adopts the number that the cluster has assigned to this node.
+    package func adoptNodeID(_ id: NodeID) { selfID = id }
+
+    /// Replaces the limits on clients, and records the time of the reload.
+    package func reload(_ clientLimits: ClientLimits) {
+        limits.clients = clientLimits
+        limits.reloadedAt = now
+    }
+
+    /// Sets ``isLameDuck`` for the rest of the process.
+    package func markLameDuck() { isLameDuck = true }
+
+    /// Sets ``isStopping`` for the rest of the process.
+    package func markStopping() { isStopping = true }
+
+    // MARK: Turns and sweeps
 
     /// Sets the clocks for the next event.
     package func setTime(_ time: ShardTime) {
         self.time = time
         now = time.now
-        self.clock.read(time)
+        clock.read(time)
     }
+
+    /// Records an input after which the host must end the turn.
+    package func markPendingWork() { hasPendingWork = true }
+
+    /// Resets ``hasPendingWork``, when the end of a turn begins.
+    package func clearPendingWork() { hasPendingWork = false }
 
     /// Runs the sweep at the end of this turn.
     package func requestSweep() { nextSweep = now }
@@ -69,31 +108,25 @@ package final class ShardContext {
         nextTopicSweep = now
     }
 
-    /// Moves the effects of this turn to `effects`, whose storage is reused for the next turn.
-    package func takeEffects(into effects: inout [ShardEffect]) {
-        swap(&effects, &pendingEffects)
-        pendingEffects.removeAll(keepingCapacity: true)
+    /// Schedules the next sweep, and discards all earlier requests.
+    package func scheduleSweep(after interval: Instant.Span) { nextSweep = now + interval }
+
+    /// Returns whether the sweep over all topics is due, and if so schedules the next one.
+    package func takeDueTopicSweep(interval: Instant.Span) -> Bool {
+        guard nextTopicSweep <= now else { return false }
+        nextTopicSweep = now + interval
+        return true
     }
 
-    package func refuse(_ token: UInt64, _ text: String) {
-        emit(.adminDone(token, .refused(text)))
-    }
+    // MARK: Effects
 
-    package func newDialedConnection() -> ConnectionID {
-        defer { nextDialedConnection += 2 }
-        return ConnectionID(rawValue: nextDialedConnection)
-    }
+    /// Whether any effect is waiting for the end of the turn.
+    package var hasEffects: Bool { !pendingEffects.isEmpty }
 
-    /// This node as its own configuration has it.
-    package var ownAddress: NodeAddress? {
-        configuration.nodes.first { $0.name == configuration.nodeName }
-    }
-
-    /// The clocks at the last event.
-    package private(set) var time: ShardTime
-
+    /// Queues an effect, which the host performs after the turn.
     package func emit(_ effect: ShardEffect) { pendingEffects.append(effect) }
 
+    /// Queues a line for the node's log.
     package func trace(
         _ level: TraceEvent.Level,
         _ message: StaticString,
@@ -102,13 +135,34 @@ package final class ShardContext {
         emit(.trace(TraceEvent(level: level, message: message, metadata: metadata)))
     }
 
-    /// A number for a request, which no other request of this node has, or had before a restart: an
-    /// answer that comes late must never pass for that to another request.
+    /// Ends the admin command with this token as refused.
+    package func refuse(_ token: UInt64, _ text: String) {
+        emit(.adminDone(token, .refused(text)))
+    }
+
+    /// Moves the effects of this turn to `effects`, whose storage is reused for the next turn.
+    package func takeEffects(into effects: inout [ShardEffect]) {
+        swap(&effects, &pendingEffects)
+        pendingEffects.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: Identifiers
+
+    /// Returns a new identifier for a request.
+    ///
+    /// Tokens do not repeat after a restart, so a late reply never matches another request.
     package func token() -> UInt64 {
         defer { nextToken &+= 1 }
         return nextToken
     }
 
+    /// Returns a new identifier for a ``ShardEffect/dial(_:host:port:)``.
+    package func newDialedConnection() -> ConnectionID {
+        defer { nextDialedConnection += 2 }
+        return ConnectionID(rawValue: nextDialedConnection)
+    }
+
+    /// Gives each incarnation of each data directory its own range of tokens.
     private static func firstToken(_ superblock: Superblock) -> UInt64 {
         superblock.incarnation << 40 | superblock.storeID.low >> 25
     }

@@ -224,7 +224,7 @@ package final class Membership {
         joining = nil
         for place in peers.indices where peers[place].id != shard.selfID { links.closeLinks(place) }
         log.store.bind(clusterID: cluster, nodeID: id)
-        shard.selfID = id
+        shard.adoptNodeID(id)
         nodesChanged()
         lifecycle.setRecovered(log.store.describe(.meta), for: .meta)
         shard.trace(.info, "joining cluster", [("cluster_id", "\(cluster)"), ("as", "\(id)")])

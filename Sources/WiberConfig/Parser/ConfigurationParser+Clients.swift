@@ -10,9 +10,6 @@ extension ConfigurationParser {
         "max_topics",
     ]
 
-    /// The highest valid `max_connections`, which equals `ShardHost.connectionsMax`.
-    private static let connectionsMax = 1_000_000
-
     /// Reads the limits; `topicCount` is the number of topics that the file lists.
     mutating func parseClientLimits(_ fields: [String: Node], topicCount: Int) -> ClientLimits {
         var limits = ClientLimits()
@@ -26,7 +23,7 @@ extension ConfigurationParser {
         if let size = size(fields, "max_pending", in: (1 << 10)...Int.max, "at least 1KiB") {
             limits.pendingBytes = size
         }
-        let range = 1...Self.connectionsMax
+        let range = 1...ClientLimits.connectionsMax
         if let count = reader.integer(fields["max_connections"], "max_connections", in: range) {
             limits.connections = count
         }

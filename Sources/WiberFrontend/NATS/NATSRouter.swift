@@ -196,7 +196,7 @@ package final class NATSRouter {
 
     /// A large payload that several clients of this node get is kept once.
     private func sharePayload(_ message: NATSPublish, _ matches: SubjectMatches) {
-        guard message.payload.count >= SharedBytes.least else { return }
+        guard message.payload.count >= SharedBytes.lengthMin else { return }
         let plain = matches.plain.lazy.filter { self.nats[$0]?.isOfClient == true }.prefix(2)
         guard plain.count + matches.queues.count > 1 else { return }
         nats.sharedPayload = SharedPayload(message.payload, memory: sessions.clientMemory)

@@ -1,4 +1,5 @@
 import Glibc
+import WiberShard
 
 /// Divides the process's limit on open files between storage and the kinds of connections.
 ///
@@ -7,7 +8,7 @@ public struct FileLimit: Equatable, Sendable {
     /// Standard streams, event loops, listeners, the log file, and briefly opened files.
     static let fixed = 40
     /// The limit above which no share grows.
-    private static let useful = ShardHost.connectionsMax + 2_048
+    private static let useful = ClientLimits.connectionsMax + 2_048
 
     /// The data files that stay open between calls.
     public let dataFiles: Int
@@ -32,7 +33,7 @@ public struct FileLimit: Equatable, Sendable {
         peers = min(256, max(4, rest / 16))
         refused = min(64, max(1, rest / 32))
         let others = dataFiles + 2 * http + 2 * peers + refused
-        clients = min(ShardHost.connectionsMax, max(4, rest - others))
+        clients = min(ClientLimits.connectionsMax, max(4, rest - others))
     }
 
     /// The shares of the limit that is in force now, which `prlimit` can change at any time.

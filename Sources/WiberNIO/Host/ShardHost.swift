@@ -42,8 +42,6 @@ public final class ShardHost: @unchecked Sendable {
         public var peer: Int?
     }
 
-    /// The maximum number of client connections, if the limit on open files allows it.
-    public static let connectionsMax = 1_000_000
     /// The delay before a job that found the disk full is retried.
     static let fullDiskRetry = TimeAmount.seconds(1)
     /// The time between two readings of the kernel's clock error.
@@ -106,7 +104,7 @@ public final class ShardHost: @unchecked Sendable {
         core: sending ShardCore,
         disk: any Disk,
         archive: (any ArchiveStore)? = nil,
-        clientsMax: Int = ShardHost.connectionsMax,
+        clientsMax: Int = ClientLimits.connectionsMax,
         clock: SystemClock = SystemClock(),
         callbacks: Callbacks
     ) {

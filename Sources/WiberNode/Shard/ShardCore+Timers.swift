@@ -51,7 +51,7 @@ extension ShardCore {
             if shard.nextSweep <= now + .milliseconds(25) { shard.requestSweep() }
         }
         if shard.nextSweep <= now {
-            shard.nextSweep = now + .milliseconds(hasWork ? 20 : 100)
+            shard.scheduleSweep(after: .milliseconds(hasWork ? 20 : 100))
             transport.links.dialPeers()
             sweep()
         } else if transport.links.nextDial <= now {
@@ -85,10 +85,7 @@ extension ShardCore {
         broker.publisher.retryActive()
         broker.indexer.sweep()
         broker.messages.sweep()
-        if shard.nextTopicSweep <= shard.now {
-            shard.nextTopicSweep = shard.now + .milliseconds(100)
-            sweepAll()
-        }
+        if shard.takeDueTopicSweep(interval: .milliseconds(100)) { sweepAll() }
         cluster.leadership.handOver()
         cluster.leadership.handOverAsOutlier()
         cluster.membership.finishJoining()

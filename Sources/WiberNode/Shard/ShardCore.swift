@@ -106,7 +106,7 @@ public final class ShardCore {
     /// Takes in one event; what follows from it comes out of ``endTurn(at:effects:)``.
     public func handle(_ event: ShardEvent, at time: ShardTime) {
         shard.setTime(time)
-        shard.hasPendingWork = true
+        shard.markPendingWork()
         switch event {
         case .clientOpened(let connection, let address): frontend.openSession(connection, address)
         case .peerAccepted(let connection, let address):
@@ -159,16 +159,16 @@ public final class ShardCore {
     ) {
         shard.setTime(time)
         if frontend.receive(bytes, on: connection) {
-            shard.hasPendingWork = true
+            shard.markPendingWork()
         } else if !transport.links.receive(bytes, on: connection) {
-            shard.hasPendingWork = true
+            shard.markPendingWork()
             frontend.receiveProxied(bytes, on: connection)
         }
     }
 
     /// Whether the turn has something to end: beats of other nodes alone ask for nothing.
     public var awaitsTurn: Bool {
-        shard.hasPendingWork || !shard.pendingEffects.isEmpty || hasUnfinishedTurn
+        shard.hasPendingWork || shard.hasEffects || hasUnfinishedTurn
     }
 
     /// Whether so much output is waiting that the turn should end before more input is taken.
@@ -177,7 +177,7 @@ public final class ShardCore {
     /// Ends a turn, and replaces the contents of `effects` with everything that the host must do.
     public func endTurn(at time: ShardTime, effects: inout [ShardEffect]) {
         shard.setTime(time)
-        shard.hasPendingWork = false
+        shard.clearPendingWork()
         runTimers()
         frontend.resumeLeftovers()
         var rounds = 0

@@ -68,7 +68,7 @@ final class Shutdown {
             end: shard.now + duration,
             nextHandover: shard.now
         )
-        shard.isLameDuck = true
+        shard.markLameDuck()
         shard.trace(
             .info,
             "lame duck mode: asking clients to move to other nodes",
@@ -118,7 +118,7 @@ final class Shutdown {
         shard.trace(.info, "shutting down")
         for slot in replicas.groups.indices { broker.commits.seal(slot) }
         shutdown = ShutdownState(deadline: shard.now + .milliseconds(1_000))
-        shard.isStopping = true
+        shard.markStopping()
         for slot in replicas.groups.indices
         where replicas.groups[slot].isLeader && replicas.groups[slot].hasOtherVoters {
             cluster.leadership.handOver(slot)

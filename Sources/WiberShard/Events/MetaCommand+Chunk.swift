@@ -2,7 +2,7 @@ package import WiberBase
 package import WiberMeta
 
 extension MetaCommand {
-    /// What an entry of the meta log says; `nil` if it is none of this version's commands.
+    /// Decodes an entry of the meta log; `nil` if it is not a command that this version knows.
     package init?(_ chunk: Chunk) {
         guard chunk.header.kind == .meta else { return nil }
         let command = chunk.bytes.withUnsafeBytes { bytes -> MetaCommand? in

@@ -1,52 +1,55 @@
 public import WiberLog
 
-/// What a shard wants done; the order is the order of the effects.
+/// An action that the host performs for a shard.
 ///
-/// What is large and rare is indirect, so that the others are not moved about in its size.
+/// The host must perform effects in order. Large, rare cases are `indirect` to keep the enum small.
 public enum ShardEffect: Sendable {
-    /// Send bytes on a connection.
+    /// Sends bytes on a connection.
     case write(ConnectionID, [UInt8])
-    /// Send bytes that others get too.
+    /// Sends a buffer that other connections share.
     case writeShared(ConnectionID, SharedBytes)
-    /// Close a connection once what was written is out.
+    /// Closes a connection after its pending output is written.
     case close(ConnectionID, reason: String)
-    /// Close a connection at once after a `.close`, and discard its unwritten output.
+    /// Closes a connection at once after a `.close`, and discards its unwritten output.
     case abort(ConnectionID)
-    /// Connect to another node.
+    /// Connects to another node.
+    ///
+    /// The host answers with `.dialed` or `.dialFailed`.
     case dial(ConnectionID, host: String, port: Int)
-    /// Stop or go on reading from a connection.
+    /// Resumes (`true`) or pauses reading from a connection.
     case setReading(ConnectionID, Bool)
-    /// Accept no more clients.
+    /// Stops accepting clients.
     case stopListening
-    /// Run on the log thread, then `.logCompleted`.
+    /// Runs a job on the log thread.
+    ///
+    /// The host answers with `.logCompleted`.
     indirect case runLog(LogJob)
-    /// Run on the flush thread, then `.flushCompleted`.
+    /// Runs a job on the flush thread.
+    ///
+    /// The host answers with `.flushCompleted`.
     indirect case runFlush(FlushJob)
-    /// Run on a thread of its own, again while the disk is full, then `.markCompleted`.
+    /// Runs a job on its own thread, retrying while the disk is full.
+    ///
+    /// The host answers with `.markCompleted`.
     indirect case runMark(MarkJob)
-    /// Run on a read thread, then `.readCompleted`.
+    /// Runs a read on a read thread.
+    ///
+    /// The host answers with `.readCompleted`.
     indirect case runRead(token: UInt64, ReadPlan)
-    /// Run on a read thread, then `.recoveryCompleted`.
+    /// Recovers a group's log on a read thread.
+    ///
+    /// The host answers with `.recoveryCompleted`.
     indirect case runRecovery(token: UInt64, GroupRecovery)
-    /// Run on a thread for the archive, then `.archiveCompleted`.
+    /// Runs a job on an archive thread.
+    ///
+    /// The host answers with `.archiveCompleted`.
     indirect case runArchive(token: UInt64, ArchiveJob)
-    /// What became of an `.admin`.
+    /// Reports the outcome of the `.admin` event with this token.
     indirect case adminDone(UInt64, AdminOutcome)
-    /// Something to log.
+    /// Writes a line to the node's log.
     indirect case trace(TraceEvent)
-    /// Say why on standard error, and exit with a failure.
+    /// Prints the reason to standard error, and exits with a failure status.
     case fatal(String)
-    /// The shutdown is complete.
+    /// Reports that the shutdown is complete.
     case stopped
-}
-
-/// A payload that several connections get, kept once for all of them.
-public final class SharedBytes: Sendable {
-    /// The bytes.
-    public let bytes: [UInt8]
-    /// Copies `bytes`.
-    package init(_ bytes: UnsafeRawBufferPointer) { self.bytes = Array(bytes) }
-
-    /// From how many bytes on a buffer of its own costs less than a copy for each connection.
-    package static let least = 16 << 10
 }

@@ -1,23 +1,23 @@
-/// Something worth a line in the log.
+/// A line for the node's log.
 public struct TraceEvent: Sendable {
-    /// How much it matters.
+    /// The severity of an event.
     public enum Level: Sendable {
-        /// For developers.
+        /// Detail for developers.
         case debug
-        /// Normal, and worth knowing.
+        /// A normal event.
         case info
-        /// Not normal.
+        /// An abnormal event that the node can handle.
         case warning
-        /// Somebody has to act.
+        /// A failure that needs an operator.
         case error
     }
-    /// How much it matters.
+    /// The severity.
     public var level: Level
-    /// What happened: constant for all events of the kind.
+    /// A description that is the same for all events of this kind.
     public var message: StaticString
-    /// The facts.
+    /// The details, as keys and values in the order in which they are printed.
     public var metadata: [(String, String)]
-    /// An event.
+    /// Creates an event.
     public init(level: Level, message: StaticString, metadata: [(String, String)]) {
         self.level = level
         self.message = message

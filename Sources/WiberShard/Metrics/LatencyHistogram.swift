@@ -3,8 +3,6 @@ package import WiberWire
 
 /// Counts durations in fixed buckets from 100 µs to 10 s.
 package struct LatencyHistogram {
-    package init() {}
-
     /// The inclusive upper bound of each bucket, in microseconds.
     ///
     /// One more bucket counts all longer durations.
@@ -15,8 +13,12 @@ package struct LatencyHistogram {
 
     /// The observations in each bucket, which unlike in Prometheus are not cumulative.
     private(set) var counts = [UInt64](repeating: 0, count: bounds.count + 1)
-    /// In nanoseconds, a million messages per second that wait 10 ms would overflow in 21 days.
+    /// The sum of all observations.
+    ///
+    /// In nanoseconds, a million messages per second that wait 10 ms would overflow it in 21 days.
     private(set) var sumMicroseconds: UInt64 = 0
+
+    package init() {}
 
     /// Records `count` observations of the same duration.
     package mutating func record(_ duration: Instant.Span, count: UInt32 = 1) {

@@ -1,27 +1,27 @@
-/// One figure of `/metrics`.
+/// One sample of `/metrics`.
 public struct Metric: Sendable {
-    /// How a figure behaves.
+    /// The Prometheus type of a metric.
     public enum Kind: String, Sendable {
-        /// Only grows.
+        /// A value that only increases.
         case counter
-        /// Moves freely.
+        /// A value that can increase and decrease.
         case gauge
         /// Counts observations in cumulative buckets. ``Metric/suffix`` names the series.
         case histogram
     }
-    /// The name in Prometheus form.
+    /// The Prometheus name, without ``suffix``.
     public var name: String
     /// `_bucket`, `_sum` or `_count` for a series of a histogram, and otherwise empty.
     public var suffix = ""
-    /// What it counts, in a sentence.
+    /// The `HELP` text.
     public var help: String
-    /// How it behaves.
+    /// The Prometheus type.
     public var kind: Kind
-    /// What it is about.
+    /// The label names and values, in the order in which they are printed.
     public var labels: [(String, String)]
-    /// The figure.
+    /// The current value.
     public var value: Double
-    /// A figure.
+    /// Creates a sample.
     public init(
         name: String,
         help: String,
@@ -38,6 +38,7 @@ public struct Metric: Sendable {
 }
 
 extension Metric {
+    /// Creates a counter without labels.
     package static func counter(
         _ name: String,
         _ help: String,
@@ -46,6 +47,7 @@ extension Metric {
         Metric(name: name, help: help, kind: .counter, labels: [], value: Double(value))
     }
 
+    /// Creates a gauge without labels.
     package static func gauge(_ name: String, _ help: String, _ value: some BinaryInteger) -> Metric
     {
         Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(value))

@@ -5,6 +5,8 @@ import WiberWire
 public struct ClientLimits: Equatable, Sendable {
     /// The highest value that ``payloadBytes`` may have.
     public static let payloadBytesMax = LineLimits.payloadLengthMax
+    /// The highest value that ``connections`` may have.
+    public static let connectionsMax = 1_000_000
 
     /// Bytes that the node holds for all clients together (`client_memory`).
     public var memoryBytes = 256 << 20
@@ -21,7 +23,7 @@ public struct ClientLimits: Equatable, Sendable {
     /// Topics in the cluster, or `nil` for no limit (`max_topics`).
     public var topics: Int?
 
-    /// How many PINGs may stay without an answer.
+    /// The number of unanswered PINGs after which a NATS client is disconnected.
     package internal(set) var pingsMax = 2
     /// Requests of one connection that wait for their reply.
     package internal(set) var requestsPerConnection = 65_536
@@ -31,9 +33,9 @@ public struct ClientLimits: Equatable, Sendable {
     package internal(set) var subscriptionsPerConnection = 1_024
     /// Subscriptions of one NATS connection.
     package internal(set) var natsSubscriptionsPerConnection = 2_000_000
-    /// How long a client may not read before it is disconnected.
+    /// How long a client may leave its output unread before it is disconnected.
     package internal(set) var slowReader = Instant.Span.seconds(10)
-    /// How long a begun line may stay unfinished.
+    /// How long a client may take to finish a line that it has begun.
     package internal(set) var halfLine = Instant.Span.seconds(60)
 
     /// Creates the default limits.
@@ -44,7 +46,7 @@ public struct ClientLimits: Equatable, Sendable {
         min(.seconds(1), Instant.Span(nanoseconds: pingInterval.nanoseconds / 4))
     }
 
-    /// Why a cluster with `count` topics cannot get another, or `nil` if it can.
+    /// The reason why a cluster with `count` topics cannot get another, or `nil` if it can.
     package func refusal(ofTopicBeyond count: Int) -> String? {
         guard let topics, count >= topics else { return nil }
         return "Cannot create the topic: the cluster has reached max_topics (\(topics)). Delete a"

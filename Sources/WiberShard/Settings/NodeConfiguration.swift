@@ -1,87 +1,22 @@
 public import WiberBase
 public import WiberTime
-import WiberTopic
-public import WiberWire
+import WiberWire
 
-/// Where one node of the configuration listens.
-public struct NodeAddress: Equatable, Sendable {
-    /// The node's id in the configuration.
-    public var name: String
-    /// What others dial.
-    public var host: String
-    /// The client port.
-    public var port: Int
-    /// The port for other nodes; `nil` for a node without a cluster.
-    public var rpcPort: Int?
-    /// The HTTP port.
-    public var httpPort: Int
-    /// The address to bind.
-    public var listen: String
-    /// The addresses that clients are given, which nodes never use to reach each other.
-    public var advertised = AdvertisedAddresses()
-
-    /// The address at which clients reach the client port.
-    public var forClients: HostPort { advertised.client ?? HostPort(host: host, port: port) }
-    /// The address at which clients reach the HTTP port.
-    public var forHTTPClients: HostPort { advertised.http ?? HostPort(host: host, port: httpPort) }
-    /// The names under which clients and other nodes reach this node.
-    public var hosts: [String] { [host, forClients.host, forHTTPClients.host] }
-
-    /// One node's addresses.
-    public init(
-        name: String,
-        host: String,
-        port: Int,
-        rpcPort: Int?,
-        httpPort: Int,
-        listen: String
-    ) {
-        self.name = name
-        self.host = host
-        self.port = port
-        self.rpcPort = rpcPort
-        self.httpPort = httpPort
-        self.listen = listen
-    }
-}
-
-/// How a node leaves whose clients have time to move.
-public struct LameDuckConfiguration: Equatable, Sendable {
-    /// From the request to the end, at most; a node without clients ends at once.
-    public var duration = Instant.Span.seconds(120)
-    /// How much of it clients have to leave by themselves; then they are disconnected one by one.
-    public var grace = Instant.Span.seconds(10)
-
-    /// Two minutes, and ten seconds, as nats-server has it.
-    public init() {}
-}
-
-/// How much memory a node spends on what it must remember of its topics, all of them together.
+/// The settings with which a node starts.
 ///
-/// What would need more is refused, not forgotten.
-public struct MemoryLimits: Equatable, Sendable {
-    /// For the ids of messages within their dedup windows, in bytes (`dedup_memory`).
-    public var ids = DedupBudget.limitDefault
-    /// For subjects and which messages they have, in bytes (`subject_memory`).
-    public var subjects = SubjectBudget.limitDefault
-    /// For when messages with a time to live go, in bytes (`ttl_memory`).
-    public var timesToLive = DeadlineBudget.limitDefault
-
-    /// The defaults: 256 MiB, 1 GiB and 256 MiB.
-    public init() {}
-}
-
-/// What a node is told at its start; afterwards the meta group is the truth.
+/// Once the cluster has formed, the meta log decides which nodes and topics exist.
 public struct NodeConfiguration: Sendable {
-    /// The cluster's name, for people.
+    /// The cluster's name.
     public var cluster: String
-    /// This node's id.
+    /// This node's `id` in the configuration file.
     public var nodeName: String
-    /// All nodes, sorted by id; a node's number is its place in this list, from 1.
+    /// All nodes, sorted by name.
+    ///
+    /// A founding node's number is its position in this list, counted from 1.
     public var nodes: [NodeAddress]
-    /// Whether it only joins a cluster that there is, and never helps to form one.
+    /// Whether the node only joins an existing cluster, and never helps to form one.
     public var onlyJoins = false
-    /// Whether it may form a new cluster while some of the configured nodes are missing.
+    /// Whether the node may form a new cluster while some of the configured nodes are missing.
     public var forcesBootstrap = false
     /// Why nodes on other machines cannot connect to this one; `nil` if no cause is known.
     public var listenProblem: String?
@@ -91,33 +26,34 @@ public struct NodeConfiguration: Sendable {
     public var autoCreateTopics: Bool
     /// Whether INFO lists the nodes of the cluster (the opposite of `no_advertise`).
     public var advertisesNodes = true
-    /// The version that INFO states.
+    /// The version that INFO reports.
     public var version: String
-    /// How it leaves in lame duck mode.
+    /// The timing of lame duck mode.
     public var lameDuck: LameDuckConfiguration
-    /// What must be free on its disk, in bytes, or publishes are refused; `nil`: 5 % of the file
-    /// system, 256 MiB at most.
+    /// The free disk space below which publishes are refused, in bytes.
+    ///
+    /// With `nil`, it is 5 % of the file system, but at most 256 MiB.
     public var diskReserve: UInt64?
-    /// The most bytes that its data directory may hold; `nil`: as many as there are.
+    /// The maximum size of the data directory, in bytes; `nil` for no limit.
     public var diskQuota: UInt64?
-    /// How it treats its clock.
+    /// The settings of the cluster clock.
     public var clock = ClockSettings()
-    /// What it may remember.
+    /// The memory limits for the indexes of topics.
     public var memory = MemoryLimits()
-    /// Whether it has an archive, where what limits let go stays readable.
+    /// Whether the node has an archive, in which expired messages stay readable.
     public var hasArchive = false
-    /// What it has and where it is; ``NodeTag`` says what a tag can be.
+    /// The node's tags for replica placement, in the syntax of `NodeTag`.
     public var tags: [String] = []
-    /// The feature levels at which it works: what this binary can, or less.
+    /// The feature levels at which the node works, which the configuration may cap.
     public var levels = LevelRange.supported
     /// The levels that the release supports, before the configuration caps them.
     public var releaseLevels = LevelRange.supported
-    /// The versions of the protocol between nodes that it speaks.
+    /// The versions of the peer protocol that the node supports.
     public var wire = WireVersions.supported
 
-    /// What a node is told.
+    /// Creates a configuration with defaults for all other settings.
     ///
-    /// - Precondition: `nodes` is sorted by id, without repeats, and has `nodeName`.
+    /// - Precondition: `nodes` is sorted by name, has no duplicates, and contains `nodeName`.
     public init(
         cluster: String,
         nodeName: String,
@@ -136,7 +72,7 @@ public struct NodeConfiguration: Sendable {
         self.lameDuck = lameDuck
     }
 
-    /// This node's number.
+    /// This node's position in ``nodes``, counted from 1, or zero if it is not listed.
     public var nodeID: NodeID {
         NodeID(UInt64((nodes.firstIndex { $0.name == nodeName } ?? -1) + 1))
     }

@@ -1,92 +1,118 @@
 public import WiberBase
 
-/// The limits of a shard; each has a metric.
+/// The limits and timeouts of a shard.
 public struct NodeLimits: Sendable {
     /// The limits on clients.
     public var clients = ClientLimits()
     /// When ``clients`` was last reloaded; `nil` if it never was.
     package var reloadedAt: Instant?
-    /// Bytes that wait for a topic's leader.
+
+    // MARK: Publishing and reading
+
+    /// Bytes of one topic's publishes that may wait for its leader.
     public var outboxBytes = 32 << 20
-    /// The most of a group's bytes that a node forwards without an answer; the last batch may go over it.
+    /// Bytes of one topic's forwarded publishes that may be unanswered.
+    ///
+    /// The last batch may exceed this.
     package var forwardedBytes: Int { outboxBytes / 4 }
-    /// What clients and all other nodes bring may wait together up to this.
+    /// Like ``outboxBytes``, but including the publishes that other nodes have forwarded.
     package var outboxBytesMax: Int { outboxBytes * 4 }
     /// How long a publish waits for a leader before it is refused
     /// (docs/invariants.md, "Forwarding").
     public var leaderWait = Instant.Span.seconds(2)
     /// How long the leader's answer may take before the outcome is unknown.
     public var answerWait = Instant.Span.seconds(10)
-    /// Bytes of `MSG` lines to one connection a turn.
+    /// Bytes of `MSG` lines that one connection is sent in one turn.
     public var deliveryBytesPerTurn = 256 << 10
-    /// Bytes that all event-time subscriptions hold together.
+    /// Bytes that all event-time subscriptions buffer together.
     ///
-    /// One that exceeds this is disconnected.
+    /// A subscriber that exceeds this is disconnected.
     public var reorderBytes = 512 << 20
     /// Bytes of one HISTORY reply.
     public var historyBytes = 8 << 20
     /// Messages of one HISTORY reply.
     public var historyMessages: UInt64 = 1_000
-    /// Topics that wait for their creation.
+    /// Topics that may wait for their automatic creation.
     public var pendingTopics = 1_024
-    /// From when on a flush of the log is worth a line.
+
+    // MARK: The write-ahead log
+
+    /// The duration above which a flush of the write-ahead log is logged as slow.
     public var slowFlush = Instant.Span.milliseconds(200)
-    /// From when on a flush that does not end counts as a stall (docs/invariants.md, "Heartbeats").
+    /// The time after which an unfinished flush counts as a disk stall (docs/invariants.md,
+    /// "Heartbeats").
     public var diskStall = Instant.Span.milliseconds(500)
-    /// After this time without writes the log's end is sealed (docs/invariants.md, "Torn writes").
+    /// The time without writes after which the write-ahead log is sealed (docs/invariants.md, "Torn
+    /// writes").
     public var sealAfter = Instant.Span.milliseconds(20)
-    /// How long damage may take to be repaired before the reads that wait for it fail.
+
+    // MARK: Repair and compaction
+
+    /// How long a read waits for the repair of corruption before it fails.
     public var repairWait = Instant.Span.seconds(10)
-    /// How long one node may take to answer for a repair before another is asked.
+    /// How long a node may take to answer a repair request before the next node is asked.
     public var repairAnswerWait = Instant.Span.seconds(1)
-    /// The time after all nodes were asked for a repair, before they are asked again.
+    /// The pause before a repair request is repeated, after all nodes have been asked.
     public var repairPause = Instant.Span.milliseconds(200)
-    /// Reads that wait for one repair.
+    /// Reads that may wait for one repair.
     public var readsPerRepair = 256
-    /// How fast segments are verified in the background, in bytes; 0: not at all.
+    /// The rate at which segments are verified in the background; 0 disables scrubbing.
     public var scrubBytesPerSecond = 4 << 20
-    /// How long after the start the first verification begins.
+    /// The time from the node's start to the first scrub.
     public var scrubDelay = Instant.Span.seconds(60)
-    /// The time from one verification of all segments to the next, at least.
+    /// The minimum time between two scrubs of all segments.
     public var scrubInterval = Instant.Span.seconds(3_600)
-    /// How fast segments are read that are written anew without what is gone, in bytes; 0: none is.
+    /// The rate at which compaction reads segments; 0 disables compaction.
     public var compactionBytesPerSecond = 32 << 20
-    /// The time from one look at all segments to the next.
+    /// The time between two searches for segments to compact.
     public var compactionPause = Instant.Span.seconds(1)
-    /// The time from one overwriting of the write-ahead log, for what is erased, to the next.
+    /// The minimum time between two overwrites of the write-ahead log for erased messages.
     public var erasePause = Instant.Span.seconds(2)
-    /// Reads under way at a time for repairs of other nodes.
+    /// Concurrent disk reads that serve the repairs of other nodes.
     public var repairReads = 8
-    /// A follower that lacks so many bytes of closed segments is to fetch them.
+
+    // MARK: Catching up
+
+    /// The lag, in bytes of closed segments, from which a follower fetches segments instead of
+    /// being sent entries.
     public var catchUpBytes = 8 << 20
-    /// How many bytes it is told to fetch at a time while others publish, at least.
+    /// The base size of one catch-up step while clients publish, in bytes.
     public var catchUpStepBytes = 512 << 10
-    /// The time from one such step to the next, at least.
+    /// The minimum time between two catch-up steps.
     public var catchUpPause = Instant.Span.milliseconds(20)
-    /// How long it may get no further before it is sent entries.
+    /// How long a fetching follower may make no progress before the leader sends it entries
+    /// instead.
     public var catchUpPatience = Instant.Span.seconds(3)
-    /// For how long then.
+    /// How long the leader then makes no further offer of segments to that follower.
     public var catchUpRefusal = Instant.Span.seconds(30)
-    /// The time between two snapshots of a topic for a node.
+    /// The minimum time between two snapshots of one topic for one node.
     public var snapshotPause = Instant.Span.milliseconds(200)
-    /// After this time without a word from a replica's node, entries that have left the topic are no
-    /// longer kept for it: it gets a snapshot when it is back.
+    /// How long the leader keeps expired entries for a replica whose node is silent.
+    ///
+    /// A replica that returns later gets a snapshot.
     public var replicaAbsence = Instant.Span.seconds(10)
-    /// After this time with a full disk a node gets none of the topics that are on their way to it.
-    public var stuckAfter = Instant.Span.seconds(30)
-    /// How long messages that may go wait for more, before they are archived.
+
+    // MARK: The archive
+
+    /// How long expired messages are collected before they are archived.
     public var archiveWait = Instant.Span.seconds(60)
-    /// The time after an archive has failed, before it is tried again, at first and at most.
+    /// The first delay before a failed archive job is retried.
     public var archivePause = Instant.Span.seconds(1)
-    /// As above.
+    /// The maximum delay before a failed archive job is retried.
     public var archivePauseMax = Instant.Span.seconds(60)
     /// How long a reader waits for the archive.
     public var archiveReadWait = Instant.Span.seconds(10)
-    /// Jobs of the archive that are under way for readers.
+    /// Concurrent reads from the archive.
     public var archiveReads = 32
-    /// The time between two beats to a node.
+
+    // MARK: Peers
+
+    /// How long a node's disk may be full or stalled before pending moves to it are redirected.
+    public var stuckAfter = Instant.Span.seconds(30)
+
+    /// The time between two heartbeats to a node.
     public var heartbeatInterval = Instant.Span.milliseconds(50)
 
-    /// The defaults.
+    /// Creates the default limits.
     public init() {}
 }

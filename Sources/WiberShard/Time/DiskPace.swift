@@ -2,13 +2,15 @@ package import WiberBase
 
 /// Extends the waits of clients and commands while the cluster's disks are slow but working.
 ///
-/// A wait grows only if a slow write has finished recently and a disk is busy now. A healthy cluster,
-/// or one with a disk that hangs, keeps its short timeouts.
+/// A wait grows only if a slow write has finished recently and a disk is busy now. A healthy
+/// cluster, or one with a disk that hangs, keeps its short timeouts.
 package struct DiskPace {
     /// The most that is added to a wait, which the command-line tools allow for.
     private static let allowanceMax = Instant.Span.seconds(30)
     /// How long a slow write is remembered.
     private static let memory = Instant.Span.seconds(600)
+    /// How long a disk still counts as busy.
+    ///
     /// This bridges the gap between two slow writes, in which a disk looks healthy.
     private static let busySpan = Instant.Span.seconds(2)
 

@@ -7,8 +7,9 @@ package import WiberWire
 /// All methods work at the time of the last ``read(_:)``.
 package final class NodeClock {
     private var cluster: ClusterClock
-    /// Copies of what each publish reads, because a call on `cluster` would copy all of it.
+    /// This and ``isConfirmed`` are cached, because a call on `cluster` copies all of it.
     private let policy: ClockSettings.Policy
+    /// Whether a majority has confirmed cluster time since this node started.
     package private(set) var isConfirmed = false
     private var logical = LogicalClock()
     private var now: Instant
@@ -26,6 +27,7 @@ package final class NodeClock {
 
     // MARK: Measuring
 
+    /// Advances to the time of the next event.
     func read(_ time: ShardTime) {
         now = time.now
         cluster.read(now: now, wall: time.wall)
@@ -39,6 +41,7 @@ package final class NodeClock {
         (estimate, isConfirmed) = read(&cluster)
     }
 
+    /// Sets the kernel's maximum error for the system clock; `nil` if it is not synchronized.
     package func setKernelError(_ error: Instant.Span?) { cluster.kernelError = error }
 
     /// Adds this node's part of a probe to a heartbeat.
@@ -47,6 +50,7 @@ package final class NodeClock {
         heartbeat.clusterTime = cluster.isConfirmed ? estimate : .zero
     }
 
+    /// Measures a peer's clock with the probe in its heartbeat.
     package func receive(_ heartbeat: Heartbeat, from node: NodeID) {
         let probe = ClockProbe(
             incarnation: heartbeat.incarnation,
@@ -86,8 +90,10 @@ package final class NodeClock {
 
     /// Merges the clocks of frames from another node.
     package func merge(received stamp: LogicalTime) {
-        if !Mutant.lamportNotMerged.isOn { logical.merge(lamport: stamp.lamport) }
-        guard !Mutant.hlcNotMerged.isOn else { return }
+        var stamp = stamp
+        if Mutant.lamportNotMerged.isOn { stamp.lamport = 0 }
+        logical.merge(lamport: stamp.lamport)
+        if Mutant.hlcNotMerged.isOn { return }
         if !logical.merge(hlc: stamp.hlc, at: estimate), cluster.isConfirmed { farFutureCount += 1 }
     }
 
@@ -97,7 +103,9 @@ package final class NodeClock {
         logical.merge(hlc: stamp.hlc, at: estimate)
     }
 
+    /// The highest values of the logical clocks so far.
     var latest: LogicalTime { logical.latest }
+    /// The Lamport value for the next local event.
     package var nextLamport: UInt64 { logical.nextLamport }
     /// The highest values that `Wiber-After` and `Wiber-Lamport` may have.
     package var clientLimit: LogicalTime { logical.clientLimit(at: estimate) }
@@ -115,7 +123,7 @@ package final class NodeClock {
         cluster.agingTime(of: stamp, in: topic, at: now)
     }
 
-    /// How far a topic's timestamps are in the future; `nil` if they are not, or if that is unknown.
+    /// How far a topic's timestamps are in the future; `nil` if they are not known to be.
     package func lead(of topic: TopicClock) -> Instant.Span? {
         isConfirmed ? topic.lead(over: estimate, at: now) : nil
     }
@@ -146,8 +154,10 @@ package final class NodeClock {
         cluster.quality == .unsynchronized ? nil : cluster.bounds(at: now)
     }
 
+    /// The measurement of a node's system clock; `nil` without a recent probe.
     package func reading(of node: NodeID) -> ClockReading? { cluster.reading(of: node, at: now) }
 
+    /// The state of one node's clock, for status pages.
     package func status(of node: NodeID, named name: String) -> TimeStatus.Node {
         TimeStatus.Node(
             name: name,
@@ -156,6 +166,7 @@ package final class NodeClock {
         )
     }
 
+    /// The state of all clocks, for `/timez` and metrics.
     package func status(own: TimeStatus.Node, peers: [TimeStatus.Node]) -> TimeStatus {
         TimeStatus(own: own, peers: peers, clock: cluster, latest: logical.latest, at: now)
     }

@@ -1,14 +1,14 @@
 public import WiberBase
 
-/// What the clocks say when something happens.
+/// The readings of the host's clocks at an event.
 public struct ShardTime: Sendable {
-    /// The monotonic clock: timeouts and intervals.
+    /// The monotonic clock, for timeouts and intervals.
     public var now: Instant
     /// The system clock, which is one input to cluster time.
     ///
     /// Safety never depends on it.
     public var wall: Timestamp
-    /// Both clocks.
+    /// Creates a pair of readings.
     public init(now: Instant, wall: Timestamp) {
         self.now = now
         self.wall = wall

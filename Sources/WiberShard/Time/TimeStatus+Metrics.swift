@@ -3,7 +3,7 @@ import WiberTime
 package import WiberWire
 
 extension TimeStatus {
-    /// The clocks' part of `/metrics`.
+    /// The metrics of the cluster clock.
     package var metrics: [Metric] {
         let width = bounds.upperBound.rawValue - bounds.lowerBound.rawValue
         let qualities = ClockQuality.allCases.map { candidate in
@@ -76,7 +76,7 @@ extension TimeStatus {
 }
 
 extension NodeClock {
-    /// The counter of the logical clock.
+    /// The metrics of the logical clocks.
     package var metrics: [Metric] {
         [
             Metric(

@@ -178,7 +178,7 @@ package final class PeerTransport {
         let damage = link.reader.damage
         defer { link.isRefused = damage != nil || link.node == nil && !frames.isEmpty }
         for frame in frames {
-            if case .heartbeat = frame {} else { shard.hasPendingWork = true }
+            if case .heartbeat = frame {} else { shard.markPendingWork() }
             if case .hello(let hello) = frame {
                 delegate?.received(hello, on: connection)
             } else if let node = link.node, incoming[connection] === link {
@@ -285,7 +285,7 @@ package final class PeerTransport {
             return true
         }
         guard let peer = peerOfLink[connection] else { return false }
-        shard.hasPendingWork = true
+        shard.markPendingWork()
         receiveOnOutgoingLink(connection, peer, bytes)
         return true
     }

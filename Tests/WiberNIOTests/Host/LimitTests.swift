@@ -2,6 +2,7 @@ import Glibc
 import NIOCore
 import Testing
 import WiberBase
+import WiberShard
 import WiberTopic
 
 @testable import WiberNIO
@@ -31,7 +32,7 @@ struct LimitTests {
 
     @Test func `most of a large file limit goes to clients`() {
         #expect(FileLimit(files: 1_024).clients > 500)
-        #expect(FileLimit(files: .max).clients == ShardHost.connectionsMax)
+        #expect(FileLimit(files: .max).clients == ClientLimits.connectionsMax)
         #expect(FileLimit.raise() == FileLimit.current)
     }
 

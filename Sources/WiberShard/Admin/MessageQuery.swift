@@ -1,20 +1,20 @@
 public import WiberBase
 import WiberSubject
 
-/// Which message of a topic somebody asks for.
+/// Selects one message of a topic.
 public enum MessageQuery: Equatable, Sendable {
-    /// The one with a sequence.
+    /// The message with this sequence.
     case at(Sequence)
-    /// The newest of a subject.
+    /// The newest message with this subject.
     case last(subject: String)
-    /// The first of a subject from a sequence on.
+    /// The first message with this subject at or after a sequence.
     case next(subject: String, from: Sequence)
-    /// The first one from a time on.
+    /// The first message at or after this time.
     case since(Timestamp)
-    /// No message, but which are gone from the middle, from a sequence on.
+    /// Instead of a message, the sequences that were deleted inside the log, starting at `from`.
     case removed(from: Sequence)
 
-    /// The subject by which it asks.
+    /// The subject to match, in UTF-8; `nil` if the query has none.
     package var subject: [UInt8]? {
         switch self {
         case .at, .since, .removed: nil
@@ -22,7 +22,7 @@ public enum MessageQuery: Equatable, Sendable {
         }
     }
 
-    /// Why nobody can be asked for this.
+    /// The reason why the query is invalid, or `nil` if it is valid.
     package var refusal: String? {
         switch self {
         case .at(.zero): return "Invalid sequence 0: sequences start at 1."

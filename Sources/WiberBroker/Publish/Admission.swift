@@ -11,7 +11,8 @@ import WiberWire
 
 /// Checks publishes on the leader, and adds them to the topic's open chunk.
 ///
-/// The id of a topic's last message, where the log has to be asked for it.
+/// The checks cover headers, conditions, duplicates and quotas. Replies that depend on the log wait
+/// in the ``CommitQueue``.
 final class Admission {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -25,19 +26,33 @@ final class Admission {
     private let commits: CommitQueue
     private let idle: IdleExpiry
 
-    /// The state of each group, by slot.
+    /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
+    private var counters = Counters()
 
     private final class State {
-        /// Whether the last message is being read, for its id.
+        /// Whether the last message is being read from disk, to find its ID.
         var isReadingLastID = false
     }
-    private var counters = Counters()
 
     private struct Counters {
         var refusedQuota: UInt64 = 0
         var duplicates: UInt64 = 0
         var refusedPublishes: UInt64 = 0
+    }
+
+    /// The leader's decision about one publish.
+    private enum Decision {
+        /// The message was added to the open chunk.
+        case accepted(Sequence)
+        /// The message duplicates one in the entry at the given index.
+        case duplicate(of: Sequence, at: LogIndex)
+        /// A condition failed.
+        ///
+        /// The reply must wait until the log and the open chunk are committed.
+        case conflict(with: Sequence, PublishOutcome)
+        /// The publish is refused, and the reply does not wait for a commit.
+        case refused(PublishOutcome)
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
@@ -54,47 +69,86 @@ final class Admission {
         self.idle = idle
     }
 
-    /// Looks for the id of the last message, unless it is known or being read.
-    private func findLastID(_ slot: Int) {
-        commits.seal(slot)
-        guard !groups[slot].topic.knowsLastID, !states[slot].isReadingLastID else { return }
+    // MARK: - Admitting publishes
+
+    /// Returns whether this node may append messages to the topic now.
+    func mayAdmit(_ slot: Int) -> Bool {
+        guard !shard.isStopping, let raft = groups[slot].raft, raft.role == .leader,
+            !topicSync.mayBeGone(slot)
+        else { return false }
         let id = groups[slot].id
-        switch log.store.index(id, of: groups[slot].topic.tail.nextSequence.previous) {
-        case .memory(let index): noteLastID(log.store.chunk(id, at: index).map { [$0] } ?? [], slot)
-        case .segment(let plan):
-            states[slot].isReadingLastID = true
-            diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
-        case .belowStart, .beyondEnd: groups[slot].topic.findLastID(in: nil)
+        return raft.refusal == nil && !log.withStore { $0.mustWait(id) } && disk.fullDisk == nil
+            && shard.clock.isReady(electedAt: groups[slot].electedAt)
+            && isSafeFromIdleExpiry(slot)
+            && (!groups[slot].configuration.isRestoring || meta.isCurrent)
+    }
+
+    /// Admits one publish from a client of this node.
+    ///
+    /// The caller has checked ``mayAdmit(_:)``.
+    func admit(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
+        let length = body.encodedLength
+        switch decide(slot, body, length: length) {
+        case .accepted(let sequence):
+            commits.waitForOpenChunk(slot, sequence, from: connection, byteCount: length)
+        case .duplicate(let first, let index):
+            counters.duplicates += 1
+            let ticket = clients.reservePublishReply(to: connection, byteCount: 0)
+            var fence = index
+            if Mutant.duplicateBeforeCommit.isOn { fence = .zero }
+            commits.wait(slot, .duplicate(connection, ticket: ticket, of: first), fence)
+        case .conflict(let last, let kind):
+            let ticket = clients.reserveReply(for: connection)
+            let answer = CommitWaiter.Answer.conflict(connection, ticket: ticket, with: last, kind)
+            commits.wait(slot, answer, commits.logEnd(slot))
+        case .refused(let kind):
+            counters.refusedPublishes += 1
+            let ticket = clients.reserveReply(for: connection)
+            let outcome = BatchState.Outcome(first: .zero, count: 1, kind: kind)
+            clients.complete(connection, ticket, [commits.reply(outcome, 1, slot)])
         }
+        groups.markDirty(slot)
     }
 
-    /// The chunk with the last message was read, or could not be.
-    private func finishLastIDRead(_ group: GroupID, _ chunks: [Chunk]) {
-        guard let slot = groups.slotOfGroup[group] else { return }
-        states[slot].isReadingLastID = false
-        noteLastID(chunks, slot)
+    /// Admits a batch, which is answered as a whole once its last message is committed.
+    func admit(_ slot: Int, _ batch: PublishBatch) {
+        var state = BatchState(target: batch.target)
+        var fence = commits.lastFence(slot)
+        batch.visitBodies { encoded in
+            guard let encoded, let body = try? MessageBody.decode(encoded) else {
+                return state.record(.zero, .tooLarge)
+            }
+            switch decide(slot, body, length: encoded.count) {
+            case .accepted(let sequence):
+                state.record(sequence, .stored, wantsStamp: body.wantsStamp)
+                fence = CommitWaiter.open
+            case .duplicate(let first, let stored):
+                counters.duplicates += 1
+                state.record(first, .duplicate, wantsStamp: body.wantsStamp)
+                if Mutant.duplicateBeforeCommit.isOn { break }
+                fence = max(fence, stored)
+            case .conflict(let last, let kind):
+                state.record(last, kind)
+                fence = max(fence, commits.logEnd(slot))
+            case .refused(let kind):
+                counters.refusedPublishes += 1
+                state.record(.zero, kind)
+            }
+        }
+        if fence == CommitWaiter.open, groups[slot].topic.isBuilderEmpty {
+            fence = groups[slot].raft?.lastIndex ?? .zero
+        }
+        commits.wait(for: fence, slot, answering: state)
+        groups.markDirty(slot)
     }
 
-    private func noteLastID(_ chunks: [Chunk], _ slot: Int) {
-        let next = groups[slot].topic.tail.nextSequence
-        guard let chunk = chunks.first(where: { $0.header.nextSequence == next }) else { return }
-        // At the end of what was restored there may be sequences that no message has.
-        groups[slot].topic.findLastID(in: chunk.header.count > 0 ? chunk : nil)
+    /// Returns whether no pending deletion for idleness can affect new messages.
+    private func isSafeFromIdleExpiry(_ slot: Int) -> Bool {
+        if Mutant.claimIgnored.isOn { return true }
+        return groups[slot].configuration.deleteAfterIdle == nil || idle.hasClaim(slot)
     }
 
-    /// What the leader decides about a publish.
-    private enum Decision {
-        /// It is in the open chunk.
-        case accepted(Sequence)
-        /// It was stored before, in that entry.
-        case duplicate(of: Sequence, at: LogIndex)
-        /// Not stored, if what the log and the open chunk say is committed.
-        case conflict(with: Sequence, PublishOutcome)
-        /// Not stored, whatever the log says.
-        case refused(PublishOutcome)
-    }
-
-    /// Decides about a publish, as the leader.
+    /// Checks a publish of `length` encoded bytes, and adds it to the open chunk if it passes.
     private func decide(_ slot: Int, _ publish: MessageBody, length: Int) -> Decision {
         guard !groups[slot].configuration.isRestoring else { return .refused(.restoring) }
         guard !shard.clock.refusesPublishes(as: shard.selfID) else {
@@ -136,6 +190,24 @@ final class Admission {
         }
     }
 
+    /// Parses the `Nats-` headers of a publish, and checks them against the topic's configuration.
+    private func headers(
+        of body: MessageBody,
+        _ slot: Int
+    ) throws(PublishHeaders.Refusal) -> PublishHeaders {
+        guard let headers = body.headers else { return PublishHeaders() }
+        if let topic = NATSHeaders.value(of: "Nats-Expected-Stream", in: headers),
+            !topic.elementsEqual(groups[slot].nameBytes)
+        {
+            throw PublishHeaders.Refusal(.wrongTopic)
+        }
+        let parsed = try PublishHeaders(headers)
+        guard parsed.conditions.rollup == nil || groups[slot].configuration.allowsRollup else {
+            throw PublishHeaders.Refusal(.rollupRefused)
+        }
+        return parsed
+    }
+
     /// Sets a message's event time, and moves the logical clocks past what its publisher has seen.
     private func applyTimeHeaders(
         _ body: inout MessageBody,
@@ -148,97 +220,47 @@ final class Admission {
             LogicalTime(hlc: $0.newestTime, lamport: $0.tail.nextLamport)
         }
         limit.merge(topic)
-        let found = try TimeHeaders(headers, limit: limit)
-        body.eventTime = found.eventTime
-        shard.clock.merge(found.after)
+        let parsed = try TimeHeaders(headers, limit: limit)
+        body.eventTime = parsed.eventTime
+        shard.clock.merge(parsed.after)
     }
 
-    /// What a publish's headers ask for, as far as the topic allows it.
-    private func headers(
-        of body: MessageBody,
-        _ slot: Int
-    ) throws(PublishHeaders.Refusal) -> PublishHeaders {
-        guard let headers = body.headers else { return PublishHeaders() }
-        if let topic = NATSHeaders.value(of: "Nats-Expected-Stream", in: headers),
-            !topic.elementsEqual(groups[slot].nameBytes)
-        {
-            throw PublishHeaders.Refusal(.wrongTopic)
-        }
-        let found = try PublishHeaders(headers)
-        guard found.conditions.rollup == nil || groups[slot].configuration.allowsRollup else {
-            throw PublishHeaders.Refusal(.rollupRefused)
-        }
-        return found
-    }
+    // MARK: - The last message ID
 
-    /// Whether this node may put messages into the group's log now.
-    func mayAdmit(_ slot: Int) -> Bool {
-        guard !shard.isStopping, let raft = groups[slot].raft, raft.role == .leader,
-            !topicSync.mayBeGone(slot)
-        else { return false }
+    /// Loads the ID of the last message for `Nats-Expected-Last-Msg-Id`, unless it is known or
+    /// loading.
+    private func findLastID(_ slot: Int) {
+        commits.seal(slot)
+        guard !groups[slot].topic.knowsLastID, !states[slot].isReadingLastID else { return }
         let id = groups[slot].id
-        return raft.refusal == nil && !log.withStore { $0.mustWait(id) } && disk.fullDisk == nil
-            && shard.clock.isReady(electedAt: groups[slot].electedAt)
-            && (groups[slot].configuration.deleteAfterIdle == nil || idle.hasClaim(slot)
-                || Mutant.claimIgnored.isOn)
-            && (!groups[slot].configuration.isRestoring || meta.isCurrent)
+        switch log.store.index(id, of: groups[slot].topic.tail.nextSequence.previous) {
+        case .memory(let index): noteLastID(log.store.chunk(id, at: index).map { [$0] } ?? [], slot)
+        case .segment(let plan):
+            states[slot].isReadingLastID = true
+            diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
+        case .belowStart, .beyondEnd: groups[slot].topic.findLastID(in: nil)
+        }
     }
 
-    func admit(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
-        let length = body.encodedLength
-        switch decide(slot, body, length: length) {
-        case .accepted(let sequence):
-            commits.answer(slot, sequence, to: connection, byteCount: length)
-        case .duplicate(let first, let index):
-            counters.duplicates += 1
-            let ticket = clients.reservePublishReply(to: connection, byteCount: 0)
-            let fence = Mutant.duplicateBeforeCommit.isOn ? .zero : index
-            commits.wait(slot, .duplicate(connection, slot: ticket, of: first), fence)
-        case .conflict(let last, let kind):
-            let ticket = clients.reserveReply(for: connection)
-            let answer = CommitWaiter.Answer.conflict(connection, slot: ticket, with: last, kind)
-            commits.wait(slot, answer, commits.logEnd(slot))
-        case .refused(let kind):
-            counters.refusedPublishes += 1
-            let ticket = clients.reserveReply(for: connection)
-            let outcome = BatchState.Outcome(first: .zero, count: 1, kind: kind)
-            clients.complete(connection, ticket, [commits.reply(outcome, 1, slot)])
-        }
-        groups.markDirty(slot)
+    /// Handles the end of the disk read.
+    ///
+    /// `chunks` is empty if the read failed.
+    private func finishLastIDRead(_ group: GroupID, _ chunks: [Chunk]) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        states[slot].isReadingLastID = false
+        noteLastID(chunks, slot)
     }
 
-    /// Admits a whole batch; one waiter answers it once its last message is committed.
-    func admit(_ slot: Int, _ batch: PublishBatch) {
-        var state = BatchState(target: batch.target)
-        var fence = commits.lastFence(slot)
-        batch.visitBodies { encoded in
-            guard let encoded, let body = try? MessageBody.decode(encoded) else {
-                return state.record(.zero, .tooLarge)
-            }
-            switch decide(slot, body, length: encoded.count) {
-            case .accepted(let sequence):
-                state.record(sequence, .stored, wantsStamp: body.wantsStamp)
-                fence = CommitWaiter.open
-            case .duplicate(let first, let stored):
-                counters.duplicates += 1
-                state.record(first, .duplicate, wantsStamp: body.wantsStamp)
-                if !Mutant.duplicateBeforeCommit.isOn { fence = max(fence, stored) }
-            case .conflict(let last, let kind):
-                state.record(last, kind)
-                fence = max(fence, commits.logEnd(slot))
-            case .refused(let kind):
-                counters.refusedPublishes += 1
-                state.record(.zero, kind)
-            }
-        }
-        if fence == CommitWaiter.open, groups[slot].topic.isBuilderEmpty {
-            fence = groups[slot].raft?.lastIndex ?? .zero
-        }
-        commits.wait(for: fence, slot, answering: state)
-        groups.markDirty(slot)
+    private func noteLastID(_ chunks: [Chunk], _ slot: Int) {
+        let next = groups[slot].topic.tail.nextSequence
+        guard let chunk = chunks.first(where: { $0.header.nextSequence == next }) else { return }
+        // A restored topic may end with a gap, which is a chunk without messages.
+        groups[slot].topic.findLastID(in: chunk.header.count > 0 ? chunk : nil)
     }
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: Int) { states.store(State(), at: slot) }
 
     /// Abandons the search for the last ID of a retired replica.
@@ -266,7 +288,7 @@ final class Admission {
 }
 
 extension AdmissionRefusal {
-    var outcome: PublishOutcome {
+    fileprivate var outcome: PublishOutcome {
         switch self {
         case .dedupMemoryFull: .dedupFull
         case .subjectMemoryFull: .subjectsFull

@@ -1,11 +1,12 @@
 import WiberBase
 import WiberWire
 
-/// A batch of publishes that was handed to a log, and whom to tell.
+/// The outcomes of an admitted batch, and their recipient.
 struct BatchState {
-    /// What became of some publishes in a row.
+    /// The outcome of one or more consecutive publishes.
     struct Outcome {
-        /// The first one's sequence, or that of the message that is in the way.
+        /// The sequence of the first publish, or of the message that it duplicates or conflicts
+        /// with.
         var first: Sequence
         var count: UInt32
         var kind: PublishOutcome
@@ -14,10 +15,11 @@ struct BatchState {
         /// They are zero until the message is committed.
         var stamp: LogicalTime?
     }
+
     let target: PublishBatch.Target
     var outcomes: [Outcome] = []
 
-    /// Adds the outcome of one publish.
+    /// Adds the outcome of one publish, and merges consecutive stored publishes into one outcome.
     mutating func record(_ sequence: Sequence, _ kind: PublishOutcome, wantsStamp: Bool = false) {
         if wantsStamp {
             outcomes.append(Outcome(first: sequence, count: 1, kind: kind, stamp: .zero))

@@ -3,10 +3,25 @@ import WiberReplica
 import WiberTransport
 import WiberWire
 
-/// What a publish depends on, and what its publisher hears.
-/// What publishers hear about how long messages stay.
+/// Translates publish outcomes into replies for clients.
 extension CommitQueue {
-    /// What a publisher hears of an outcome.
+    private static let dedupFullText =
+        "The deduplication table (dedup_memory) is full. The message was not stored."
+        + " Publish without a message ID, or wait for the deduplication window to pass."
+
+    private static let badSubjectText =
+        "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without wildcards, and"
+        + " requires Nats-Expected-Last-Subject-Sequence. The message was not stored."
+
+    private static let invalidTimeToLiveText =
+        "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
+        + " minimum is one second. The message was not stored."
+
+    private static let timeToLiveTableFullText =
+        "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
+        + " Nats-TTL, or wait for messages to expire."
+
+    /// Returns the reply to `count` publishes that have the same outcome.
     func reply(_ outcome: BatchState.Outcome, _ count: UInt32, _ slot: Int) -> PublishReply {
         if let stamp = outcome.stamp, outcome.kind == .stored || outcome.kind == .duplicate {
             return .stamped(outcome.first, isDuplicate: outcome.kind == .duplicate, stamp)
@@ -25,7 +40,7 @@ extension CommitQueue {
                 "The payload, subject or message ID is too long. The message was not stored."
             return .failed(.tooLong, text, count: count)
         case .conflict:
-            // The words are those that NATS clients know.
+            // NATS clients expect this exact text.
             let text = "wrong last sequence: \(outcome.first)"
             return .failed(.conflict, text, count: count)
         case .idConflict:
@@ -52,7 +67,8 @@ extension CommitQueue {
         case .timeToLiveInvalid:
             return .failed(.timeToLiveInvalid, Self.invalidTimeToLiveText, count: count)
         case .timesToLiveFull: return .failed(.limit, Self.timeToLiveTableFullText, count: count)
-        case .kept: return .failed(.kept, keptText(groups[slot].configuration), count: count)
+        case .kept:
+            return .failed(.kept, retentionHoldText(groups[slot].configuration), count: count)
         case .rollupRefused:
             let text =
                 "Topic \(name) does not allow rollups, or Nats-Rollup is neither `sub` nor"
@@ -74,40 +90,25 @@ extension CommitQueue {
         }
     }
 
-    private static let dedupFullText =
-        "The deduplication table (dedup_memory) is full. The message was not stored."
-        + " Publish without a message ID, or wait for the deduplication window to pass."
-
-    private static let badSubjectText =
-        "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without wildcards, and"
-        + " requires Nats-Expected-Last-Subject-Sequence. The message was not stored."
-
-    /// Why a topic takes no more; it begins with the words that NATS clients know.
+    /// Returns the error for an exceeded quota, which starts with the text that NATS clients
+    /// expect.
     private func quotaText(_ kind: PublishOutcome, _ slot: Int) -> String {
         let (name, quota) = (groups[slot].configuration.name, groups[slot].configuration.quota)
-        let (what, most) =
+        let (unit, maximum) =
             kind == .quotaOfMessages ? ("messages", quota.messages) : ("bytes", quota.bytes)
-        let limit = most.map { "at most \($0) \(what)" } ?? "no more \(what)"
+        let limit = maximum.map { "at most \($0) \(unit)" } ?? "no more \(unit)"
         return
-            "maximum \(what) exceeded: the quota of topic \(name) allows \(limit). The"
+            "maximum \(unit) exceeded: the quota of topic \(name) allows \(limit). The"
             + " message was not stored. Purge messages, or raise the quota with `wiber topic"
-            + " edit \(name) --quota-\(what)`."
+            + " edit \(name) --quota-\(unit)`."
     }
-
-    private static let invalidTimeToLiveText =
-        "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
-        + " minimum is one second. The message was not stored."
-
-    private static let timeToLiveTableFullText =
-        "The TTL table (ttl_memory) is full. The message was not stored. Publish without"
-        + " Nats-TTL, or wait for messages to expire."
 
     private func timeToLiveRefusedText(_ topic: String) -> String {
         "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
             + " run `wiber topic edit \(topic) --message-ttl`."
     }
 
-    private func keptText(_ topic: TopicConfiguration) -> String {
+    private func retentionHoldText(_ topic: TopicConfiguration) -> String {
         "Cannot roll up: topic \(topic.name) has a retention hold from sequence"
             + " \(topic.keepFrom ?? 0). The message was not stored. To release the hold, run"
             + " `wiber topic edit \(topic.name) --keep-from none`."

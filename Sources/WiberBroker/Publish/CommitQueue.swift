@@ -9,31 +9,11 @@ import WiberTopic
 import WiberTransport
 import WiberWire
 
-/// Somebody who waits until an entry is committed.
-struct CommitWaiter {
-    enum Answer {
-        /// A run of publishes of one connection, all in the chunk at the fence.
-        case run(ConnectionID, slot: UInt64, first: Sequence)
-        /// A publish that was stored before.
-        case duplicate(ConnectionID, slot: UInt64, of: Sequence)
-        /// A publish that is not stored, for a reason that is in the log.
-        case conflict(ConnectionID, slot: UInt64, with: Sequence, PublishOutcome)
-        /// A batch whose results are in `batches`.
-        case batch(UInt64)
-        /// A command of a person, or of another node.
-        case command(CommandOrigin)
-    }
-    /// The entry that must be committed; ``open`` until the chunk is sealed.
-    var fence: LogIndex
-    /// The fence of what is in the chunk that is still open.
-    static let open = LogIndex(.max)
-    var answer: Answer
-}
-
 /// Seals open chunks, and answers the requests that wait for their commit.
 ///
-/// From a committed entry to the answers that waited for it, or from a lost leadership to their
-/// failure.
+/// Each request waits for a log index, its fence. Requests are answered in order once their fences
+/// are applied (docs/invariants.md, "Acknowledged messages"). If this node loses leadership first,
+/// their outcome is unknown.
 package final class CommitQueue {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -45,12 +25,18 @@ package final class CommitQueue {
     private let consensus: RaftDriver
     private let commands: CommandRouter
 
-    private var batches: [UInt64: BatchState] = [:]
-    /// The state of each group, by slot.
+    static let outcomeUnknown =
+        "The leader changed before it replied, so the message may or may not be stored."
+        + " Retry with the same message ID (PUBID or Nats-Msg-Id), or check the topic's"
+        + " history."
+
+    /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
+    /// The outcomes of the batches that wait for a commit, by token.
+    private var batches: [UInt64: BatchState] = [:]
 
     private final class State {
-        /// In the order of their fences.
+        /// The waiters, ordered by fence.
         var waiters = RingBuffer<CommitWaiter>()
     }
 
@@ -66,10 +52,89 @@ package final class CommitQueue {
         commands = lower.cluster.commands
     }
 
-    func answerWaiters(_ slot: Int) {
-        while let waiter = states[slot].waiters.first,
-            waiter.fence <= groups[slot].applied || isInLog(waiter, slot)
+    // MARK: - Waiting for a commit
+
+    /// Queues the acknowledgement of a publish in the open chunk.
+    ///
+    /// Consecutive publishes of one connection share a waiter and a reply ticket.
+    func waitForOpenChunk(
+        _ slot: Int,
+        _ sequence: Sequence,
+        from connection: ConnectionID,
+        byteCount: Int
+    ) {
+        if let last = states[slot].waiters.last, last.fence == CommitWaiter.open,
+            case .run(connection, let ticket, _) = last.answer,
+            clients[connection]?.replies.isNewest(ticket) == true
         {
+            clients[connection]?.replies.extend(ticket, byteCount: byteCount)
+        } else {
+            let ticket = clients.reservePublishReply(to: connection, byteCount: byteCount)
+            states[slot].waiters.append(
+                CommitWaiter(
+                    fence: CommitWaiter.open,
+                    answer: .run(connection, ticket: ticket, first: sequence)
+                )
+            )
+        }
+    }
+
+    /// Queues a reply until `fence` is committed and all earlier waiters are answered.
+    func wait(_ slot: Int, _ answer: CommitWaiter.Answer, _ fence: LogIndex) {
+        let last = states[slot].waiters.last?.fence ?? .zero
+        states[slot].waiters.append(CommitWaiter(fence: max(fence, last), answer: answer))
+    }
+
+    /// Answers a command once the entry at `index` is committed.
+    package func wait(for index: LogIndex, _ slot: Int, answering origin: CommandOrigin) {
+        states[slot].waiters.append(CommitWaiter(fence: index, answer: .command(origin)))
+    }
+
+    /// Answers a batch once the entry at `fence` is committed.
+    func wait(for fence: LogIndex, _ slot: Int, answering batch: BatchState) {
+        let id = shard.token()
+        batches[id] = batch
+        states[slot].waiters.append(CommitWaiter(fence: fence, answer: .batch(id)))
+    }
+
+    /// Returns whether any request waits for a commit in the group.
+    func hasWaiters(_ slot: Int) -> Bool { !states[slot].waiters.isEmpty }
+
+    /// Returns the fence of the newest waiter, or zero if there is none.
+    func lastFence(_ slot: Int) -> LogIndex { states[slot].waiters.last?.fence ?? .zero }
+
+    /// Returns the fence that covers the entire log and the open chunk.
+    func logEnd(_ slot: Int) -> LogIndex {
+        groups[slot].topic.isBuilderEmpty
+            ? groups[slot].raft?.lastIndex ?? .zero : CommitWaiter.open
+    }
+
+    /// Closes the open chunk, appends it to the log and starts its replication.
+    ///
+    /// Does nothing if the chunk is empty. Discards the chunk if this node is no longer the leader.
+    package func seal(_ slot: Int) {
+        guard !groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft else { return }
+        guard raft.role == .leader else { return groups[slot].topic.discardBuilder() }
+        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
+        let chunk = groups[slot].topic.seal(
+            group: groups[slot].id,
+            entry: entry,
+            expiry: clocks.expiryTime(slot),
+            lamport: shard.clock.nextLamport
+        )
+        var index = states[slot].waiters.count - 1
+        while index >= 0, states[slot].waiters[index].fence == CommitWaiter.open {
+            states[slot].waiters[index].fence = entry.index
+            index -= 1
+        }
+        consensus.propose(slot, chunk)
+    }
+
+    // MARK: - Replying
+
+    /// Answers the waiters whose fences are committed, in order.
+    func answerWaiters(_ slot: Int) {
+        while let waiter = states[slot].waiters.first, waiter.fence <= answerableIndex(slot) {
             states[slot].waiters.popFirst()
             switch waiter.answer {
             case .run(let connection, let ticket, let first):
@@ -85,61 +150,16 @@ package final class CommitQueue {
         }
     }
 
-    /// What ``Mutant/answeredBeforeCommit`` takes for enough.
-    private func isInLog(_ waiter: CommitWaiter, _ slot: Int) -> Bool {
-        guard Mutant.answeredBeforeCommit.isOn else { return false }
-        return waiter.fence <= log.store.lastIndex(groups[slot].id) ?? .zero
-    }
-
-    private func finishBatch(_ id: UInt64, _ slot: Int) {
-        guard var state = batches.removeValue(forKey: id) else { return }
-        for place in state.outcomes.indices where state.outcomes[place].stamp != nil {
-            state.outcomes[place].stamp = stamp(of: state.outcomes[place].first, slot)
-        }
-        switch state.target {
-        case .clients(let runs): answer(runs, state.outcomes, of: slot)
-        case .peer(let node, let request):
-            sendForwardReply(to: node, request, .stored, "", state.outcomes)
-        }
-    }
-
-    /// Gives each connection of a batch its part of the outcomes.
-    func answer(_ runs: [PublishBatch.Run], _ outcomes: [BatchState.Outcome], of slot: Int) {
-        var rest = outcomes[...]
-        for run in runs {
-            let (connection, ticket) = (run.connection, run.slot)
-            if let first = rest.first, first.count == run.count, first.kind == .stored,
-                first.stamp == nil
-            {
-                rest.removeFirst()
-                clients.complete(connection, ticket, storedFrom: first.first)
-                continue
-            }
-            var replies: [PublishReply] = []
-            var left = run.count
-            while left > 0, let outcome = rest.first {
-                let count = min(left, outcome.count)
-                replies.append(reply(outcome, count, slot))
-                left -= count
-                rest[rest.startIndex].count -= count
-                if outcome.kind == .stored || outcome.kind == .duplicate {
-                    let next = outcome.first.rawValue + UInt64(count)
-                    rest[rest.startIndex].first = Sequence(next)
-                }
-                if rest[rest.startIndex].count == 0 { rest.removeFirst() }
-            }
-            clients.complete(connection, ticket, replies)
-        }
-    }
-
-    /// This node leads no longer: what it had admitted may or may not be committed by others.
+    /// Reports an unknown outcome to all waiters, because the next leader may still commit their
+    /// entries.
     func failWaiters(_ slot: Int) {
         while let waiter = states[slot].waiters.popFirst() {
             switch waiter.answer {
             case .run(let connection, let ticket, _),
                 .duplicate(let connection, let ticket, _),
                 .conflict(let connection, let ticket, _, _):
-                let code = Mutant.unknownCalledRefused.isOn ? LineErrorCode.noLeader : .unknown
+                var code = LineErrorCode.unknown
+                if Mutant.unknownCalledRefused.isOn { code = .noLeader }
                 clients.fail(connection, ticket, code, Self.outcomeUnknown)
             case .command(let origin): commands.answer(origin, .unknown)
             case .batch(let id):
@@ -153,73 +173,43 @@ package final class CommitQueue {
         }
     }
 
-    static let outcomeUnknown =
-        "The leader changed before it replied, so the message may or may not be stored."
-        + " Retry with the same message ID (PUBID or Nats-Msg-Id), or check the topic's"
-        + " history."
+    /// Sends each connection of a batch its share of the outcomes.
+    func answer(_ runs: [PublishBatch.Run], _ outcomes: [BatchState.Outcome], of slot: Int) {
+        var remaining = outcomes[...]
+        for run in runs {
+            let (connection, ticket) = (run.connection, run.ticket)
+            if let first = remaining.first, first.count == run.count, first.kind == .stored,
+                first.stamp == nil
+            {
+                remaining.removeFirst()
+                clients.complete(connection, ticket, storedFrom: first.first)
+                continue
+            }
+            var replies: [PublishReply] = []
+            var unanswered = run.count
+            while unanswered > 0, let outcome = remaining.first {
+                let count = min(unanswered, outcome.count)
+                replies.append(reply(outcome, count, slot))
+                unanswered -= count
+                remaining[remaining.startIndex].count -= count
+                if outcome.kind == .stored || outcome.kind == .duplicate {
+                    let next = outcome.first.rawValue + UInt64(count)
+                    remaining[remaining.startIndex].first = Sequence(next)
+                }
+                if remaining[remaining.startIndex].count == 0 { remaining.removeFirst() }
+            }
+            clients.complete(connection, ticket, replies)
+        }
+    }
 
-    /// Tells every client of a batch the same failure.
+    /// Sends the same error to every client of a batch.
     func fail(_ runs: [PublishBatch.Run], _ code: LineErrorCode, _ text: String) {
         for run in runs {
-            let (connection, ticket) = (run.connection, run.slot)
-            clients.fail(connection, ticket, code, text)
+            clients.fail(run.connection, run.ticket, code, text)
         }
     }
 
-    /// Answers once `fence` is committed, and what was asked before is answered.
-    func wait(_ slot: Int, _ answer: CommitWaiter.Answer, _ fence: LogIndex) {
-        let last = states[slot].waiters.last?.fence ?? .zero
-        states[slot].waiters.append(CommitWaiter(fence: max(fence, last), answer: answer))
-    }
-
-    /// The fence of all that is in the log or open now.
-    func logEnd(_ slot: Int) -> LogIndex {
-        groups[slot].topic.isBuilderEmpty
-            ? groups[slot].raft?.lastIndex ?? .zero : CommitWaiter.open
-    }
-
-    /// Adds a stored publish to the run of its connection, or begins one.
-    func answer(
-        _ slot: Int,
-        _ sequence: Sequence,
-        to connection: ConnectionID,
-        byteCount: Int
-    ) {
-        if let last = states[slot].waiters.last, last.fence == CommitWaiter.open,
-            case .run(connection, let ticket, _) = last.answer,
-            clients[connection]?.replies.isNewest(ticket) == true
-        {
-            clients[connection]?.replies.extend(ticket, byteCount: byteCount)
-        } else {
-            let ticket = clients.reservePublishReply(to: connection, byteCount: byteCount)
-            states[slot].waiters.append(
-                CommitWaiter(
-                    fence: CommitWaiter.open,
-                    answer: .run(connection, slot: ticket, first: sequence)
-                )
-            )
-        }
-    }
-
-    /// Closes the open chunk, appends it and starts its replication.
-    package func seal(_ slot: Int) {
-        guard !groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft else { return }
-        guard raft.role == .leader else { return groups[slot].topic.discardBuilder() }
-        let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
-        let chunk = groups[slot].topic.seal(
-            group: groups[slot].id,
-            entry: entry,
-            expiry: clocks.expiryTime(slot),
-            lamport: shard.clock.nextLamport
-        )
-        var place = states[slot].waiters.count - 1
-        while place >= 0, states[slot].waiters[place].fence == CommitWaiter.open {
-            states[slot].waiters[place].fence = entry.index
-            place -= 1
-        }
-        consensus.propose(slot, chunk)
-    }
-
+    /// Replies to a batch that `node` has forwarded.
     func sendForwardReply(
         to node: NodeID,
         _ request: UInt64,
@@ -227,18 +217,40 @@ package final class CommitQueue {
         _ text: String,
         _ outcomes: [BatchState.Outcome]
     ) {
-        guard let place = peers.index(of: node) else { return }
+        guard let peerIndex = peers.index(of: node) else { return }
         let runs = outcomes.map {
             ForwardRun(first: $0.first, count: $0.count, outcome: $0.kind, stamp: $0.stamp)
         }
         let body = ForwardReply(request: request, status: status, text: text, runs: runs)
-        links.send(.forwardReply(body), to: place)
+        links.send(.forwardReply(body), to: peerIndex)
     }
 
-    /// The logical clocks of a committed message.
+    // MARK: - Helpers
+
+    /// Returns the highest fence whose waiters may be answered.
+    private func answerableIndex(_ slot: Int) -> LogIndex {
+        if Mutant.answeredBeforeCommit.isOn {
+            return max(groups[slot].applied, log.store.lastIndex(groups[slot].id) ?? .zero)
+        }
+        return groups[slot].applied
+    }
+
+    private func finishBatch(_ id: UInt64, _ slot: Int) {
+        guard var state = batches.removeValue(forKey: id) else { return }
+        for index in state.outcomes.indices where state.outcomes[index].stamp != nil {
+            state.outcomes[index].stamp = stamp(of: state.outcomes[index].first, slot)
+        }
+        switch state.target {
+        case .clients(let runs): answer(runs, state.outcomes, of: slot)
+        case .peer(let node, let request):
+            sendForwardReply(to: node, request, .stored, "", state.outcomes)
+        }
+    }
+
+    /// Returns the logical clocks of a committed message.
     ///
-    /// For a duplicate whose original has left memory, these are the topic's newest values, which
-    /// order later publishes after the original just as well.
+    /// For a duplicate whose original is no longer in memory, these are the topic's newest values.
+    /// They also order later publishes after the original.
     private func stamp(of sequence: Sequence, _ slot: Int) -> LogicalTime {
         if case .chunk(let chunk) = groups.locate(of: sequence, slot, byteBudget: 1),
             let stamp = chunk.logicalTime(of: sequence)
@@ -249,26 +261,10 @@ package final class CommitQueue {
         return LogicalTime(hlc: end.lastTime, lamport: end.nextLamport &- 1)
     }
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// Whether any request waits for a commit in the group.
-    func hasWaiters(_ slot: Int) -> Bool { !states[slot].waiters.isEmpty }
-
-    /// The entry that the newest waiter needs; zero without waiters.
-    func lastFence(_ slot: Int) -> LogIndex { states[slot].waiters.last?.fence ?? .zero }
-
-    /// Answers a command once the entry at `index` is committed.
-    package func wait(for index: LogIndex, _ slot: Int, answering origin: CommandOrigin) {
-        states[slot].waiters.append(CommitWaiter(fence: index, answer: .command(origin)))
-    }
-
-    /// Answers a batch once the entry at `fence` is committed.
-    func wait(for fence: LogIndex, _ slot: Int, answering batch: BatchState) {
-        let id = shard.token()
-        batches[id] = batch
-        states[slot].waiters.append(CommitWaiter(fence: fence, answer: .batch(id)))
-    }
 
     var metrics: [Metric] {
         [

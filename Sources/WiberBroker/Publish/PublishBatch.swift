@@ -1,73 +1,76 @@
 import WiberBase
 import WiberShard
 
-/// Publishes in order, on their way into a topic's log.
+/// A sequence of publishes that are admitted or forwarded together.
 struct PublishBatch {
-    /// Some publishes in a row of one connection, answered together at its reply slot.
+    /// Consecutive publishes of one connection that share a reply ticket.
     struct Run: Equatable {
         var connection: ConnectionID
-        var slot: UInt64
+        var ticket: UInt64
         var count: UInt32
     }
 
-    /// Whom to tell what became of them.
+    /// The recipient of the outcomes.
     enum Target {
         /// Clients of this node, in the order of the batch.
         case clients([Run])
-        /// The node that forwarded it.
+        /// The node that forwarded the batch.
         case peer(NodeID, request: UInt64)
     }
 
-    /// Each a 32-bit length, then an encoded ``MessageBody``.
+    /// The publishes, each as a 32-bit length followed by an encoded `MessageBody`.
     var bodies: [UInt8] = []
     var count = 0
     var target: Target
-    /// Its place among this node's batches.
+    /// A token that orders the batch among this node's batches.
     let order: UInt64
-    /// When the first one arrived.
+    /// The arrival time of the first publish.
     let since: Instant
-    /// It was sent to another node once, and refused: batches that were sent after it may still be
-    /// on their way back, so what comes now is no part of it.
+    /// Whether the batch was forwarded and refused.
+    ///
+    /// Such a batch accepts no more publishes, because they would overtake later batches whose
+    /// refusals are still in flight.
     var wasSent = false
 
-    /// An empty batch of clients.
+    /// Creates an empty batch for clients of this node.
     init(order: UInt64, since: Instant) {
         target = .clients([])
         self.order = order
         self.since = since
     }
 
-    /// Whether another publish should open a new batch.
+    /// Whether the next publish must start a new batch.
     var isFull: Bool {
         if case .peer = target { return true }
         return wasSent || bodies.count >= 512 << 10 || count >= ChunkHeader.countMax
     }
 
-    /// The bytes of bodies, without their lengths.
+    /// The size of the bodies in bytes, without their length prefixes.
     var byteCount: Int { max(0, bodies.count - 4 * count) }
 
-    /// The run that a next publish might extend.
+    /// The run that the next publish may extend.
     var newestRun: Run? {
         if case .clients(let runs) = target { return runs.last }
         return nil
     }
 
     /// Adds a client's publish.
-    mutating func append(_ body: MessageBody, connection: ConnectionID, slot: UInt64) {
+    mutating func append(_ body: MessageBody, connection: ConnectionID, ticket: UInt64) {
         bodies.appendInteger(UInt32(body.encodedLength))
         body.encode(into: &bodies)
         count += 1
         guard case .clients(var runs) = target else { return }
         target = .clients([])
-        if let last = runs.last, last.connection == connection, last.slot == slot {
+        if let last = runs.last, last.connection == connection, last.ticket == ticket {
             runs[runs.count - 1].count += 1
         } else {
-            runs.append(Run(connection: connection, slot: slot, count: 1))
+            runs.append(Run(connection: connection, ticket: ticket, count: 1))
         }
         target = .clients(runs)
     }
 
-    /// Calls `visit` with each body, in order; an unreadable rest is `nil` once a message.
+    /// Calls `visit` once for each publish, in order, with its body or with `nil` if it is
+    /// truncated.
     func visitBodies(_ visit: (UnsafeRawBufferPointer?) -> Void) {
         bodies.withUnsafeBytes { bytes in
             var reader = ByteReader(bytes)

@@ -3,24 +3,24 @@ import WiberSubject
 import WiberTopic
 package import WiberWire
 
-/// What the headers of a NATS client ask of a publish.
+/// The conditions and options that the `Nats-` headers of a publish specify.
 package struct PublishHeaders {
-    /// Why a publish is not stored.
+    /// The reason why a publish is not stored.
     struct Refusal: Error {
         let outcome: PublishOutcome
         init(_ outcome: PublishOutcome) { self.outcome = outcome }
     }
 
-    var conditions = PublishConditions()
-    /// Whether it is said how long the message stays.
+    private(set) var conditions = PublishConditions()
+    /// Whether the `Nats-TTL` header is present.
     private var hasTimeToLive = false
-    /// What that is; `nil` if it is no time to live.
+    /// The value of `Nats-TTL`, or `nil` if it is absent or invalid.
     private var timeToLive: NATSTimeToLive?
 
-    /// Nothing.
+    /// Creates the options of a publish without headers.
     init() {}
 
-    /// Reads a header block; a number that is none expects what cannot be.
+    /// Parses a header block.
     init(_ headers: UnsafeRawBufferPointer) throws(Refusal) {
         conditions.lastSequence = Self.number(
             NATSHeaders.value(of: "Nats-Expected-Last-Sequence", in: headers)
@@ -38,7 +38,7 @@ package struct PublishHeaders {
         }
     }
 
-    /// How long the message stays in a topic, in nanoseconds; `nil`: it has no such end.
+    /// Returns the message's TTL in nanoseconds, or `nil` if it has none.
     func resolvedTimeToLive(in topic: TopicConfiguration) throws(Refusal) -> UInt64? {
         guard hasTimeToLive else { return topic.timeToLiveDefault }
         guard topic.allowsTimeToLive else { throw Refusal(.timeToLiveRefused) }
@@ -49,8 +49,11 @@ package struct PublishHeaders {
         }
     }
 
-    /// What a stream of nats-server can do where it is allowed to, and no topic can: stored as a plain
-    /// message it would pass for done.
+    /// Returns the error for a JetStream header that Wiber does not support, or `nil` if there is
+    /// none.
+    ///
+    /// If such a publish were stored as a plain message, the client would assume that the header
+    /// had taken effect.
     package static func unsupported(
         _ headers: UnsafeRawBufferPointer
     ) -> (code: LineErrorCode, text: String)? {
@@ -73,6 +76,19 @@ package struct PublishHeaders {
         )
     }
 
+    /// Returns the scope of the `Nats-Rollup` header, or `nil` if it is absent.
+    static func rollup(
+        _ headers: UnsafeRawBufferPointer
+    ) throws(Refusal) -> PublishConditions.Rollup? {
+        guard let rollup = NATSHeaders.value(of: "Nats-Rollup", in: headers) else { return nil }
+        switch String(decoding: rollup, as: UTF8.self).lowercased() {
+        case "sub": return .subject
+        case "all": return .all
+        case _: throw Refusal(.rollupRefused)
+        }
+    }
+
+    /// Returns the subject whose last sequence is checked, or `nil` for the message's own subject.
     private static func subject(
         _ headers: UnsafeRawBufferPointer,
         _ conditions: PublishConditions
@@ -85,18 +101,9 @@ package struct PublishHeaders {
         return Array(subject)
     }
 
-    /// What a header block asks to take along.
-    static func rollup(
-        _ headers: UnsafeRawBufferPointer
-    ) throws(Refusal) -> PublishConditions.Rollup? {
-        guard let rollup = NATSHeaders.value(of: "Nats-Rollup", in: headers) else { return nil }
-        switch String(decoding: rollup, as: UTF8.self).lowercased() {
-        case "sub": return .subject
-        case "all": return .all
-        case _: throw Refusal(.rollupRefused)
-        }
-    }
-
+    /// Parses an expected sequence.
+    ///
+    /// An invalid number becomes `UInt64.max`, which never matches.
     private static func number(_ value: UnsafeRawBufferPointer?) -> UInt64? {
         value.map { UInt64(String(decoding: $0, as: UTF8.self)) ?? .max }
     }

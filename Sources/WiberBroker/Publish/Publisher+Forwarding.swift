@@ -5,7 +5,7 @@ import WiberShard
 import WiberTransport
 package import WiberWire
 
-/// A batch on its way to another node, until that node answers.
+/// A forwarded batch that waits for the leader's reply.
 struct OutstandingForward {
     var group: GroupID
     var node: NodeID
@@ -13,42 +13,23 @@ struct OutstandingForward {
     var sentAt: Instant
 }
 
-/// Publishes between nodes. What was sent is never sent again, because nobody can know whether the
-/// first time was enough (docs/invariants.md, "Forwarding"); what is refused was not stored and is
-/// taken elsewhere.
+/// Forwards publishes between nodes.
+///
+/// A batch without a reply is never resent, because the leader may have stored it
+/// (docs/invariants.md, "Forwarding"). A batch that was refused with `notLeader` is retried.
 extension Publisher {
-    /// Sends a batch to the group's leader.
-    func forward(_ slot: Int, _ batch: PublishBatch, to place: Int) {
-        let request = shard.token()
-        let term = groups[slot].raft?.currentTerm ?? .zero
-        forwards[request] = OutstandingForward(
-            group: groups[slot].id,
-            node: peers[place].id,
-            batch: batch,
-            sentAt: shard.now
-        )
-        states[slot].outstandingForwards += 1
-        states[slot].forwardedBytes += batch.byteCount
-        states[slot].forwardTarget = (peers[place].id, term)
-        counters.forwarded += UInt64(batch.count)
-        let body = ForwardPublish(
-            request: request,
-            group: groups[slot].id,
-            term: term,
-            count: UInt32(batch.count),
-            bodies: batch.bodies
-        )
-        links.send(.forwardPublish(body), to: place)
-    }
+    // MARK: - On the leader
 
-    /// Another node forwards publishes to this one, the leader as it believes.
+    /// Queues a batch that another node has forwarded, or refuses it with `notLeader`.
     package func receive(_ forward: ForwardPublish, from node: NodeID) {
+        var term = forward.term  // Zero if the sender has no replica.
+        if Mutant.staleForwardTaken.isOn { term = .zero }
         guard let slot = groups.slotOfGroup[forward.group], let raft = groups[slot].raft,
             raft.role == .leader,
-            forward.term == .zero || raft.currentTerm == forward.term
-                || Mutant.staleForwardTaken.isOn,
+            term == .zero || raft.currentTerm == term,
             !shard.isStopping,
-            // Not what clients are held to: a refused batch would be passed by those behind it.
+            // This limit is higher than the one for clients, because later batches could overtake a
+            // refused one.
             states[slot].outboxBytes + forward.bodies.count <= shard.limits.outboxBytesMax,
             forward.count > 0, forward.count <= ChunkHeader.countMax
         else {
@@ -64,9 +45,36 @@ extension Publisher {
         groups.markDirty(slot)
     }
 
+    // MARK: - On the forwarding node
+
+    /// Sends a batch to the group's leader.
+    func forward(_ slot: Int, _ batch: PublishBatch, to peerIndex: Int) {
+        let request = shard.token()
+        let term = groups[slot].raft?.currentTerm ?? .zero
+        forwards[request] = OutstandingForward(
+            group: groups[slot].id,
+            node: peers[peerIndex].id,
+            batch: batch,
+            sentAt: shard.now
+        )
+        states[slot].outstandingForwards += 1
+        states[slot].forwardedBytes += batch.byteCount
+        states[slot].forwardTarget = (peers[peerIndex].id, term)
+        counters.forwarded += UInt64(batch.count)
+        let body = ForwardPublish(
+            request: request,
+            group: groups[slot].id,
+            term: term,
+            count: UInt32(batch.count),
+            bodies: batch.bodies
+        )
+        links.send(.forwardPublish(body), to: peerIndex)
+    }
+
+    /// Handles the leader's reply to a forwarded batch, and ignores a reply that comes too late.
     package func receive(_ reply: ForwardReply, from node: NodeID) {
         guard let forward = forwards[reply.request], forward.node == node else { return }
-        forwardEnded(reply.request)
+        removeForward(reply.request)
         switch reply.status {
         case .stored:
             let outcomes = reply.runs.map {
@@ -91,7 +99,57 @@ extension Publisher {
         }
     }
 
-    private func forwardEnded(_ request: UInt64) {
+    /// Reports an unknown outcome for all batches sent to `node`, after a peer link to or from it
+    /// closed.
+    package func failForwards(to node: NodeID) {
+        for request in forwards.keys.sorted() {
+            guard let forward = forwards[request], forward.node == node else { continue }
+            removeForward(request)
+            failUnknown(forward)
+        }
+    }
+
+    /// Reports an unknown outcome for the group's batches that were sent to any node but `leader`.
+    ///
+    /// A former leader is unlikely to reply in time. Pass `.zero` to fail all of the group's
+    /// batches.
+    package func failForwards(of group: GroupID, exceptTo leader: NodeID) {
+        guard let slot = groups.slotOfGroup[group], states[slot].outstandingForwards > 0 else {
+            return
+        }
+        for request in forwards.keys.sorted() {
+            guard let forward = forwards[request], forward.group == group, forward.node != leader
+            else { continue }
+            removeForward(request)
+            failUnknown(forward)
+        }
+    }
+
+    /// Reports an unknown outcome for the batches whose reply is overdue.
+    package func expireForwards() {
+        let wait = peers.adapted(shard.limits.answerWait)
+        for request in forwards.keys.sorted() {
+            guard let forward = forwards[request], shard.now.since(forward.sentAt) > wait else {
+                continue
+            }
+            removeForward(request)
+            failUnknown(forward)
+        }
+    }
+
+    /// Tries the next replica if this node has none and cannot reach the presumed leader.
+    func tryAnotherReplica(_ slot: Int) {
+        guard groups[slot].raft == nil, states[slot].outstandingForwards == 0,
+            let hint = groups[slot].leaderHint
+        else { return }
+        if let peerIndex = peers.index(of: hint), peers[peerIndex].canReply { return }
+        groups[slot].leaderHint = nextReplica(slot, hint)
+        groups.retryLater(slot)
+    }
+
+    // MARK: - Helpers
+
+    private func removeForward(_ request: UInt64) {
         guard let forward = forwards.removeValue(forKey: request) else { return }
         guard let slot = groups.slotOfGroup[forward.group] else { return }
         states[slot].outstandingForwards -= 1
@@ -106,7 +164,7 @@ extension Publisher {
         commits.fail(runs, .unknown, CommitQueue.outcomeUnknown)
     }
 
-    /// A refused batch was not stored: it goes back to its place, with its own deadline.
+    /// Returns a refused batch to its original position in the outbox, with its original deadline.
     private func retry(_ forward: OutstandingForward) {
         guard let slot = groups.slotOfGroup[forward.group] else { return failUnknown(forward) }
         if groups[slot].raft == nil { groups[slot].leaderHint = nextReplica(slot, forward.node) }
@@ -116,62 +174,18 @@ extension Publisher {
         waiting.sort { $0.order < $1.order }
         for batch in waiting { states[slot].outbox.append(batch) }
         states[slot].outboxBytes += forward.batch.byteCount
-        states[slot].forwardTarget = nil  // What is still under way is answered first.
+        states[slot].forwardTarget = nil  // Wait for the outstanding replies first.
         groups.retryLater(slot)
     }
 
-    /// For a node without a replica: whom to ask after `node` said that it does not lead.
+    /// Returns the replica to try after `node`, in round-robin order.
     private func nextReplica(_ slot: Int, _ node: NodeID) -> NodeID? {
         let replicas = groups[slot].replicas
-        guard let place = replicas.firstIndex(where: { $0.node == node.node }) else {
+        guard let index = replicas.firstIndex(where: { $0.node == node.node }) else {
             return replicas.first?.node
         }
-        let next = replicas[(place + 1) % replicas.count].node
+        let next = replicas[(index + 1) % replicas.count].node
         guard next == shard.selfID, replicas.count > 2 else { return next }
-        return replicas[(place + 2) % replicas.count].node
-    }
-
-    /// On a node without a replica: the one it would ask cannot be reached, so another is next.
-    func askAnotherReplica(_ slot: Int) {
-        guard groups[slot].raft == nil, states[slot].outstandingForwards == 0,
-            let hint = groups[slot].leaderHint
-        else { return }
-        if let place = peers.index(of: hint), peers[place].canReply { return }
-        groups[slot].leaderHint = nextReplica(slot, hint)
-        groups.retryLater(slot)
-    }
-
-    /// A lane to or from a node ended: nobody will answer what was sent, or the answer is lost.
-    package func failForwards(to node: NodeID) {
-        for request in forwards.keys.sorted() {
-            guard let forward = forwards[request], forward.node == node else { continue }
-            forwardEnded(request)
-            failUnknown(forward)
-        }
-    }
-
-    /// Another node leads the group now: the one before will not answer, or not in time.
-    package func failForwards(of group: GroupID, exceptTo leader: NodeID) {
-        guard let slot = groups.slotOfGroup[group], states[slot].outstandingForwards > 0 else {
-            return
-        }
-        for request in forwards.keys.sorted() {
-            guard let forward = forwards[request], forward.group == group, forward.node != leader
-            else { continue }
-            forwardEnded(request)
-            failUnknown(forward)
-        }
-    }
-
-    /// Answers that took too long.
-    package func expireForwards() {
-        let wait = peers.adapted(shard.limits.answerWait)
-        for request in forwards.keys.sorted() {
-            guard let forward = forwards[request], shard.now.since(forward.sentAt) > wait else {
-                continue
-            }
-            forwardEnded(request)
-            failUnknown(forward)
-        }
+        return replicas[(index + 2) % replicas.count].node
     }
 }

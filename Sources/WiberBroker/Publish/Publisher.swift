@@ -9,9 +9,12 @@ import WiberTopic
 import WiberTransport
 import WiberWire
 
-/// Routes publishes to their topic's leader, on this node or on another.
+/// Routes publishes to the leader of their topic, on this node or on another.
 ///
-/// From a publish to its answer: admission at the leader, or the way to it.
+/// A publish that the local leader can accept at once goes straight to ``Admission``. Every other
+/// publish waits in the topic's outbox until it is admitted, forwarded or refused. The outbox is
+/// drained in order, so the publishes of one connection are stored in the order in which they
+/// arrived.
 package final class Publisher {
     let shard: ShardContext
     private let log: LogScheduler
@@ -25,23 +28,36 @@ package final class Publisher {
     private let idle: IdleExpiry
     private let admission: Admission
 
-    var forwards: [UInt64: OutstandingForward] = [:]
-    /// Groups whose open chunk waits until the log thread is free.
-    private var postponedSlots: [Int] = []
-    /// The state of each group, by slot.
+    /// The size below which a chunk stays open while the log thread is busy.
+    private static var smallChunkBytes: Int { 64 << 10 }
+
+    private static let unconfirmedTopicText =
+        "This node has just started, and the meta leader has not confirmed the topic's"
+        + " state. The message was not stored. Try again when more nodes are up. "
+        + RecoveryAdvice.lostMajority
+
+    /// The state of each group, indexed by slot.
     private(set) var states: ContiguousArray<State> = []
+    /// The forwarded batches that have no reply yet, by request token.
+    var forwards: [UInt64: OutstandingForward] = [:]
+    /// The groups whose open chunk is sealed once the log thread is free.
+    private var postponedSlots: [Int] = []
+    var counters = Counters()
 
     final class State {
-        /// Publishes on their way to the leader, oldest first.
+        /// The batches that wait for the leader, oldest first.
         var outbox = RingBuffer<PublishBatch>()
         var outboxBytes = 0
-        /// Forwarded batches without an answer, and where they went: nothing goes elsewhere before
-        /// they are answered, so that a connection's publishes stay in order.
+        /// The number of forwarded batches that have no reply yet.
+        ///
+        /// Until it is zero, no batch goes to another leader. This keeps each connection's
+        /// publishes in order.
         var outstandingForwards = 0
+        /// The total size of those batches.
         var forwardedBytes = 0
+        /// The leader that received those batches.
         var forwardTarget: (node: NodeID, term: Term)?
     }
-    var counters = Counters()
 
     struct Counters {
         var publishes: UInt64 = 0
@@ -70,18 +86,14 @@ package final class Publisher {
         self.admission = admission
     }
 
-    func enqueue(_ batch: PublishBatch, _ slot: Int) {
-        guard batch.count > 0 else { return }
-        counters.publishes += UInt64(batch.count)
-        states[slot].outbox.append(batch)
-        states[slot].outboxBytes += batch.byteCount
-        groups.markDirty(slot)
-    }
+    // MARK: - Accepting publishes
 
-    /// Takes a client's publish to the group at `slot`.
+    /// Accepts a client's publish to the topic at `slot`.
+    ///
+    /// The client receives exactly one reply, through the reply queue of its connection.
     package func publish(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
         counters.publishes += 1
-        // Only the answer to a batch has room for the logical clocks.
+        // Only the reply to a batch can carry logical clocks.
         if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
             admission.mayAdmit(slot),
             !body.wantsStamp
@@ -104,6 +116,16 @@ package final class Publisher {
         enqueue(slot, body, from: connection, length: length)
     }
 
+    /// Appends a batch to the topic's outbox, unless the batch is empty.
+    func enqueue(_ batch: PublishBatch, _ slot: Int) {
+        guard batch.count > 0 else { return }
+        counters.publishes += UInt64(batch.count)
+        states[slot].outbox.append(batch)
+        states[slot].outboxBytes += batch.byteCount
+        groups.markDirty(slot)
+    }
+
+    /// Adds one publish of `length` encoded bytes to the newest batch in the outbox.
     private func enqueue(
         _ slot: Int,
         _ body: MessageBody,
@@ -117,25 +139,27 @@ package final class Publisher {
         let newest = states[slot].outbox.count - 1
         let ticket: UInt64
         if let run = states[slot].outbox[newest].newestRun, run.connection == connection,
-            clients[connection]?.replies.isNewest(run.slot) == true
+            clients[connection]?.replies.isNewest(run.ticket) == true
         {
-            clients[connection]?.replies.extend(run.slot, byteCount: length)
-            ticket = run.slot
+            clients[connection]?.replies.extend(run.ticket, byteCount: length)
+            ticket = run.ticket
         } else {
             ticket = clients.reservePublishReply(to: connection, byteCount: length)
         }
-        states[slot].outbox[newest].append(body, connection: connection, slot: ticket)
+        states[slot].outbox[newest].append(body, connection: connection, ticket: ticket)
         states[slot].outboxBytes += length
         groups.markDirty(slot)
     }
+
+    // MARK: - Draining the outbox
 
     /// Admits or forwards the queued publishes of a group, and seals its open chunk.
     ///
     /// A small chunk stays open while the log thread is busy (decision 3).
     func flush(_ slot: Int) {
-        moveOutbox(slot)
+        drainOutbox(slot)
         if log.hasLogJob, !disk.isStalled, !groups[slot].topic.isBuilderEmpty,
-            groups[slot].topic.builderByteCount < 64 << 10
+            groups[slot].topic.builderByteCount < Self.smallChunkBytes
         {
             postponedSlots.append(slot)
         } else {
@@ -143,32 +167,33 @@ package final class Publisher {
         }
     }
 
-    /// Whether publishes wait for the group's leader.
+    /// Returns whether the topic's outbox contains any publishes.
     package func hasQueued(_ slot: Int) -> Bool { !states[slot].outbox.isEmpty }
 
-    /// Tries the queued publishes of all groups again at the end of the turn.
+    /// Retries the queued publishes of all topics at the end of the turn.
     package func retryQueued() {
         for slot in groups.indices where hasQueued(slot) { groups.markDirty(slot) }
     }
 
-    /// Like ``retryQueued()``, but skips quiescent groups.
+    /// Retries queued publishes like ``retryQueued()``, but skips quiescent groups.
     package func retryActive() {
         for slot in groups.indices where groups.isActive(slot) && hasQueued(slot) {
             groups.markDirty(slot)
         }
     }
 
-    /// Counts a publish that a frontend has refused because no leader could confirm its topic.
-    package func countRefusalWithoutLeader() { counters.refusedWithoutLeader += 1 }
-
-    var queueLimits: [QueueLimit] {
-        let most = states.lazy.map(\.outboxBytes).max() ?? 0
-        return [
-            QueueLimit("bytes waiting for one leader", most, limit: shard.limits.outboxBytesMax)
-        ]
+    /// Schedules the sealing of postponed chunks, once the log thread is free or the disk has
+    /// stalled.
+    ///
+    /// After a stall, the followers can commit the chunks without this node's disk.
+    package func resumePostponed() {
+        guard !log.hasLogJob || disk.isStalled else { return }
+        for slot in postponedSlots { groups.markDirty(slot) }
+        postponedSlots.removeAll(keepingCapacity: true)
     }
 
-    private func moveOutbox(_ slot: Int) {
+    /// Admits, refuses or forwards batches in order, until one has to wait.
+    private func drainOutbox(_ slot: Int) {
         while let batch = states[slot].outbox.first {
             let outstanding = states[slot].outstandingForwards
             if admission.mayAdmit(slot), outstanding == 0 {
@@ -186,23 +211,24 @@ package final class Publisher {
                 popOutbox(slot)
                 forward(slot, batch, to: target)
             } else {
-                return askAnotherReplica(slot)
+                return tryAnotherReplica(slot)
             }
         }
     }
 
-    /// The node that the next batch goes to, if it may go now.
+    /// Returns the peer index of the leader, or `nil` if the next batch may not be forwarded yet.
     private func forwardTarget(_ slot: Int) -> Int? {
         let (group, state) = (groups[slot], states[slot])
         // A publish that is sent to a silent leader can only end with an unknown outcome.
-        guard let leader = group.leader, let place = peers.index(of: leader), peers[place].canReply,
-            peers[place].isWritable
+        guard let leader = group.leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].canReply,
+            peers[peerIndex].isWritable
         else { return nil }
-        guard state.outstandingForwards > 0 else { return place }
+        guard state.outstandingForwards > 0 else { return peerIndex }
         guard state.forwardedBytes < shard.limits.forwardedBytes else { return nil }
-        // Without a term of its own a node cannot tell which leader refused: one at a time.
+        // A node without a replica does not know the term, so it forwards one batch at a time.
         guard let raft = group.raft, let target = state.forwardTarget else { return nil }
-        return target.node == leader && target.term == raft.currentTerm ? place : nil
+        return target.node == leader && target.term == raft.currentTerm ? peerIndex : nil
     }
 
     private func popOutbox(_ slot: Int) {
@@ -210,7 +236,9 @@ package final class Publisher {
         states[slot].outboxBytes -= batch.byteCount
     }
 
-    /// Refuses publishes that have waited for a leader for too long.
+    // MARK: - Refusing publishes
+
+    /// Refuses the publishes that have waited too long for a leader.
     package func expireQueued(_ slot: Int) {
         while let batch = states[slot].outbox.first,
             shard.now.since(batch.since) > peers.leaderWait
@@ -222,14 +250,15 @@ package final class Publisher {
                 if idle.needsClaim(slot) {
                     commits.fail(runs, .noLeader, idle.unclaimedText(slot))
                 } else if groups[slot].isLeader, topicSync.mayBeGone(slot) {
-                    commits.fail(runs, .noLeader, Self.unsureText)
+                    commits.fail(runs, .noLeader, Self.unconfirmedTopicText)
                 } else if groups[slot].isLeader {
                     commits.fail(runs, .overloaded, overloadedText(slot))
                 } else {
                     commits.fail(runs, .noLeader, groups.noLeaderText(slot))
                 }
             case .peer(let node, let request) where groups[slot].isLeader:
-                // Not sent back: it would come behind what its node has sent since.
+                // A retry would be stored after the sender's later batches, so the refusal is
+                // final.
                 commits.sendForwardReply(to: node, request, .diskFull, overloadedText(slot), [])
             case .peer(let node, let request):
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])
@@ -238,8 +267,22 @@ package final class Publisher {
         }
     }
 
-    /// Sends back what another node, or any, has forwarded and is not in the log: all of it, since what
-    /// came later must not be stored before what goes back.
+    /// Refuses all queued publishes of a deleted topic, with `text` as the error message.
+    package func refuseQueued(_ slot: Int, _ text: String) {
+        while let batch = states[slot].outbox.first {
+            popOutbox(slot)
+            switch batch.target {
+            case .clients(let runs): commits.fail(runs, .noTopic, text)
+            case .peer(let node, let request):
+                commits.sendForwardReply(to: node, request, .notLeader, "", [])
+            }
+        }
+    }
+
+    /// Refuses all queued batches that were forwarded by `node`, or by any node if it is `nil`.
+    ///
+    /// No batch of that sender may stay, or it could be stored before an earlier one that is
+    /// retried.
     func returnForwards(_ slot: Int, of node: NodeID? = nil) {
         var kept: [PublishBatch] = []
         while let batch = states[slot].outbox.first {
@@ -256,41 +299,12 @@ package final class Publisher {
         }
     }
 
-    private static let unsureText =
-        "This node has just started, and the meta leader has not confirmed the topic's"
-        + " state. The message was not stored. Try again when more nodes are up. "
-        + RecoveryAdvice.lostMajority
-
-    private func overloadedText(_ slot: Int) -> String {
-        "Topic \(groups[slot].configuration.name) is overloaded: its disks or followers"
-            + " cannot keep up. The message was not stored. Try again at a lower rate."
-    }
-
-    /// What was left open while the disk was busy can go now: it has written, or does not answer, and
-    /// the others can store it without this node.
-    package func resumePostponed() {
-        guard !log.hasLogJob || disk.isStalled else { return }
-        for slot in postponedSlots { groups.markDirty(slot) }
-        postponedSlots.removeAll(keepingCapacity: true)
-    }
-
-    package func refuseQueued(_ slot: Int, _ text: String) {
-        while let batch = states[slot].outbox.first {
-            popOutbox(slot)
-            switch batch.target {
-            case .clients(let runs): commits.fail(runs, .noTopic, text)
-            case .peer(let node, let request):
-                commits.sendForwardReply(to: node, request, .notLeader, "", [])
-            }
-        }
-    }
-
-    /// Whether publishes to a group are refused here and now, and not about to be led elsewhere.
+    /// Returns whether this node leads the group with a full disk and is not transferring
+    /// leadership.
     func refusesForFullDisk(_ slot: Int) -> Bool {
         disk.fullDisk != nil && groups[slot].isLeader && groups[slot].raft?.refusal != .transferring
     }
 
-    /// Refuses publishes that cannot be stored.
     private func refuseForFullDisk(_ batch: PublishBatch) {
         counters.refusedDiskFull += UInt64(batch.count)
         switch batch.target {
@@ -300,8 +314,25 @@ package final class Publisher {
         }
     }
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    private func overloadedText(_ slot: Int) -> String {
+        "Topic \(groups[slot].configuration.name) is overloaded: its disks or followers"
+            + " cannot keep up. The message was not stored. Try again at a lower rate."
+    }
+
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    /// Counts a publish that a frontend has refused because no leader could confirm its topic.
+    package func countRefusalWithoutLeader() { counters.refusedWithoutLeader += 1 }
+
+    var queueLimits: [QueueLimit] {
+        let largest = states.lazy.map(\.outboxBytes).max() ?? 0
+        return [
+            QueueLimit("bytes waiting for one leader", largest, limit: shard.limits.outboxBytesMax)
+        ]
+    }
 
     var metrics: [Metric] {
         [

@@ -21,7 +21,7 @@ package final class TimeEntryWriter {
         self.commits = commits
     }
 
-    /// Raises the alarm for timestamps in the future, and writes a time entry that is due.
+    /// Raises the alarm for timestamps in the future, and proposes a time entry if one is due.
     package func sweep(_ slot: Int) {
         guard groups[slot].raft != nil, slot != GroupTable.metaSlot else { return }
         let lead = shard.clock.lead(of: clocks.topicClock(slot))

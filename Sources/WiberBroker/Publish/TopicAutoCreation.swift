@@ -7,18 +7,20 @@ import WiberTransport
 import WiberWire
 
 /// Publishes that wait until their topic has been created.
-struct PendingTopic {
+private struct PendingTopic {
     /// Each publish with its encoded body.
-    var publishes: [(connection: ConnectionID, slot: UInt64, body: [UInt8])] = []
+    var publishes: [(connection: ConnectionID, ticket: UInt64, body: [UInt8])] = []
     var byteCount = 0
-    var failure: String?
+    /// The arrival time of the first publish.
     let since: Instant
-    var lastAsked: Instant
+    /// The time of the last request to the meta leader, or zero before the first.
+    var lastRequest: Instant
 }
 
 /// Holds publishes until their topic has been created.
 ///
-/// A topic is created by its first publish, through the meta group (`auto_create_topics`).
+/// With `auto_create_topics`, the first publish to an unknown topic asks the meta leader to create
+/// it.
 package final class TopicAutoCreation {
     private let shard: ShardContext
     private let disk: DiskHealth
@@ -31,6 +33,7 @@ package final class TopicAutoCreation {
     private let controller: Controller
     private let publisher: Publisher
 
+    /// The topics that are being created, by name.
     private var pendingTopics: [[UInt8]: PendingTopic] = [:]
 
     init(_ lower: BrokerDependencies, _ publisher: Publisher) {
@@ -46,72 +49,50 @@ package final class TopicAutoCreation {
         self.publisher = publisher
     }
 
+    /// Requests a topic, and holds a publish until the topic exists.
+    ///
+    /// Fails the reply `ticket` at once if automatic creation is off or a limit is reached.
     package func waitForTopic(
         _ name: [UInt8],
         _ connection: ConnectionID,
         _ body: MessageBody,
-        at slot: UInt64
+        at ticket: UInt64
     ) {
         guard shard.configuration.autoCreateTopics else {
             let topic = String(decoding: name, as: UTF8.self)
             let text =
                 "Topic '\(topic)' does not exist, and auto_create_topics is off. "
                 + "Create it with `wiber topic add \(topic)`."
-            return clients.fail(connection, slot, .noTopic, text)
+            return clients.fail(connection, ticket, .noTopic, text)
         }
         if let text = placement.refusal(ofAnotherTopic: String(decoding: name, as: UTF8.self)) {
-            return clients.fail(connection, slot, .limit, text)
+            return clients.fail(connection, ticket, .limit, text)
         }
         guard pendingTopics[name] != nil || pendingTopics.count < shard.limits.pendingTopics else {
             return clients.fail(
                 connection,
-                slot,
+                ticket,
                 .overloaded,
                 "Too many topics are being created. Try again in a moment."
             )
         }
-        // What waits is added to in place: a copy would be one of all that waits.
+        // Mutate the entry in place, to avoid copying all waiting publishes.
         if pendingTopics[name] == nil {
-            pendingTopics[name] = PendingTopic(since: shard.now, lastAsked: .zero)
+            pendingTopics[name] = PendingTopic(since: shard.now, lastRequest: .zero)
         }
         var bytes: [UInt8] = []
         body.encode(into: &bytes)
         guard (pendingTopics[name]?.byteCount ?? 0) + bytes.count <= shard.limits.outboxBytes else {
             return clients.fail(
                 connection,
-                slot,
+                ticket,
                 .overloaded,
                 "The topic is still being created. Try again in a moment."
             )
         }
         pendingTopics[name]?.byteCount += bytes.count
-        pendingTopics[name]?.publishes.append((connection, slot, bytes))
-        askForTopic(name)
-    }
-
-    private var topicLateText: String {
-        let isLed = groups.meta.leader != nil
-        return "The topic could not be created in time, so the message was not stored. "
-            + (isLed
-                ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
-                    + " `wiber cluster status`, then try again."
-                : "The meta group has no leader. Try again when more nodes are up. "
-                    + readiness.leaderlessAdvice)
-    }
-
-    /// Asks the meta leader for a topic; asked again until it exists, since that is idempotent.
-    private func askForTopic(_ name: [UInt8]) {
-        guard let pending = pendingTopics[name],
-            pending.lastAsked == .zero || shard.now.since(pending.lastAsked) > .milliseconds(100)
-        else { return }
-        let text = String(decoding: name, as: UTF8.self)
-        // Capturing `name.>` would turn requests to services below that name into stored messages.
-        var implicit = TopicConfiguration(name: text, replicas: meta.defaultReplicas)
-        implicit.subjects = [text]
-        implicit.replicaGoal = .clusterDefault
-        // A publish may arrive before the meta leader has created the configured topics.
-        let topic = shard.configuration.topics.first { $0.name == text } ?? implicit
-        if controller.requestTopic(topic) { pendingTopics[name]?.lastAsked = shard.now }
+        pendingTopics[name]?.publishes.append((connection, ticket, bytes))
+        requestTopic(name)
     }
 
     /// Queues the publishes that waited for a topic, in order.
@@ -121,8 +102,7 @@ package final class TopicAutoCreation {
         for (connection, ticket, bytes) in pending.publishes {
             bytes.withUnsafeBytes { raw in
                 guard let body = try? MessageBody.decode(raw) else { return }
-
-                batch.append(body, connection: connection, slot: ticket)
+                batch.append(body, connection: connection, ticket: ticket)
             }
             if batch.isFull {
                 publisher.enqueue(batch, slot)
@@ -132,6 +112,8 @@ package final class TopicAutoCreation {
         publisher.enqueue(batch, slot)
     }
 
+    /// Repeats the requests for pending topics, and fails the publishes whose topic cannot be
+    /// created.
     package func sweep() {
         for name in pendingTopics.keys.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
             guard let pending = pendingTopics[name] else { continue }
@@ -142,21 +124,49 @@ package final class TopicAutoCreation {
                 ofAnotherTopic: String(decoding: name, as: UTF8.self)
             ) {
                 failure = (.limit, text)
-            } else if shard.now.since(pending.since) > peers.leaderWait || pending.failure != nil {
-                failure = (.noLeader, pending.failure ?? topicLateText)
+            } else if shard.now.since(pending.since) > peers.leaderWait {
+                failure = (.noLeader, timeoutText)
             } else {
-                askForTopic(name)
+                requestTopic(name)
                 continue
             }
             pendingTopics[name] = nil
-            for (connection, slot, _) in pending.publishes {
-                clients.fail(connection, slot, failure.code, failure.text)
+            for (connection, ticket, _) in pending.publishes {
+                clients.fail(connection, ticket, failure.code, failure.text)
             }
         }
     }
 
     /// Whether any publish waits for its topic.
     package var isWaiting: Bool { !pendingTopics.isEmpty }
+
+    /// Asks the meta leader to create a topic, at most every 100 ms.
+    ///
+    /// The request is idempotent.
+    private func requestTopic(_ name: [UInt8]) {
+        guard let pending = pendingTopics[name],
+            pending.lastRequest == .zero
+                || shard.now.since(pending.lastRequest) > .milliseconds(100)
+        else { return }
+        let text = String(decoding: name, as: UTF8.self)
+        // Capturing `name.>` would turn requests to services below that name into stored messages.
+        var implicit = TopicConfiguration(name: text, replicas: meta.defaultReplicas)
+        implicit.subjects = [text]
+        implicit.replicaGoal = .clusterDefault
+        // A publish may arrive before the meta leader has created the configured topics.
+        let topic = shard.configuration.topics.first { $0.name == text } ?? implicit
+        if controller.requestTopic(topic) { pendingTopics[name]?.lastRequest = shard.now }
+    }
+
+    private var timeoutText: String {
+        let hasLeader = groups.meta.leader != nil
+        return "The topic could not be created in time, so the message was not stored. "
+            + (hasLeader
+                ? "Too few eligible nodes are up, or the cluster is overloaded. Check"
+                    + " `wiber cluster status`, then try again."
+                : "The meta group has no leader. Try again when more nodes are up. "
+                    + readiness.leaderlessAdvice)
+    }
 
     var queueLimits: [QueueLimit] {
         [QueueLimit("topics being created", pendingTopics.count, limit: shard.limits.pendingTopics)]

@@ -8,12 +8,17 @@ package import WiberTransport
 import WiberWire
 
 /// The operations on topics, independent of the client protocol.
+///
+/// `Broker` builds the components, and handles the events that concern more than one of them. The
+/// order of the calls in each handler determines the order of effects.
 package final class Broker {
     private let groups: GroupTable
     private let commands: CommandRouter
+    private let admission: Admission
+    private let restorer: Restorer
+
     package let commits: CommitQueue
     package let idle: IdleExpiry
-    private let admission: Admission
     package let publisher: Publisher
     package let autoCreation: TopicAutoCreation
     package let timeEntries: TimeEntryWriter
@@ -23,10 +28,10 @@ package final class Broker {
     package let retention: Retention
     package let indexer: SubjectIndexer
     package let purger: Purger
-    private let restorer: Restorer
     package let messages: MessageReader
     package let admin: AdminService
 
+    /// Creates the components on top of the lower layers.
     package init(
         _ shard: ShardContext,
         _ storage: Storage,
@@ -63,7 +68,44 @@ package final class Broker {
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
     }
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    // MARK: - Group events
+
+    /// Appends the requests that a group has collected during the turn, and sends the replies that
+    /// are due.
+    package func endTurn(of slot: Int) {
+        publisher.flush(slot)
+        restorer.advance(slot)
+        commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
+    }
+
+    /// Continues the work that waited for a commit.
+    package func didCommit(in slot: Int) {
+        if groups[slot].isLeader { retention.loadHead(slot) }
+        commits.answerWaiters(slot)
+        purger.answerPurges(slot)
+    }
+
+    /// Fails any requests that this node accepted while it led the group.
+    package func isNotLeading(_ slot: Int) {
+        guard commits.hasWaiters(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
+        else { return }
+        failAccepted(slot)
+    }
+
+    /// Fails the accepted requests, and returns forwarded batches to their senders.
+    package func stopLeading(_ slot: Int) {
+        failAccepted(slot)
+        publisher.returnForwards(slot)
+    }
+
+    /// Abandons the disk reads for a retired replica.
+    package func didRetire(_ slot: Int) {
+        retention.didRetire(slot)
+        indexer.didRetire(slot)
+        admission.didRetire(slot)
+    }
+
+    /// Clears the state of a slot that now holds another group, or none.
     package func reset(_ slot: Int) {
         commits.reset(slot)
         idle.reset(slot)
@@ -75,33 +117,6 @@ package final class Broker {
         restorer.reset(slot)
     }
 
-    /// Appends and answers everything that a group has collected during the turn.
-    package func endTurn(of slot: Int) {
-        publisher.flush(slot)
-        restorer.advance(slot)
-        commits.answerWaiters(slot)  // Duplicates of committed messages wait for nothing else.
-    }
-
-    /// Continues the work that waited for a commit.
-    package func didCommit(in slot: Int) {
-        if groups[slot].isLeader { retention.loadHead(slot) }
-        commits.answerWaiters(slot)
-        purger.answerPurges(slot)
-    }
-
-    /// Ends the requests that this node has accepted as the leader, if there are any.
-    package func isNotLeading(_ slot: Int) {
-        guard commits.hasWaiters(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
-        else { return }
-        failAccepted(slot)
-    }
-
-    /// Ends all requests that need this node to lead a group.
-    package func stopLeading(_ slot: Int) {
-        failAccepted(slot)
-        publisher.returnForwards(slot)
-    }
-
     /// Reports an unknown outcome for accepted requests, which the next leader may still commit.
     private func failAccepted(_ slot: Int) {
         groups[slot].topic.discardBuilder()
@@ -110,14 +125,9 @@ package final class Broker {
         commits.failWaiters(slot)
     }
 
-    /// Abandons the disk reads for a retired replica.
-    package func didRetire(_ slot: Int) {
-        retention.didRetire(slot)
-        indexer.didRetire(slot)
-        admission.didRetire(slot)
-    }
+    // MARK: - Requests and results
 
-    /// Performs an encoded `TopicCommand` as the topic's leader.
+    /// Performs an encoded `TopicCommand` as the topic's leader, and replies to `origin`.
     package func perform(topicCommand bytes: [UInt8], _ slot: Int, for origin: CommandOrigin) {
         guard let command = try? TopicCommand.decode(bytes) else {
             let text =
@@ -130,7 +140,7 @@ package final class Broker {
         purger.begin(command, slot, origin)
     }
 
-    /// Takes the host's result for a `.runArchive` effect.
+    /// Handles the host's result for a `.runArchive` effect.
     package func archiveCompleted(_ token: UInt64, _ result: Result<ArchiveAnswer, ArchiveError>) {
         guard archiver.isWriting(token) else { return archive.readCompleted(token, result) }
         guard let slot = archiver.writeCompleted(result) else { return }
@@ -138,11 +148,14 @@ package final class Broker {
         archiver.startNextExport(after: slot)
     }
 
-    /// Whether a request is waiting for the group.
+    /// Returns whether the group has queued publishes, a purge or a restore block in progress.
     package func hasWaitingRequests(_ slot: Int) -> Bool {
         publisher.hasQueued(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
     }
 
+    // MARK: - Metrics
+
+    /// The current length and the limit of each bounded queue.
     package var queueLimits: [QueueLimit] {
         publisher.queueLimits + autoCreation.queueLimits + backups.queueLimits
             + messages.queueLimits

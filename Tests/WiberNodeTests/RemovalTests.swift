@@ -204,7 +204,7 @@ struct RemovalTests {
         let slot = try #require(core.slotOfName[Array("news".utf8)])
         core.groups[slot].topic.askForIndex()
         #expect(core.groups[slot].topic.indexNeeds() == Sequence(1))
-        core.broker.indexer.feedIndex(
+        core.broker.indexer.finishIndexRead(
             core.groups[slot].id,
             .max,
             harness.chunks("news", leader).suffix(1)

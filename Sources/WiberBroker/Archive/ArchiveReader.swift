@@ -6,9 +6,9 @@ import WiberShard
 import WiberStorage
 package import WiberTopic
 
-/// The end of a read from the archive.
+/// The result of a read from the archive.
 package enum ArchiveReadResult {
-    /// The messages, with no others up to `through`; `nil` if the archive has nothing further.
+    /// All archived messages up to `through`, which is `nil` if the archive has no more.
     case messages([ImportedMessage], through: Sequence?)
     /// The archive has failed or is not responding. The text is for the client.
     case failed(String)
@@ -16,26 +16,33 @@ package enum ArchiveReadResult {
 
 /// Reads expired messages from the archive.
 ///
-/// Reads of what has left a topic by its limits, from the archive of the node that serves them.
+/// The host performs each read as a `.runArchive` effect. Reads are limited in number and in time.
 package final class ArchiveReader {
     private let shard: ShardContext
     private let log: LogScheduler
     private let groups: GroupTable
 
+    /// The error message for a read that ``read(_:_:completion:)`` did not start.
+    package static let busyText =
+        "Too many archive reads are in progress on this node. Try again in a moment."
+
+    private static let timeoutText =
+        "The archive is not responding. Check that this node can reach it, or use another node."
+
     /// The reads that a caller still waits for, by token.
     private var reads: [UInt64: Read] = [:]
-    /// The jobs that the host has not finished, including those that have timed out.
-    private var readsUnderWay = 0
+    /// The number of jobs that the host has not finished, including those that have timed out.
+    private var jobsInFlight = 0
+    private var counters = Counters()
 
     private struct Read {
         let completion: (ArchiveReadResult) -> Void
         let deadline: Instant
     }
-    private var counters = Counters()
 
     private struct Counters {
-        var archiveReads: UInt64 = 0
-        var archiveReadFailures: UInt64 = 0
+        var started: UInt64 = 0
+        var failed: UInt64 = 0
     }
 
     init(_ lower: BrokerDependencies) {
@@ -44,6 +51,7 @@ package final class ArchiveReader {
         groups = lower.replicas.groups
     }
 
+    /// Returns the name of the topic's folder in the archive.
     func folder(_ slot: Int) -> String {
         ArchiveName.folder(
             cluster: log.store.superblock.clusterID,
@@ -52,22 +60,24 @@ package final class ArchiveReader {
         )
     }
 
-    /// Whether a message that has left the topic from the front may be in the archive.
+    /// Returns whether a sequence is below the topic's head and may be in this node's archive.
     package func mayBeArchived(_ sequence: Sequence, _ slot: Int) -> Bool {
         shard.configuration.hasArchive && groups[slot].configuration.isArchived && sequence > .zero
             && sequence < groups[slot].topic.firstSequence
     }
 
-    /// Asks the archive; `false` if too much is under way.
+    /// Starts to read the archived messages from `sequence` on.
+    ///
+    /// - Returns: `false` if too many reads are in progress. `completion` is then never called.
     package func read(
         _ sequence: Sequence,
         _ slot: Int,
         completion: @escaping (ArchiveReadResult) -> Void
     ) -> Bool {
-        guard readsUnderWay < shard.limits.archiveReads else { return false }
+        guard jobsInFlight < shard.limits.archiveReads else { return false }
         let token = shard.token()
-        readsUnderWay += 1
-        counters.archiveReads += 1
+        jobsInFlight += 1
+        counters.started += 1
         reads[token] = Read(
             completion: completion,
             deadline: shard.now + shard.limits.archiveReadWait
@@ -82,8 +92,9 @@ package final class ArchiveReader {
         return true
     }
 
+    /// Handles the host's result for a read, and ignores it if the read has timed out.
     func readCompleted(_ token: UInt64, _ result: Result<ArchiveAnswer, ArchiveError>) {
-        readsUnderWay -= min(readsUnderWay, 1)
+        jobsInFlight -= min(jobsInFlight, 1)
         guard let read = reads.removeValue(forKey: token) else { return }
         switch result {
         case .success(.messages(let messages, let through)):
@@ -95,6 +106,7 @@ package final class ArchiveReader {
         }
     }
 
+    /// Fails the reads whose deadline has passed.
     package func expireReads() {
         for token in reads.keys.sorted() {
             guard let read = reads[token], read.deadline <= shard.now else { continue }
@@ -103,47 +115,23 @@ package final class ArchiveReader {
         }
     }
 
-    private static let timeoutText =
-        "The archive is not responding. Check that this node can reach it, or use another node."
-
-    package static let busyText =
-        "Too many archive reads are in progress on this node. Try again in a moment."
-
     private func fail(_ read: Read, _ text: String) {
         countFailedRead()
         read.completion(.failed(text))
     }
 
-    /// Counts a read that has failed, or that a caller has given up because the archive is busy.
-    package func countFailedRead() { counters.archiveReadFailures += 1 }
+    /// Counts a read that has failed, or that a caller has abandoned because the archive is busy.
+    package func countFailedRead() { counters.failed += 1 }
 
     var metrics: [Metric] {
         [
-            .counter("wiber_archive_reads_total", "Archive reads.", counters.archiveReads),
+            .counter("wiber_archive_reads_total", "Archive reads.", counters.started),
             .counter(
                 "wiber_archive_read_failures_total",
                 "Failed archive reads.",
-                counters.archiveReadFailures
+                counters.failed
             ),
-            .gauge("wiber_archive_reads_pending", "Archive reads in progress.", readsUnderWay),
+            .gauge("wiber_archive_reads_pending", "Archive reads in progress.", jobsInFlight),
         ]
-    }
-}
-
-extension ImportedMessage {
-    /// Lends the message; what is no body lends nothing, and was refused before.
-    package func withMessage(_ body: (Message) -> Void) {
-        self.body.withUnsafeBytes { bytes in
-            guard let decoded = try? MessageBody.decode(bytes) else { return }
-            body(
-                Message(
-                    sequence: sequence,
-                    time: time,
-                    lamport: lamport,
-                    length: bytes.count,
-                    body: decoded
-                )
-            )
-        }
     }
 }

@@ -2,24 +2,28 @@ import WiberBackup
 import WiberBase
 import WiberTopic
 
-/// A backup of a topic that somebody reads block by block.
+/// A backup of a topic, which a client reads block by block.
 struct BackupSession {
     let group: GroupID
-    /// Who waits for the next block, by the number of the command.
-    var waiting: UInt64?
+    /// The token of the command that waits for the next block, if there is one.
+    var pendingToken: UInt64?
+    /// The time at which the client last requested a block or received the first one.
     var lastUse: Instant
-    /// `nil` until it is known what was committed when the backup began.
-    var reading: Reading?
+    /// The progress of the backup, or `nil` until this node has applied the read index.
+    var cursor: Cursor?
 
-    /// What a backup has come to.
-    struct Reading {
+    /// The position of a backup, and the block that is being built.
+    struct Cursor {
+        /// The messages that existed when the backup started.
         let contents: TopicContents
+        /// The next sequence to add.
         var next: Sequence
         var writer = BlockWriter()
         var messages = MessageBlockBuilder()
+        /// The sequence of the last message added.
         var last = Sequence.zero
         var totals = BackupTotals()
-        /// Whether a read from disk is under way.
+        /// Whether a disk read is in progress.
         var isReading = false
 
         init(_ contents: TopicContents) {
@@ -27,7 +31,7 @@ struct BackupSession {
             next = contents.firstSequence
         }
 
-        /// Adds the messages of a chunk that come next, as far as they fit.
+        /// Adds a chunk's messages from ``next`` on, until the block is full.
         mutating func add(_ chunk: Chunk) {
             guard chunk.header.nextSequence > next else { return }
             var isFull = false
@@ -46,10 +50,10 @@ struct BackupSession {
             if !isFull { next = max(next, chunk.header.nextSequence) }
         }
 
-        /// A block with the messages so far.
+        /// Returns a block with the messages that were added since the previous one.
         mutating func messageBlock() -> [UInt8] { writer.block(.messages, messages.finish()) }
 
-        /// The topic's last block.
+        /// Returns the final block of the backup.
         mutating func endBlock() -> [UInt8] {
             let end = EndBlock(last: last, nextSequence: contents.nextSequence, totals: totals)
             return writer.block(.end, end.payload)

@@ -7,9 +7,9 @@ import WiberTopic
 
 /// Serves backups of topics.
 ///
-/// Backups: a topic as it was when somebody asked, read block by block while publishing goes on.
-///
-/// The files with its messages stay until the last block, or until nobody has asked for one for long.
+/// A backup contains the messages that were committed when it started. The client reads it block by
+/// block while publishing continues. The segments with those messages are kept until the backup
+/// ends or times out.
 package final class Backups {
     private let shard: ShardContext
     private let disk: DiskHealth
@@ -17,15 +17,21 @@ package final class Backups {
     private let groups: GroupTable
     private let readIndex: ReadIndex
 
-    /// Backups that are being read here, by their number.
-    private var sessions: [UInt64: BackupSession] = [:]
+    /// The maximum number of backups in progress.
+    static let sessionsMax = 16
+
+    /// The time after which a backup that is not being read is ended.
+    private static let idleTimeout = Instant.Span.seconds(60)
+
+    private static let gapText =
+        "Some messages that existed when the backup started can no longer be read. Run the"
+        + " backup again, on another node if this node's data is corrupt."
+
     /// Called with the slot of a topic when a backup ends, so that its files may be trimmed.
     var onEnd: (Int) -> Void = { _ in }
-    private var counters = Counters()
-
-    private struct Counters {
-        var backups: UInt64 = 0
-    }
+    /// The backups in progress, by session number.
+    private var sessions: [UInt64: BackupSession] = [:]
+    private var startedCount: UInt64 = 0
 
     init(_ lower: BrokerDependencies) {
         shard = lower.shard
@@ -35,13 +41,10 @@ package final class Backups {
         readIndex = lower.replicas.readIndex
     }
 
-    /// The most backups that are read here at a time.
-    static let backupsMax = 16
+    // MARK: - Commands
 
-    /// How long a backup waits for whoever reads it.
-    private static let backupWait = Instant.Span.seconds(60)
-
-    func beginBackup(_ token: UInt64, of id: GroupID) {
+    /// Starts a backup, and answers the command `token` with the block that describes the topic.
+    func begin(_ token: UInt64, of id: GroupID) {
         guard let slot = groups.slotOfGroup[id] else { return }
         let name = groups[slot].configuration.name
         guard !groups[slot].configuration.isRestoring else {
@@ -57,7 +60,7 @@ package final class Backups {
                     + " deleted. Use another node."
             )
         }
-        guard sessions.count < Self.backupsMax else {
+        guard sessions.count < Self.sessionsMax else {
             return shard.refuse(
                 token,
                 "This node is already serving \(sessions.count) backups. Try again when one"
@@ -70,21 +73,89 @@ package final class Backups {
             )
         }
         let session = shard.token()
-        sessions[session] = BackupSession(group: id, waiting: token, lastUse: shard.now)
-        counters.backups += 1
+        sessions[session] = BackupSession(group: id, pendingToken: token, lastUse: shard.now)
+        startedCount += 1
         readIndex.request(slot) { [unowned self] result in
             switch result {
-            case .applied: startBackup(session, slot)
-            case .timedOut: failBackup(session, groups.unreadableText(slot))
+            case .applied: sendFirstBlock(session, slot)
+            case .timedOut: fail(session, groups.unreadableText(slot))
             }
         }
     }
 
-    /// What was committed when the backup was asked for is applied here.
-    private func startBackup(_ session: UInt64, _ slot: Int) {
-        guard let token = sessions[session]?.waiting else { return }
+    /// Answers the command `token` with the next block of a backup.
+    func read(_ token: UInt64, _ session: UInt64) {
+        guard let backup = sessions[session], backup.pendingToken == nil else {
+            return shard.refuse(token, "This backup has ended. Start a new one.")
+        }
+        sessions[session]?.pendingToken = token
+        sessions[session]?.lastUse = shard.now
+        advance(session)
+    }
+
+    /// Ends a backup, and releases its segments.
+    func end(_ session: UInt64) {
+        guard let backup = sessions.removeValue(forKey: session) else { return }
+        if let slot = groups.slotOfGroup[backup.group] { onEnd(slot) }
+    }
+
+    // MARK: - Sessions
+
+    /// Returns whether a backup of the topic is in progress.
+    package func isBackedUp(_ group: GroupID) -> Bool {
+        sessions.values.contains { $0.group == group }
+    }
+
+    /// Returns the lowest sequence that a backup of the topic may read, or the maximum if there is
+    /// none.
+    func firstPinnedSequence(_ group: GroupID) -> Sequence {
+        sessions.values.filter { $0.group == group }
+            .map { $0.cursor?.contents.firstSequence ?? .zero }.min() ?? Sequence(.max)
+    }
+
+    /// Fails the backups that still wait for their read index, because the local replica is gone.
+    package func failWaiting(of group: GroupID, _ text: String) {
+        for session in sessions.keys.sorted() {
+            guard let backup = sessions[session], backup.group == group, backup.cursor == nil
+            else {
+                continue
+            }
+            fail(session, text)
+        }
+    }
+
+    /// Ends idle backups, or all backups if the disk is full.
+    package func sweep() {
+        for session in sessions.keys.sorted() {
+            if disk.fullDisk != nil {
+                fail(
+                    session,
+                    "This node's disk is nearly full. Run the backup on another node."
+                )
+            } else if let backup = sessions[session],
+                shard.now.since(backup.lastUse) > Self.idleTimeout
+            {
+                fail(
+                    session,
+                    "The backup timed out because it was not read for a minute. Run it again."
+                )
+            }
+        }
+    }
+
+    private func fail(_ session: UInt64, _ text: String) {
+        let token = sessions[session]?.pendingToken
+        end(session)
+        if let token { shard.refuse(token, text) }
+    }
+
+    // MARK: - Building blocks
+
+    /// Captures the topic's contents and sends the first block, once the read index is applied.
+    private func sendFirstBlock(_ session: UInt64, _ slot: Int) {
+        guard let token = sessions[session]?.pendingToken else { return }
         let contents = groups[slot].topic.contents
-        var reading = BackupSession.Reading(contents)
+        var cursor = BackupSession.Cursor(contents)
         let topic = TopicBlock(
             backup: UniqueID(high: shard.random.next(), low: shard.random.next() | 1),
             takenAt: shard.clock.estimate,
@@ -93,140 +164,78 @@ package final class Backups {
             totals: BackupTotals(messages: contents.liveMessages, bytes: contents.liveBytes),
             configuration: groups[slot].configuration
         )
-        let block = reading.writer.block(.topic, topic.payload)
-        sessions[session]?.reading = reading
-        sessions[session]?.waiting = nil
+        let block = cursor.writer.block(.topic, topic.payload)
+        sessions[session]?.cursor = cursor
+        sessions[session]?.pendingToken = nil
         sessions[session]?.lastUse = shard.now
         shard.emit(.adminDone(token, .block(session: session, block, isLast: false)))
     }
 
-    func readBackup(_ token: UInt64, _ session: UInt64) {
-        guard let backup = sessions[session], backup.waiting == nil else {
-            return shard.refuse(token, "This backup has ended. Start a new one.")
-        }
-        sessions[session]?.waiting = token
-        sessions[session]?.lastUse = shard.now
-        continueBackup(session)
-    }
-
-    /// Goes on with a backup; `chunks` were read for it from disk.
-    private func continueBackup(_ session: UInt64, _ chunks: [Chunk]? = nil) {
-        guard let group = sessions[session]?.group, var reading = sessions[session]?.reading else {
+    /// Fills the next block until it can be sent or needs a disk read.
+    ///
+    /// `chunks` is the result of the previous read, if there was one.
+    private func advance(_ session: UInt64, _ chunks: [Chunk]? = nil) {
+        guard let group = sessions[session]?.group, var cursor = sessions[session]?.cursor else {
             return
         }
         guard let slot = groups.slotOfGroup[group] else {
-            return failBackup(session, "The topic was deleted during the backup.")
+            return fail(session, "The topic was deleted during the backup.")
         }
-        // The only owner changes it in place.
-        sessions[session]?.reading = nil
+        // Keep a single reference, so that the block is mutated without a copy.
+        sessions[session]?.cursor = nil
         if let chunks {
-            let before = reading.next
-            reading.isReading = false
-            for chunk in chunks { reading.add(chunk) }
-            guard reading.next > before else { return failBackup(session, Self.backupGap) }
+            let before = cursor.next
+            cursor.isReading = false
+            for chunk in chunks { cursor.add(chunk) }
+            guard cursor.next > before else { return fail(session, Self.gapText) }
         }
-        while !reading.messages.isFull, !reading.isReading {
-            reading.next = reading.contents.firstKept(from: reading.next)
-            guard reading.next < reading.contents.nextSequence else { break }
-            let before = reading.next
+        while !cursor.messages.isFull, !cursor.isReading {
+            cursor.next = cursor.contents.firstKept(from: cursor.next)
+            guard cursor.next < cursor.contents.nextSequence else { break }
+            let before = cursor.next
             switch groups.locate(of: before, slot) {
             case .chunk(let chunk):
-                reading.add(chunk)
-                guard reading.next > before else {
-                    return deliver(session, reading)
+                cursor.add(chunk)
+                guard cursor.next > before else {
+                    return sendBlock(session, cursor)
                 }
             case .plan(let plan):
-                reading.isReading = true
+                cursor.isReading = true
                 diskReads.read(plan) { [unowned self] chunks in
-                    guard let chunks else { return failBackup(session, DiskReads.failureText) }
-                    continueBackup(session, chunks)
+                    guard let chunks else { return fail(session, DiskReads.failureText) }
+                    advance(session, chunks)
                 }
-            case .gap, .end: return failBackup(session, Self.backupGap)
+            case .gap, .end: return fail(session, Self.gapText)
             }
         }
-        guard reading.isReading else { return deliver(session, reading) }
-        sessions[session]?.reading = reading
+        guard cursor.isReading else { return sendBlock(session, cursor) }
+        sessions[session]?.cursor = cursor
     }
 
-    /// Gives whoever waits the next block.
-    private func deliver(_ session: UInt64, _ before: BackupSession.Reading) {
-        var reading = before
-        guard let token = sessions[session]?.waiting else { return }
-        let isLast = reading.messages.count == 0
-        if isLast, reading.totals.messages != reading.contents.liveMessages {
-            return failBackup(session, Self.backupGap)
+    /// Sends the collected messages to the client, or the final block if there are none.
+    private func sendBlock(_ session: UInt64, _ progress: BackupSession.Cursor) {
+        var cursor = progress
+        guard let token = sessions[session]?.pendingToken else { return }
+        let isLast = cursor.messages.count == 0
+        if isLast, cursor.totals.messages != cursor.contents.liveMessages {
+            return fail(session, Self.gapText)
         }
-        let block = isLast ? reading.endBlock() : reading.messageBlock()
-        sessions[session]?.waiting = nil
-        sessions[session]?.reading = reading
-        if isLast { endBackup(session) }
+        let block = isLast ? cursor.endBlock() : cursor.messageBlock()
+        sessions[session]?.pendingToken = nil
+        sessions[session]?.cursor = cursor
+        if isLast { end(session) }
         shard.emit(.adminDone(token, .block(session: session, block, isLast: isLast)))
     }
 
-    private static let backupGap =
-        "Some messages that existed when the backup started can no longer be read. Run the"
-        + " backup again, on another node if this node's data is corrupt."
-
-    /// Ends a backup; what it kept may go.
-    func endBackup(_ session: UInt64) {
-        guard let backup = sessions.removeValue(forKey: session) else { return }
-        if let slot = groups.slotOfGroup[backup.group] { onEnd(slot) }
-    }
-
-    private func failBackup(_ session: UInt64, _ text: String) {
-        let token = sessions[session]?.waiting
-        endBackup(session)
-        if let token { shard.refuse(token, text) }
-    }
-
-    /// Ends backups that wait to begin, of a topic that this node has no more.
-    package func failWaiting(of group: GroupID, _ text: String) {
-        for session in sessions.keys.sorted() {
-            guard let backup = sessions[session], backup.group == group, backup.reading == nil
-            else {
-                continue
-            }
-            failBackup(session, text)
-        }
-    }
-
-    /// The first message that a backup of a topic may still read.
-    func firstBackedUp(_ group: GroupID) -> Sequence {
-        sessions.values.filter { $0.group == group }
-            .map { $0.reading?.contents.firstSequence ?? .zero }.min() ?? Sequence(.max)
-    }
-
-    /// Ends backups that nobody reads; all of them when the disk needs the room.
-    package func sweep() {
-        for session in sessions.keys.sorted() {
-            if disk.fullDisk != nil {
-                failBackup(
-                    session,
-                    "This node's disk is nearly full. Run the backup on another node."
-                )
-            } else if let backup = sessions[session],
-                shard.now.since(backup.lastUse) > Self.backupWait
-            {
-                failBackup(
-                    session,
-                    "The backup timed out because it was not read for a minute. Run it again."
-                )
-            }
-        }
-    }
-
-    /// Whether a backup of the topic is in progress.
-    package func isBackedUp(_ group: GroupID) -> Bool {
-        sessions.values.contains { $0.group == group }
-    }
+    // MARK: - Metrics
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("backups", sessions.count, limit: Self.backupsMax)]
+        [QueueLimit("backups", sessions.count, limit: Self.sessionsMax)]
     }
 
     var metrics: [Metric] {
         [
-            .counter("wiber_backups_total", "Backups started on this node.", counters.backups),
+            .counter("wiber_backups_total", "Backups started on this node.", startedCount),
             .gauge("wiber_backups_open", "Backups in progress.", sessions.count),
         ]
     }

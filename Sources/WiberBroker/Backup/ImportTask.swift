@@ -3,19 +3,19 @@ import WiberBase
 import WiberCluster
 import WiberTopic
 
-/// A block of a backup on its way into a topic's log, and who waits for that.
+/// A block of a backup that is being appended to a topic's log.
 struct ImportTask {
     let origin: CommandOrigin
-    /// The message before the block's first one; zero if that is the backup's first.
+    /// The sequence of the backup's last message before this block, or zero if there is none.
     let after: Sequence
-    /// What is not in the log yet.
+    /// The messages that are not in the log yet.
     var messages: ArraySlice<ImportedMessage>
-    /// Where sequences go on, if this is the end.
+    /// The totals and the next sequence if this is the final block, and otherwise `nil`.
     let end: EndBlock?
 }
 
 extension ImportError {
-    /// For people.
+    /// Returns the error message for the client.
     func text(_ topic: String) -> String {
         switch self {
         case .notRestoring:

@@ -11,9 +11,8 @@ import WiberWire
 
 /// Appends the blocks of a backup to a topic.
 ///
-/// Blocks of a backup, taken by the leader of the topic that is being restored: one at a time, each
-/// answered once it is committed. What the topic has already is passed over, so that a block may be
-/// given again.
+/// The topic's leader accepts one block at a time, and replies once it is committed. Messages that
+/// the topic already has are skipped, so a client may safely resend a block.
 final class Restorer {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -24,17 +23,16 @@ final class Restorer {
     private let commits: CommitQueue
     private let purger: Purger
 
-    /// The state of each group, by slot.
+    /// The maximum number of chunks that one topic appends in a turn.
+    private static let chunksPerTurn = 64
+
+    /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
+    private var blockCount: UInt64 = 0
 
     private final class State {
-        /// A block of a backup on its way into the log.
+        /// The block that is being appended.
         var importTask: ImportTask?
-    }
-    private var counters = Counters()
-
-    private struct Counters {
-        var importedBlocks: UInt64 = 0
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ purger: Purger) {
@@ -48,10 +46,9 @@ final class Restorer {
         self.purger = purger
     }
 
-    /// The most chunks of a turn.
-    private static let importedChunksMax = 64
+    // MARK: - Importing a block
 
-    /// Takes a block, as the topic's leader.
+    /// Accepts an encoded block as the topic's leader, or refuses it.
     func begin(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
         let name = groups[slot].configuration.name
         guard groups[slot].configuration.isRestoring else {
@@ -62,17 +59,50 @@ final class Restorer {
         }
         let task: ImportTask
         do throws(BackupError) {
-            task = try importTask(try Block.decode(bytes[...]), slot, origin)
+            task = try makeTask(try Block.decode(bytes[...]), slot, origin)
         } catch {
             return commands.answer(origin, .refused, text: "\(error)")
         }
         if let text = refusal(of: task, slot) { return purger.refuseAsLeader(origin, text, slot) }
         states[slot].importTask = task
-        counters.importedBlocks += 1
+        blockCount += 1
         groups.markDirty(slot)
     }
 
-    private func importTask(
+    /// Appends as much of the current block as the log accepts now.
+    func advance(_ slot: Int) {
+        guard var task = states[slot].importTask, groups[slot].isLeader else { return }
+        states[slot].importTask = nil
+        do throws(ImportError) {
+            for _ in 0..<Self.chunksPerTurn {
+                guard mayImport(slot) else { break }
+                guard let chunk = try nextChunk(slot, &task) else {
+                    return finishImport(slot, task)
+                }
+                consensus.propose(slot, chunk)
+            }
+        } catch {
+            let text = error.text(groups[slot].configuration.name)
+            return commands.answer(task.origin, .refused, text: text)
+        }
+        // Continue after the next commit or sweep.
+        states[slot].importTask = task
+        groups.retryLater(slot)
+    }
+
+    /// Returns whether a block is being appended.
+    func isImporting(_ slot: Int) -> Bool { states[slot].importTask != nil }
+
+    /// Reports an unknown outcome for the current block, because this node is no longer the leader.
+    func failImport(_ slot: Int) {
+        guard let task = states[slot].importTask else { return }
+        states[slot].importTask = nil
+        commands.answer(task.origin, .unknown)
+    }
+
+    // MARK: - Helpers
+
+    private func makeTask(
         _ block: Block,
         _ slot: Int,
         _ origin: CommandOrigin
@@ -83,11 +113,12 @@ final class Restorer {
         }
         let next = groups[slot].topic.importNext
         let messages = try MessageBlock(block)
-        let rest = messages.messages.drop { $0.sequence < next }
-        return ImportTask(origin: origin, after: messages.after, messages: rest, end: nil)
+        let remaining = messages.messages.drop { $0.sequence < next }
+        return ImportTask(origin: origin, after: messages.after, messages: remaining, end: nil)
     }
 
-    /// Why a block is not the next one, or one of those before.
+    /// Returns an error message if a block would leave a gap or its totals do not match the
+    /// topic's.
     private func refusal(of task: ImportTask, _ slot: Int) -> String? {
         let topic = groups[slot].topic
         let name = groups[slot].configuration.name
@@ -105,7 +136,7 @@ final class Restorer {
             + " `wiber topic rm`, then restore it again."
     }
 
-    /// Whether a chunk of a restore may be put into the log now.
+    /// Returns whether the log accepts another chunk now.
     private func mayImport(_ slot: Int) -> Bool {
         guard !shard.isStopping, disk.fullDisk == nil, let raft = groups[slot].raft else {
             return false
@@ -113,27 +144,7 @@ final class Restorer {
         return raft.refusal == nil && !log.store.mustWait(groups[slot].id)
     }
 
-    /// Puts as much of a block into the log as may be now.
-    func advance(_ slot: Int) {
-        guard var task = states[slot].importTask, groups[slot].isLeader else { return }
-        states[slot].importTask = nil
-        do throws(ImportError) {
-            for _ in 0..<Self.importedChunksMax {
-                guard mayImport(slot) else { break }
-                guard let chunk = try nextChunk(slot, &task) else {
-                    return finishImport(slot, task)
-                }
-                consensus.propose(slot, chunk)
-            }
-        } catch {
-            let text = error.text(groups[slot].configuration.name)
-            return commands.answer(task.origin, .refused, text: text)
-        }
-        // Goes on with the next commit, or with the next sweep.
-        states[slot].importTask = task
-        groups.retryLater(slot)
-    }
-
+    /// Returns the next chunk to append, or `nil` if the entire block is in the log.
     private func nextChunk(_ slot: Int, _ task: inout ImportTask) throws(ImportError) -> Chunk? {
         guard let raft = groups[slot].raft else { return nil }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
@@ -147,32 +158,24 @@ final class Restorer {
         return try groups[slot].topic.importGap(to: end.nextSequence, group: id, entry: entry)
     }
 
-    /// All of the block is in the log: who gave it is answered once that is committed.
+    /// Replies to the client once the appended chunks are committed.
     private func finishImport(_ slot: Int, _ task: ImportTask) {
         let fence = groups[slot].raft?.lastIndex ?? .zero
         commits.wait(for: fence, slot, answering: task.origin)
         commits.answerWaiters(slot)
     }
 
-    /// Another node leads now.
-    func failImport(_ slot: Int) {
-        guard let task = states[slot].importTask else { return }
-        states[slot].importTask = nil
-        commands.answer(task.origin, .unknown)
-    }
+    // MARK: - Lifecycle and metrics
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// Whether a block is on its way into the log.
-    func isImporting(_ slot: Int) -> Bool { states[slot].importTask != nil }
 
     var metrics: [Metric] {
         [
             .counter(
                 "wiber_restored_blocks_total",
                 "Backup blocks restored into topics led by this node.",
-                counters.importedBlocks
+                blockCount
             )
         ]
     }

@@ -29,7 +29,7 @@ package final class Publisher {
     private let admission: Admission
 
     /// The size below which a chunk stays open while the log thread is busy.
-    private static var smallChunkBytes: Int { 64 << 10 }
+    private static let smallChunkBytes = 64 << 10
 
     private static let unconfirmedTopicText =
         "This node has just started, and the meta leader has not confirmed the topic's"
@@ -206,7 +206,7 @@ package final class Publisher {
                 popOutbox(slot)
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])
             } else if idle.needsClaim(slot) {
-                return idle.askForClaim(slot)
+                return idle.requestClaim(slot)
             } else if let target = forwardTarget(slot) {
                 popOutbox(slot)
                 forward(slot, batch, to: target)

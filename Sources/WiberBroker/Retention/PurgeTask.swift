@@ -3,34 +3,38 @@ import WiberCluster
 import WiberRepair
 import WiberTopic
 
-/// Messages that are to go because somebody asked for it, and who waits for that.
+/// A command that deletes messages, and its progress.
 struct PurgeTask {
     enum Work {
-        /// What is before a message.
+        /// Deletes all messages before a sequence.
         case head(Sequence)
-        /// One message; it is being read from disk, to know how large it is.
-        case message(Sequence, isRead: Bool)
-        /// One message, whose body each replica is to erase.
-        case erasure(Sequence, Erasing)
-        /// Messages of some subjects.
+        /// Deletes one message.
+        ///
+        /// `isReading` is set while a disk read determines its size.
+        case message(Sequence, isReading: Bool)
+        /// Deletes one message, and erases its body on every replica.
+        case erasure(Sequence, ErasureStage)
+        /// Deletes the messages whose subjects match a pattern.
         case subject(SubjectPurge, SubjectPurge.Progress)
-        /// Nothing, for this reason.
+        /// Deletes nothing, and replies with this error message.
         case refused(String)
     }
-    /// How far a message is that shall be erased.
-    enum Erasing {
+
+    /// The progress of an erasure.
+    enum ErasureStage {
         case waiting
-        /// It is being read from disk, to know how large it is.
+        /// A disk read is determining the size of the message.
         case reading
-        /// The next chunk says it.
+        /// The erasure is queued for the next chunk, or is already in the log.
         case decided
     }
+
     let origin: CommandOrigin
     var work: Work
-    /// The read that is to confirm this leader; `nil` once it has.
+    /// The token of the read that confirms this node's leadership, or `nil` once it is confirmed.
     ///
-    /// Who finds nothing to remove commits nothing, and may have been replaced unawares
-    /// (docs/invariants.md, "Linearizable reads").
+    /// A purge that finds no messages commits no entry, so a deposed leader would not notice that
+    /// its state is stale (docs/invariants.md, "Linearizable reads").
     var confirmation: UInt64?
 
     var isBySubject: Bool {

@@ -11,7 +11,8 @@ import WiberWire
 
 /// Deletes messages on request.
 ///
-/// Messages that go because somebody asked for it: decided by the leader, as retention is.
+/// The leader records each deletion in the log, as it does for retention. It replies once the
+/// deletion is applied and a majority has confirmed its leadership.
 package final class Purger {
     private let shard: ShardContext
     private let disk: DiskHealth
@@ -23,17 +24,16 @@ package final class Purger {
     private let commits: CommitQueue
     private let archive: ArchiveReader
 
-    /// The state of each group, by slot.
+    /// The maximum number of commands in progress for one topic.
+    private static let purgesMax = 64
+
+    /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
+    private var purgeCount: UInt64 = 0
 
     private final class State {
-        /// Who waits until what is before a sequence is gone.
+        /// The commands in progress, in order of arrival.
         var purges: [PurgeTask] = []
-    }
-    private var counters = Counters()
-
-    private struct Counters {
-        var purges: UInt64 = 0
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ archive: ArchiveReader) {
@@ -48,30 +48,95 @@ package final class Purger {
         self.archive = archive
     }
 
-    /// The most people that wait for a topic's messages to go.
-    private static let purgesMax = 64
+    // MARK: - Accepting commands
 
-    /// Takes a command for a topic's messages, as its leader.
+    /// Accepts a command as the topic's leader, or refuses it.
     func begin(_ command: TopicCommand, _ slot: Int, _ origin: CommandOrigin) {
         guard !shard.isStopping, disk.fullDisk?.isLogOpen ?? true,
             groups[slot].raft?.refusal == nil,
-            topicSync.areTopicsKnown,  // Else there may be a floor of which this node has not heard.
+            topicSync.areTopicsKnown,  // Otherwise this node may have missed a retention hold.
             states[slot].purges.count < Self.purgesMax
         else { return commands.answer(origin, .notNow) }
         commits.seal(slot)
         if let text = refusal(of: command, slot) { return refuseAsLeader(origin, text, slot) }
-        counters.purges += 1
+        purgeCount += 1
         enqueue(work(for: command, slot), slot, origin)
         advance(slot)
         shard.requestTopicSweep()
     }
 
-    /// Refuses a command for what the log holds, once it is confirmed that no other leader has gone on.
+    /// Refuses a command because of the topic's state, once a majority has confirmed that this node
+    /// still leads.
     func refuseAsLeader(_ origin: CommandOrigin, _ text: String, _ slot: Int) {
         guard states[slot].purges.count < Self.purgesMax else {
             return commands.answer(origin, .notNow)
         }
         enqueue(.refused(text), slot, origin)
+    }
+
+    /// Returns whether a purge of the topic is in progress.
+    func hasPurges(_ slot: Int) -> Bool { !states[slot].purges.isEmpty }
+
+    /// Returns why a command cannot be performed, or `nil` if it can.
+    private func refusal(of command: TopicCommand, _ slot: Int) -> String? {
+        guard !groups[slot].configuration.isRestoring else {
+            return
+                "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
+                + " restore` to finish, or delete the topic."
+        }
+        let isHeld = groups[slot].topic.reachesFloor(command)
+        switch command {
+        case .purge, .keep: return isHeld ? retentionHoldText(slot) : nil
+        case .importBlock: return nil
+        case .remove(let sequence):
+            guard !groups[slot].topic.isLive(sequence) else {
+                return isHeld ? retentionHoldText(slot) : nil
+            }
+            if archive.mayBeArchived(sequence, slot) {
+                return
+                    "Message \(sequence) is not in topic \(groups[slot].configuration.name)."
+                    + " Expired messages are in the archive, which commands do not modify. To"
+                    + " remove one, delete its file from the archive."
+            }
+            return
+                "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
+                + " may already have been removed."
+        case .erase(let sequence):
+            guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
+                return isHeld ? retentionHoldText(slot) : nil
+            }
+            return
+                "Message \(sequence) never existed in topic \(groups[slot].configuration.name)."
+        case .purgeSubject(let purge):
+            let isValid = purge.pattern.withUnsafeBytes { Subject.isValid($0) }
+            guard isValid else {
+                return "Invalid subject: use tokens separated by dots, such as orders.*.paid."
+            }
+            return isHeld ? retentionHoldText(slot) : nil
+        }
+    }
+
+    private func retentionHoldText(_ slot: Int) -> String {
+        let topic = groups[slot].configuration
+        let hold = topic.keepFrom ?? 0
+        return
+            "Nothing was removed: topic \(topic.name) has a retention hold from sequence"
+            + " \(hold). Purge with --before \(hold) or lower, or first run `wiber topic"
+            + " edit \(topic.name) --keep-from none`."
+    }
+
+    /// Starts a command in the topic's state, and returns the work that remains.
+    private func work(for command: TopicCommand, _ slot: Int) -> PurgeTask.Work {
+        switch command {
+        case .purge, .keep, .importBlock: return .head(groups[slot].topic.purge(command))
+        case .remove(let sequence): return .message(sequence, isReading: false)
+        case .erase(let sequence): return .erasure(sequence, .waiting)
+        case .purgeSubject(var purge):
+            // Exclude the messages that are published after this command.
+            purge.before = min(purge.before, groups[slot].topic.tail.nextSequence)
+            groups[slot].topic.askForIndex()
+            return .subject(purge, SubjectPurge.Progress())
+        }
     }
 
     private func enqueue(_ work: PurgeTask.Work, _ slot: Int, _ origin: CommandOrigin) {
@@ -85,98 +150,40 @@ package final class Purger {
         }
     }
 
-    private func refusal(of command: TopicCommand, _ slot: Int) -> String? {
-        guard !groups[slot].configuration.isRestoring else {
-            return
-                "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
-                + " restore` to finish, or delete the topic."
-        }
-        let isKept = groups[slot].topic.reachesFloor(command)
-        switch command {
-        case .purge, .keep: return isKept ? keptText(slot) : nil
-        case .importBlock: return nil
-        case .remove(let sequence):
-            guard !groups[slot].topic.isLive(sequence) else {
-                return isKept ? keptText(slot) : nil
-            }
-            if archive.mayBeArchived(sequence, slot) {
-                return
-                    "Message \(sequence) is not in topic \(groups[slot].configuration.name)."
-                    + " Expired messages are in the archive, which commands do not modify. To"
-                    + " remove one, delete its file from the archive."
-            }
-            return
-                "Message \(sequence) is not in topic \(groups[slot].configuration.name). It"
-                + " may already have been removed."
-        case .erase(let sequence):
-            guard sequence == .zero || sequence >= groups[slot].topic.tail.nextSequence else {
-                return isKept ? keptText(slot) : nil
-            }
-            return
-                "Message \(sequence) never existed in topic \(groups[slot].configuration.name)."
-        case .purgeSubject(let purge):
-            let isValid = purge.pattern.withUnsafeBytes { Subject.isValid($0) }
-            guard isValid else {
-                return "Invalid subject: use tokens separated by dots, such as orders.*.paid."
-            }
-            return isKept ? keptText(slot) : nil
-        }
-    }
+    // MARK: - Deleting messages
 
-    private func keptText(_ slot: Int) -> String {
-        let topic = groups[slot].configuration
-        let floor = topic.keepFrom ?? 0
-        return
-            "Nothing was removed: topic \(topic.name) has a retention hold from sequence"
-            + " \(floor). Purge with --before \(floor) or lower, or first run `wiber topic"
-            + " edit \(topic.name) --keep-from none`."
-    }
-
-    private func work(for command: TopicCommand, _ slot: Int) -> PurgeTask.Work {
-        switch command {
-        case .purge, .keep, .importBlock: return .head(groups[slot].topic.purge(command))
-        case .remove(let sequence): return .message(sequence, isRead: false)
-        case .erase(let sequence): return .erasure(sequence, .waiting)
-        case .purgeSubject(var purge):
-            // What is published from now on is not meant.
-            purge.before = min(purge.before, groups[slot].topic.tail.nextSequence)
-            groups[slot].topic.askForIndex()
-            return .subject(purge, SubjectPurge.Progress())
-        }
-    }
-
-    /// Goes on with what somebody asked for, as the leader.
+    /// Continues the topic's purges, if this node is the leader.
     package func advance(_ slot: Int) {
         guard groups[slot].isLeader, !states[slot].purges.isEmpty else { return }
         if groups[slot].topic.isIndexTooLarge { refuseSubjectPurges(slot) }
-        refuseKeptPurges(slot)
-        for place in states[slot].purges.indices {
-            switch states[slot].purges[place].work {
+        refuseHeldPurges(slot)
+        for index in states[slot].purges.indices {
+            switch states[slot].purges[index].work {
             case .head, .refused: break
-            case .message(let sequence, let isRead):
-                guard !isRead, groups[slot].topic.isLive(sequence) else { continue }
+            case .message(let sequence, let isReading):
+                guard !isReading, groups[slot].topic.isLive(sequence) else { continue }
                 switch groups.locate(of: sequence, slot) {
                 case .chunk(let chunk): remove(sequence, slot, from: [chunk])
                 case .plan(let plan):
-                    states[slot].purges[place].work = .message(sequence, isRead: true)
+                    states[slot].purges[index].work = .message(sequence, isReading: true)
                     readForRemoval(plan, sequence, slot)
                 case .gap, .end: break  // It is not committed yet.
                 }
             case .erasure(let sequence, let stage):
                 guard stage == .waiting else { continue }
-                states[slot].purges[place].work = .erasure(sequence, advance(sequence, slot))
+                states[slot].purges[index].work = .erasure(sequence, advanceErasure(sequence, slot))
             case .subject(let purge, var progress):
                 guard !progress.isDecided else { continue }
                 groups[slot].topic.purge(purge, &progress)
-                states[slot].purges[place].work = .subject(purge, progress)
+                states[slot].purges[index].work = .subject(purge, progress)
             }
         }
-        // One that finds nothing more puts nothing into the log whose commit would end it.
+        // A purge that finds no more messages appends no entry, so no commit would answer it.
         answerPurges(slot)
     }
 
-    /// Goes on with a message that shall be erased, whether it is there or gone.
-    private func advance(_ sequence: Sequence, _ slot: Int) -> PurgeTask.Erasing {
+    /// Continues the erasure of a message, which may already be deleted, and returns the new stage.
+    private func advanceErasure(_ sequence: Sequence, _ slot: Int) -> PurgeTask.ErasureStage {
         var length: UInt32 = 0
         if groups[slot].topic.isLive(sequence) {
             switch groups.locate(of: sequence, slot) {
@@ -195,7 +202,45 @@ package final class Purger {
         return .decided
     }
 
-    /// The index that was asked for has no room.
+    private func remove(_ sequence: Sequence, _ slot: Int, from chunks: [Chunk]) {
+        for chunk in chunks {
+            guard let length = TopicState.length(of: sequence, in: chunk),
+                !groups[slot].topic.reachesFloor(.remove(sequence))
+            else { continue }
+            groups[slot].topic.remove(sequence, length: length)
+        }
+    }
+
+    private func readForRemoval(_ plan: ReadPlan, _ sequence: Sequence, _ slot: Int) {
+        let id = groups[slot].id
+        diskReads.read(plan) { [unowned self] chunks in
+            finishRemovalRead(id, sequence, chunks ?? [])
+        }
+    }
+
+    /// Handles the end of the read for a message's size, where `chunks` is empty if the read
+    /// failed.
+    private func finishRemovalRead(_ group: GroupID, _ sequence: Sequence, _ chunks: [Chunk]) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        for index in states[slot].purges.indices {
+            switch states[slot].purges[index].work {
+            case .message(sequence, true):
+                states[slot].purges[index].work = .message(sequence, isReading: false)
+                if groups[slot].isLeader { remove(sequence, slot, from: chunks) }
+            case .erasure(sequence, .reading):
+                states[slot].purges[index].work = .erasure(sequence, .waiting)
+                let lengths = chunks.compactMap { TopicState.length(of: sequence, in: $0) }
+                guard groups[slot].isLeader, let length = lengths.first,
+                    !groups[slot].topic.reachesFloor(.erase(sequence))
+                else { continue }
+                groups[slot].topic.erase(sequence, length: length)
+                states[slot].purges[index].work = .erasure(sequence, .decided)
+            case .head, .message, .erasure, .subject, .refused: continue
+            }
+        }
+    }
+
+    /// Refuses the purges by subject, because the subject index exceeds its memory limit.
     private func refuseSubjectPurges(_ slot: Int) {
         let tasks = states[slot].purges
         states[slot].purges = tasks.filter { !$0.isBySubject }
@@ -207,10 +252,12 @@ package final class Purger {
         }
     }
 
-    /// A floor that came after a purge had begun keeps what that has not taken yet.
-    private func refuseKeptPurges(_ slot: Int) {
+    /// Refuses the purges that conflict with a retention hold that was set after they started.
+    ///
+    /// The messages that they have already deleted stay deleted.
+    private func refuseHeldPurges(_ slot: Int) {
         let tasks = states[slot].purges
-        func isKept(_ task: PurgeTask) -> Bool {
+        func isHeld(_ task: PurgeTask) -> Bool {
             let topic = groups[slot].topic
             switch task.work {
             case .head(let target): return topic.reachesFloor(.purge(before: target))
@@ -218,61 +265,24 @@ package final class Purger {
                 return topic.isLive(sequence) && topic.reachesFloor(.remove(sequence))
             case .erasure(let sequence, let stage):
                 return stage != .decided && topic.reachesFloor(.erase(sequence))
-            case .subject: return false  // It takes nothing above the floor.
+            case .subject: return false  // A subject purge stops at the retention hold.
             case .refused: return false
             }
         }
-        let kept = tasks.filter(isKept)
-        guard !kept.isEmpty else { return }
-        states[slot].purges = tasks.filter { !isKept($0) }
+        let held = tasks.filter(isHeld)
+        guard !held.isEmpty else { return }
+        states[slot].purges = tasks.filter { !isHeld($0) }
         groups[slot].topic.endPurge()
         for task in states[slot].purges {
             guard case .head(let target) = task.work else { continue }
             _ = groups[slot].topic.purge(.purge(before: target))
         }
-        for task in kept { commands.answer(task.origin, .refused, text: keptText(slot)) }
+        for task in held { commands.answer(task.origin, .refused, text: retentionHoldText(slot)) }
     }
 
-    private func remove(_ sequence: Sequence, _ slot: Int, from chunks: [Chunk]) {
-        for chunk in chunks {
-            guard let length = TopicState.length(of: sequence, in: chunk),
-                !groups[slot].topic.reachesFloor(.remove(sequence))
-            else { continue }
-            groups[slot].topic.remove(sequence, length: length)
-        }
-    }
+    // MARK: - Replying
 
-    /// The message that shall go was read, or could not be.
-    private func finishRemovalRead(_ group: GroupID, _ sequence: Sequence, _ chunks: [Chunk]) {
-        guard let slot = groups.slotOfGroup[group] else { return }
-        for place in states[slot].purges.indices {
-            switch states[slot].purges[place].work {
-            case .message(sequence, true):
-                states[slot].purges[place].work = .message(sequence, isRead: false)
-                if groups[slot].isLeader { remove(sequence, slot, from: chunks) }
-            case .erasure(sequence, .reading):
-                states[slot].purges[place].work = .erasure(sequence, .waiting)
-                let lengths = chunks.compactMap { TopicState.length(of: sequence, in: $0) }
-                guard groups[slot].isLeader, let length = lengths.first,
-                    !groups[slot].topic.reachesFloor(.erase(sequence))
-                else { continue }
-                groups[slot].topic.erase(sequence, length: length)
-                states[slot].purges[place].work = .erasure(sequence, .decided)
-            case .head, .message, .erasure, .subject, .refused: continue
-            }
-        }
-    }
-
-    /// A majority has said that this node still leads, or has not in time.
-    private func finishConfirmation(_ id: UInt64, _ slot: Int, isConfirmed: Bool) {
-        guard let place = states[slot].purges.firstIndex(where: { $0.confirmation == id })
-        else { return }
-        guard isConfirmed else { return failPurges(slot) }
-        states[slot].purges[place].confirmation = nil
-        answerPurges(slot)
-    }
-
-    /// Tells those whose messages are gone, and those who are refused.
+    /// Replies to the commands that are finished or refused.
     func answerPurges(_ slot: Int) {
         guard !states[slot].purges.isEmpty, groups[slot].isLeader else { return }
         let tasks = states[slot].purges
@@ -286,6 +296,23 @@ package final class Purger {
                 commands.answer(purge.origin, .done, at: groups[slot].applied)
             }
         }
+    }
+
+    /// Reports an unknown outcome for all purges, because this node may no longer be the leader.
+    func failPurges(_ slot: Int) {
+        groups[slot].topic.endPurge()
+        let waiting = states[slot].purges
+        states[slot].purges = []
+        for purge in waiting { commands.answer(purge.origin, .unknown) }
+    }
+
+    /// Handles the confirmation of this node's leadership, or its timeout.
+    private func finishConfirmation(_ id: UInt64, _ slot: Int, isConfirmed: Bool) {
+        guard let index = states[slot].purges.firstIndex(where: { $0.confirmation == id })
+        else { return }
+        guard isConfirmed else { return failPurges(slot) }
+        states[slot].purges[index].confirmation = nil
+        answerPurges(slot)
     }
 
     private func isDone(_ purge: PurgeTask, _ slot: Int) -> Bool {
@@ -302,30 +329,14 @@ package final class Purger {
         }
     }
 
-    /// Another node leads now, or may, and was not asked.
-    func failPurges(_ slot: Int) {
-        groups[slot].topic.endPurge()
-        let waiting = states[slot].purges
-        states[slot].purges = []
-        for purge in waiting { commands.answer(purge.origin, .unknown) }
-    }
+    // MARK: - Lifecycle and metrics
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    /// Clears the state of a slot that now holds another group, or none.
     func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    private func readForRemoval(_ plan: ReadPlan, _ sequence: Sequence, _ slot: Int) {
-        let id = groups[slot].id
-        diskReads.read(plan) { [unowned self] chunks in
-            finishRemovalRead(id, sequence, chunks ?? [])
-        }
-    }
-
-    /// Whether a purge of the topic is in progress.
-    func hasPurges(_ slot: Int) -> Bool { !states[slot].purges.isEmpty }
 
     var metrics: [Metric] {
         [
-            .counter("wiber_purges_total", "Purges of topics led by this node.", counters.purges)
+            .counter("wiber_purges_total", "Purges of topics led by this node.", purgeCount)
         ]
     }
 }

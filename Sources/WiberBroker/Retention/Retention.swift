@@ -10,8 +10,9 @@ import WiberTransport
 
 /// Applies the limits of topics, and deletes the segments that have expired.
 ///
-/// Retention: the leader decides in the log, message by message; files follow once every replica
-/// whose node is there has their entries (docs/invariants.md, "Log trimming").
+/// The leader expires individual messages and records each decision in the log. It also announces
+/// how far the reachable replicas have the log. Each replica deletes segments only up to that index
+/// (docs/invariants.md, "Log trimming").
 package final class Retention {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -25,18 +26,20 @@ package final class Retention {
     private let backups: Backups
     private let archiver: Archiver
 
-    /// The state of each group, by slot.
+    /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
+    private var counters = Counters()
 
     private final class State {
         /// Whether the oldest chunks are being read.
         var isReadingHead = false
-        /// Every replica holds the log up to here, as the leader announced in the log.
+        /// The index up to which the replicas have the log, according to the leader's last
+        /// announcement.
         var replicatedTo = LogIndex.zero
+        /// The topic's first sequence at the last announcement that covered all applied entries.
         var announcedFirst = Sequence(1)
         var lastAnnouncement = Instant.zero
     }
-    private var counters = Counters()
 
     private struct Counters {
         var messagesExpired: UInt64 = 0
@@ -62,7 +65,10 @@ package final class Retention {
         self.archiver = archiver
     }
 
-    /// Proposes an expiry that no publish has carried, and loads what the next one needs.
+    // MARK: - Expiring messages
+
+    /// Applies TTLs and limits on the leader, and proposes a trim if no publish has recorded the
+    /// result.
     package func sweep(_ slot: Int) {
         guard groups[slot].isLeader, groups[slot].id != .meta, !shard.isStopping,
             !groups[slot].configuration.isRestoring
@@ -98,12 +104,14 @@ package final class Retention {
         }
     }
 
-    /// Tells every replica, in the log, how far all of them hold it: below that files may go.
+    /// Proposes an entry with the index that all replicas have, below which segments may be
+    /// deleted.
     ///
-    /// Who is absent for long, or has had no room for long, does not count, and gets a snapshot later.
+    /// A replica that has long been unreachable or out of disk space is ignored. It later receives
+    /// a snapshot.
     private func announceReplicated(_ slot: Int) {
         states[slot].lastAnnouncement = shard.now
-        // Under load something is always open, or on its way.
+        // Seal first, because a busy topic always has an open chunk.
         commits.seal(slot)
         guard let raft = groups[slot].raft else { return }
         var lowest = groups[slot].applied
@@ -111,7 +119,7 @@ package final class Retention {
         where node.node != shard.selfID && !isAbsent(node, slot) && !peers.isStuck(node) {
             lowest = min(lowest, raft.progress(of: node)?.match ?? .zero)
         }
-        // Who is behind is asked again; what it lacks may be what the others could delete.
+        // If a follower lags, announce again later. Its missing entries may prevent a deletion.
         if lowest == groups[slot].applied {
             states[slot].announcedFirst = groups[slot].topic.firstSequence
         }
@@ -130,24 +138,22 @@ package final class Retention {
         )
     }
 
-    /// Whether nothing was heard of a replica's node for long, since this node leads at least.
+    /// Returns whether a node has been silent for too long, counted from this node's election at
+    /// the earliest.
     private func isAbsent(_ node: NodeID, _ slot: Int) -> Bool {
         let elected = groups[slot].electedAt ?? shard.now
-        let heard = max(peers.liveness[node] ?? elected, elected)
-        return shard.now.since(heard) > shard.limits.replicaAbsence
+        let lastContact = max(peers.liveness[node] ?? elected, elected)
+        return shard.now.since(lastContact) > shard.limits.replicaAbsence
     }
 
-    /// Deletes files that were still needed when the leader announced how far all hold the topic: by ids
-    /// that are forgotten now.
-    package func deleteExpiredFiles(_ slot: Int) {
-        if groups[slot].raft != nil, states[slot].replicatedTo > .zero { trimFiles(slot) }
-        consensus.compact(slot)
-    }
+    // MARK: - Loading the head
 
-    /// Gives the topic the oldest messages' sizes and times, as its leader; goes on with each commit and
-    /// each read, so that as much can leave as comes.
+    /// Loads the sizes and timestamps of the oldest messages on the leader.
+    ///
+    /// Every commit and every finished read continues the loading, so that expiry keeps up with
+    /// publishing.
     func loadHead(_ slot: Int) {
-        // Many small chunks, or some large ones.
+        // Bound the work in bytes. Each chunk also has a fixed cost, which limits small chunks.
         var budget = 16 << 20
         while budget > 0, !states[slot].isReadingHead,
             let sequence = groups.withTopic(slot, { $0.headNeeds })
@@ -164,42 +170,6 @@ package final class Retention {
         }
     }
 
-    private func feedHead(_ chunks: [Chunk], _ slot: Int) {
-        states[slot].isReadingHead = false
-        for chunk in chunks where chunk.header.count > 0 { groups[slot].topic.feedHead(chunk) }
-        if groups[slot].isLeader, !chunks.isEmpty { loadHead(slot) }
-    }
-
-    /// Applies what the leader announced, and deletes the files that nobody needs any more.
-    package func applyTrim(_ slot: Int, _ chunk: Chunk) {
-        guard chunk.header.removalCount == 0 else { return }
-        let announced = chunk.bytes.withUnsafeBytes { bytes -> UInt64 in
-            var reader = ByteReader(bytes, at: ChunkHeader.size)
-            return (try? reader.integer(UInt64.self)) ?? 0
-        }
-        let through = LogIndex(min(announced, groups[slot].applied.rawValue))
-        guard through > states[slot].replicatedTo else { return }
-        states[slot].replicatedTo = through
-        trimFiles(slot)
-    }
-
-    /// Deletes the files that nobody needs any more, as far as the leader has announced it.
-    func trimFiles(_ slot: Int) {
-        eraser.willTrim(slot)
-        let through = states[slot].replicatedTo
-        // Ids that are still remembered are read again at a restart: their entries stay.
-        let oldest = Mutant.idsTrimmed.isOn ? nil : groups[slot].topic.oldestIDIndex
-        let kept = oldest?.previous ?? through
-        log.store.trim(
-            groups[slot].id,
-            below: min(groups[slot].topic.firstSequence, backups.firstBackedUp(groups[slot].id)),
-            index: min(through, kept)
-        )
-    }
-
-    /// Forgets the state of a slot, which now holds another group or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
-
     private func readHead(_ plan: ReadPlan, _ slot: Int) {
         let id = groups[slot].id
         states[slot].isReadingHead = true
@@ -213,6 +183,59 @@ package final class Retention {
             }
         }
     }
+
+    private func feedHead(_ chunks: [Chunk], _ slot: Int) {
+        states[slot].isReadingHead = false
+        for chunk in chunks where chunk.header.count > 0 { groups[slot].topic.feedHead(chunk) }
+        if groups[slot].isLeader, !chunks.isEmpty { loadHead(slot) }
+    }
+
+    // MARK: - Deleting segments
+
+    /// Applies a committed trim entry, and deletes the segments that its announcement releases.
+    package func applyTrim(_ slot: Int, _ chunk: Chunk) {
+        guard chunk.header.removalCount == 0 else { return }
+        let announced = chunk.bytes.withUnsafeBytes { bytes -> UInt64 in
+            var reader = ByteReader(bytes, at: ChunkHeader.size)
+            return (try? reader.integer(UInt64.self)) ?? 0
+        }
+        let through = LogIndex(min(announced, groups[slot].applied.rawValue))
+        guard through > states[slot].replicatedTo else { return }
+        states[slot].replicatedTo = through
+        trimFiles(slot)
+    }
+
+    /// Deletes the segments that were kept only for message IDs that have since expired.
+    ///
+    /// Also compacts the Raft log.
+    package func deleteExpiredFiles(_ slot: Int) {
+        if groups[slot].raft != nil, states[slot].replicatedTo > .zero { trimFiles(slot) }
+        consensus.compact(slot)
+    }
+
+    /// Deletes the segments up to the announced index that no message, message ID or backup needs.
+    func trimFiles(_ slot: Int) {
+        eraser.willTrim(slot)
+        let through = states[slot].replicatedTo
+        // Keep the entries whose message IDs are in the deduplication table. A restart reloads
+        // them.
+        var oldest = groups[slot].topic.oldestIDIndex
+        if Mutant.idsTrimmed.isOn { oldest = nil }
+        let kept = oldest?.previous ?? through
+        log.store.trim(
+            groups[slot].id,
+            below: min(
+                groups[slot].topic.firstSequence,
+                backups.firstPinnedSequence(groups[slot].id)
+            ),
+            index: min(through, kept)
+        )
+    }
+
+    // MARK: - Lifecycle and metrics
+
+    /// Clears the state of a slot that now holds another group, or none.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
 
     /// Forgets the progress of a retired replica.
     func didRetire(_ slot: Int) {

@@ -126,7 +126,7 @@ struct BackupTests {
         }
         #expect(none.contains("Topic 'nothing' does not exist"))
         let place = replicas[0]
-        for _ in 0..<Backups.backupsMax { #expect(harness.beginBackup("news", at: place) != nil) }
+        for _ in 0..<Backups.sessionsMax { #expect(harness.beginBackup("news", at: place) != nil) }
         guard case .refused(let many)? = harness.administer(at: place, .beginBackup(topic: "news"))
         else {
             Issue.record("too many backups")

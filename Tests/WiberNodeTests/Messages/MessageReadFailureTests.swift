@@ -28,7 +28,7 @@ struct MessageReadFailureTests {
 
     @Test func `a node looks for so many at a time, and for others afterwards`() throws {
         let harness = coldLab()
-        let most = MessageReader.messageReadsMax
+        let most = MessageReader.lookupsMax
         ask(harness, 1, Array(repeating: first, count: most + 3))
         #expect(harness.run { harness.machines[1].outcomes.count == most + 3 })
         let outcomes = harness.machines[1].outcomes

@@ -3,7 +3,10 @@ package import WiberShard
 package import WiberStorage
 package import WiberTransport
 
-/// The control plane: metadata, membership and placement.
+/// The control plane of a node: metadata, membership and placement.
+///
+/// This class builds the components and holds them. Each component calls only the lower layers and
+/// the components that are built before it.
 package final class Cluster {
     package let meta: MetaStore
     package let topicSync: TopicSync
@@ -20,6 +23,9 @@ package final class Cluster {
     package let reassigner: Reassigner
     package let controller: Controller
 
+    /// Builds the components on top of the lower layers.
+    ///
+    /// Call ``connect(to:)`` next.
     package init(
         _ shard: ShardContext,
         _ storage: Storage,
@@ -48,7 +54,9 @@ package final class Cluster {
         controller = Controller(lower, meta, topicSync, formation, levels, placement, commands)
     }
 
-    /// Sets the receiver of events. Call this once, before any other method.
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
     package func connect(to delegate: any ClusterDelegate) {
         topicSync.delegate = delegate
         membership.delegate = delegate
@@ -56,19 +64,20 @@ package final class Cluster {
         commands.delegate = delegate
     }
 
-    /// Forgets the state of a slot, which now holds another group or none.
+    /// Clears the per-group state of a slot that is being freed or reused.
     package func reset(_ slot: Int) {
         leadership.reset(slot)
         reports.reset(slot)
         reassigner.reset(slot)
     }
 
-    /// Does the control plane's work at the end of the meta group's turn.
+    /// Runs the control plane's deferred work, at the end of the meta group's turn.
     package func endTurn() {
         topicSync.requestConfirmation()
-        controller.decideMeta()
+        controller.decide()
     }
 
+    /// The sizes and limits of the bounded queues of all components.
     package var queueLimits: [QueueLimit] {
         controller.queueLimits + lookups.queueLimits + commands.queueLimits
     }

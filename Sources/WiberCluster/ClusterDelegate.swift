@@ -1,6 +1,8 @@
 package import WiberBase
 
-/// Receives the events of ``Cluster``. All calls are synchronous.
+/// Receives the events of ``Cluster``.
+///
+/// All calls are synchronous.
 package protocol ClusterDelegate: AnyObject {
     /// The handshake with the peer at this index has succeeded, and frames may be sent to it.
     func linkOpened(to peer: Int)
@@ -9,7 +11,11 @@ package protocol ClusterDelegate: AnyObject {
     /// Client requests that were held since the start may proceed.
     func requestsReleased()
     /// An encoded `TopicCommand` has reached this node, which leads the topic.
+    ///
+    /// The delegate replies through ``CommandRouter/answer(_:_:at:text:)``.
     func receivedTopicCommand(_ command: [UInt8], in slot: Int, from origin: CommandOrigin)
-    /// A command is in the log. The delegate answers it when the entry commits or leadership is lost.
+    /// A command was appended at `index`.
+    ///
+    /// The delegate answers `origin` when the entry commits or this node loses the leadership.
     func awaitCommit(of index: LogIndex, in slot: Int, for origin: CommandOrigin)
 }

@@ -10,7 +10,8 @@ import WiberWire
 
 /// Proposes the changes that the meta leader makes on its own.
 ///
-/// The meta group: formation of the cluster, nodes and topics.
+/// The controller forms the cluster, records the nodes' addresses and tags, creates configured and
+/// implicit topics, and moves misplaced replicas.
 package final class Controller {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -24,10 +25,15 @@ package final class Controller {
     private let placement: TopicPlacement
     private let commands: CommandRouter
 
-    /// Topics that this node is to create as the meta leader, oldest first.
-    private var wantedTopics = RingBuffer<TopicConfiguration>()
-    private var namesOfWantedTopics: Set<String> = []
-    /// When this node may tell its tags again.
+    /// The maximum number of topics that are proposed in one batch.
+    private static let topicBatchMax = 64
+    /// The interval at which a node resends its tags.
+    private static let tagReportInterval = Instant.Span.milliseconds(500)
+
+    /// The topics that this node will create as the meta leader, oldest first.
+    private var requestedTopics = RingBuffer<TopicConfiguration>()
+    private var requestedNames: Set<String> = []
+    /// The earliest time at which this node may resend its tags to the meta leader.
     private var nextTagReport = Instant.zero
 
     init(
@@ -52,28 +58,59 @@ package final class Controller {
         self.commands = commands
     }
 
-    /// Where nodes say that others dial them, if the log says something else.
-    private func noteAddresses() {
-        guard meta.mayDecide, meta.state.isFormed else { return }
-        for node in meta.state.nodes where node.storeID != .zero {
-            var announced = shard.ownAddress.map { NodeRecord($0) }
-            if node.id != shard.selfID {
-                guard let place = peers.index(of: node.id), peers[place].storeID == node.storeID
-                else {
-                    continue
-                }
-                announced = peers[place].announced
-            }
-            guard var record = announced, !node.hasAddress(of: record), record.hasAddress else {
-                continue
-            }
-            record.id = node.id
-            record.name = node.name
-            return meta.propose(.moveNode(record))
-        }
+    /// Makes the meta leader's next proposals, if a decision has been requested.
+    ///
+    /// This must not be called while the effects of a Raft step are being processed.
+    func decide() {
+        guard meta.takeDecisionRequest() else { return }
+        formation.proposeFormation()
+        formation.bindStores()
+        recordAddresses()
+        createConfiguredTopics()
+        createRequestedTopics()
+        placement.moveMisplaced()
+        levels.recordAnnouncements()
     }
 
-    /// Creates the topics of the configuration that are missing, and were not deleted.
+    // MARK: Topics
+
+    /// Asks the meta leader, which may be this node, to create a topic.
+    ///
+    /// The request may be lost, so the caller repeats it until the topic exists.
+    ///
+    /// - Returns: `false` if the leader is unreachable, or is this node and cannot queue the topic.
+    package func requestTopic(_ topic: TopicConfiguration) -> Bool {
+        let slot = GroupTable.metaSlot
+        if groups[slot].isLeader {
+            guard meta.state.isFormed, requestedTopics.count < shard.limits.pendingTopics else {
+                return false
+            }
+            guard meta.state.group(named: topic.name) == nil,
+                requestedNames.insert(topic.name).inserted
+            else { return true }
+            requestedTopics.append(topic)
+            meta.requestDecision()
+            groups.markDirty(slot)
+            return true
+        }
+        guard let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].openLink != nil
+        else { return false }
+        links.send(.createTopic(MetaCommand.encode(topic)), to: peerIndex)
+        return true
+    }
+
+    /// Handles another node's request to create a topic, and drops it if it is invalid.
+    package func receiveCreateTopic(_ encoded: [UInt8]) {
+        guard let topic = try? MetaCommand.decodeTopic(encoded),
+            TopicConfiguration.isValidName(Array(topic.name.utf8)),
+            ReservedSubjects.refusal(ofAny: topic.subjects) == nil
+        else { return }
+        // A request is never forwarded twice. The sender retries with the new leader.
+        if groups.meta.isLeader { _ = requestTopic(topic) }
+    }
+
+    /// Creates the next configured topic that is missing, unless a user has deleted it.
     private func createConfiguredTopics() {
         guard meta.mayDecide, meta.state.isFormed else { return }
         for topic in shard.configuration.topics
@@ -84,18 +121,40 @@ package final class Controller {
         }
     }
 
-    /// Creates a topic; what the configuration says of it counts more than what was asked for.
+    /// Proposes the next batch of requested topics.
     ///
-    /// - Returns: whether there are nodes for it; it waits until there are.
+    /// A node that no longer leads drops the queue.
+    private func createRequestedTopics() {
+        guard groups.meta.isLeader else {
+            requestedTopics = RingBuffer()
+            requestedNames = []
+            return
+        }
+        guard requestedTopics.count > 0, meta.mayDecide else { return }
+        placement.plannedMeta = meta.state
+        defer { placement.plannedMeta = nil }
+        for _ in 0..<Self.topicBatchMax {
+            guard let topic = requestedTopics.popFirst() else { return }
+            requestedNames.remove(topic.name)
+            guard placement.refusal(ofAnotherTopic: topic.name) == nil else { continue }
+            if meta.state.group(named: topic.name) == nil { create(topic) }
+        }
+    }
+
+    /// Proposes a topic.
+    ///
+    /// A configured topic of the same name overrides the requested settings.
+    ///
+    /// - Returns: `false` if the topic cannot be placed yet.
     @discardableResult
-    private func create(_ asked: TopicConfiguration) -> Bool {
-        var topic = shard.configuration.topics.first { $0.name == asked.name } ?? asked
+    private func create(_ requested: TopicConfiguration) -> Bool {
+        var topic = shard.configuration.topics.first { $0.name == requested.name } ?? requested
         let replicas = placement.place(replicas: topic.replicas, on: topic.placement)
-        if let why = placement.refusal(ofNew: topic, on: replicas) {
-            placement.noteWithoutPlace(topic, why)
+        if let reason = placement.refusal(ofNew: topic, on: replicas) {
+            placement.noteUnplaced(topic, reason)
             return false
         }
-        placement.unplacedTopics.remove(topic.name)
+        placement.notePlaced(topic)
         if replicas.count < topic.replicas {
             if topic.replicaGoal == .current { topic.replicaGoal = .count(topic.replicas) }
             shard.trace(
@@ -111,91 +170,45 @@ package final class Controller {
         return true
     }
 
-    /// Asks for a topic; returns whether anybody was asked.
-    package func requestTopic(_ topic: TopicConfiguration) -> Bool {
-        let slot = GroupTable.metaSlot
-        if groups[slot].isLeader {
-            guard meta.state.isFormed, wantedTopics.count < shard.limits.pendingTopics else {
-                return false
-            }
-            guard meta.state.group(named: topic.name) == nil,
-                namesOfWantedTopics.insert(topic.name).inserted
-            else { return true }
-            wantedTopics.append(topic)
-            meta.requestDecision()
-            groups.markDirty(slot)
-            return true
-        }
-        guard let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLink != nil
-        else { return false }
-        links.send(.createTopic(MetaCommand.encode(topic)), to: place)
-        return true
-    }
+    // MARK: Nodes
 
-    /// The most topics that are proposed at once.
-    private static let topicsAtOnce = 64
-
-    /// Makes the next topics that somebody asked this node for, as the meta leader.
-    private func createWantedTopics() {
-        guard groups.meta.isLeader else {
-            wantedTopics = RingBuffer()
-            namesOfWantedTopics = []
-            return
-        }
-        guard wantedTopics.count > 0, meta.mayDecide else { return }
-        placement.plannedMeta = meta.state
-        defer { placement.plannedMeta = nil }
-        for _ in 0..<Self.topicsAtOnce {
-            guard let topic = wantedTopics.popFirst() else { return }
-            namesOfWantedTopics.remove(topic.name)
-            guard placement.refusal(ofAnotherTopic: topic.name) == nil else { continue }
-            if meta.state.group(named: topic.name) == nil { create(topic) }
-        }
-    }
-
-    package func receiveCreateTopic(_ encoded: [UInt8]) {
-        guard let topic = try? MetaCommand.decodeTopic(encoded),
-            TopicConfiguration.isValidName(Array(topic.name.utf8)),
-            ReservedSubjects.refusal(ofAny: topic.subjects) == nil
-        else { return }
-        _ = requestTopicHere(topic)
-    }
-
-    /// As ``requestTopic(_:)``, never passed on.
-    private func requestTopicHere(_ topic: TopicConfiguration) -> Bool {
-        guard groups.meta.isLeader else { return false }
-        return requestTopic(topic)
-    }
-
-    /// What a leader of meta proposes by itself; never while effects of a step are under way.
-    func decideMeta() {
-        guard meta.takeDecisionRequest() else { return }
-        formation.proposeFormation()
-        formation.bindStores()
-        noteAddresses()
-        createConfiguredTopics()
-        createWantedTopics()
-        placement.moveMisplaced()
-        levels.noteAnnouncements()
-    }
-
-    /// The time between two words of a node about its tags.
-    private static let tagPause = Instant.Span.milliseconds(500)
-
-    /// Tells the meta leader this node's tags, if the log says something else.
+    /// Sends this node's tags to the meta leader if they differ from the metadata.
     package func sweepTags() {
         guard nextTagReport <= shard.now, !shard.isStopping, meta.isCurrent,
             let own = meta.state.node(shard.selfID), own.storeID == log.store.superblock.storeID,
             own.tags != shard.configuration.tags, !own.isLeaving
         else { return }
-        nextTagReport = shard.now + Self.tagPause
+        nextTagReport = shard.now + Self.tagReportInterval
         let command = MetaCommand.tagNode(shard.selfID, tags: shard.configuration.tags)
         commands.send(command.encoded, .meta)
     }
 
+    /// Records the new address of the first node whose announced address differs from the metadata.
+    private func recordAddresses() {
+        guard meta.mayDecide, meta.state.isFormed else { return }
+        for node in meta.state.nodes where node.storeID != .zero {
+            var announced = shard.ownAddress.map { NodeRecord($0) }
+            if node.id != shard.selfID {
+                guard let peerIndex = peers.index(of: node.id),
+                    peers[peerIndex].storeID == node.storeID
+                else {
+                    continue
+                }
+                announced = peers[peerIndex].announced
+            }
+            guard var record = announced, !node.hasAddress(of: record), record.hasAddress else {
+                continue
+            }
+            record.id = node.id
+            record.name = node.name
+            return meta.propose(.moveNode(record))
+        }
+    }
+
+    // MARK: Metrics
+
     var queueLimits: [QueueLimit] {
-        [QueueLimit("topics to create", wantedTopics.count, limit: shard.limits.pendingTopics)]
+        [QueueLimit("topics to create", requestedTopics.count, limit: shard.limits.pendingTopics)]
     }
 
     var metrics: [Metric] {
@@ -203,7 +216,7 @@ package final class Controller {
             .gauge(
                 "wiber_topics_wanted",
                 "Topics queued for creation by the meta leader.",
-                wantedTopics.count
+                requestedTopics.count
             )
         ]
     }

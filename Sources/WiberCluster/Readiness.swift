@@ -39,29 +39,7 @@ package final class Readiness {
         self.handshake = handshake
     }
 
-    /// No other node can repair a topic's only replica, so waiting for that would never end.
-    package func recoveryProblem(ignoringSoleReplicas: Bool) -> String? {
-        let waiting = groups.filter {
-            $0.awaitsActivation(on: shard.selfID) && !log.store.isRemoved($0.id)
-        }
-        let first = (log.store.impairedGroups + waiting.map(\.id)).first { id in
-            !ignoringSoleReplicas || meta.state.topic(id)?.replicas.count != 1
-        }
-        guard let id = first else { return nil }
-        if log.store.isInstalling(id) {
-            return "group \(id) is installing a snapshot from another node"
-        }
-        return "group \(id) is corrupt on this disk and is waiting for repair from other nodes."
-            + " \(RecoveryAdvice.lostMajority)"
-    }
-
-    /// The reason why the node wants no more clients, or `nil` if it is not stopping.
-    package var reasonForLeaving: String? {
-        guard !shard.isStopping else { return "shutting down" }
-        return shard.isLameDuck ? "lame duck mode: asking clients to move to other nodes" : nil
-    }
-
-    /// `nil` once the node serves; else the reason for which it does not.
+    /// The reason why this node is not ready, or `nil` if it is.
     package func problem() -> String? {
         if let reason = reasonForLeaving ?? disk.fullDisk?.summary { return reason }
         if let refusal = handshake.versionRefusal { return refusal }
@@ -71,7 +49,7 @@ package final class Readiness {
             if shard.configuration.onlyJoins {
                 return explained("no cluster to join has been found yet")
             }
-            return explained(Bootstrap.reason(formation.formationObstacles))
+            return explained(Bootstrap.reason(formation.obstacles))
         }
         if let divergence = log.store.divergences.first { return "\(divergence)" }
         if let reason = recoveryProblem(ignoringSoleReplicas: meta.state.nodes.count > 1) {
@@ -92,6 +70,31 @@ package final class Readiness {
         }
     }
 
+    /// The reason why a local replica is still recovering, or `nil` if none is.
+    ///
+    /// `ignoringSoleReplicas` skips topics with one replica. No other node can repair them, so
+    /// waiting for them would never end.
+    package func recoveryProblem(ignoringSoleReplicas: Bool) -> String? {
+        let waiting = groups.filter {
+            $0.awaitsActivation(on: shard.selfID) && !log.store.isRemoved($0.id)
+        }
+        let first = (log.store.impairedGroups + waiting.map(\.id)).first { id in
+            !ignoringSoleReplicas || meta.state.topic(id)?.replicas.count != 1
+        }
+        guard let id = first else { return nil }
+        if log.store.isInstalling(id) {
+            return "group \(id) is installing a snapshot from another node"
+        }
+        return "group \(id) is corrupt on this disk and is waiting for repair from other nodes."
+            + " \(RecoveryAdvice.lostMajority)"
+    }
+
+    /// The reason why the node accepts no more clients, or `nil` if it is not stopping.
+    package var reasonForLeaving: String? {
+        guard !shard.isStopping else { return "shutting down" }
+        return shard.isLameDuck ? "lame duck mode: asking clients to move to other nodes" : nil
+    }
+
     /// The next step for a client whose request failed for lack of a meta leader.
     package var leaderlessAdvice: String {
         guard log.store.superblock.clusterID == .zero, let reason = problem() else {
@@ -100,6 +103,7 @@ package final class Readiness {
         return "This node is not ready: \(reason)."
     }
 
+    /// Appends the connection problems of the peers to `reason`.
     private func explained(_ reason: String) -> String {
         let others = peers.present.filter { $0.id != shard.selfID }
         return ([reason] + others.connectionProblems(shard.configuration)).joined(separator: ". ")

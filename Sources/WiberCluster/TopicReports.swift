@@ -6,9 +6,7 @@ import WiberTopic
 import WiberTransport
 package import WiberWire
 
-/// Spreads each leader's view of its topics to the other nodes.
-///
-/// What leaders tell the other nodes about their topics, so that every node can answer STATS.
+/// Broadcasts each leader's view of its topics, so that every node can answer `STATS`.
 package final class TopicReports {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -20,10 +18,10 @@ package final class TopicReports {
     private var states: ContiguousArray<State> = []
 
     private final class State {
-        /// What the leader said last about the topic, on a node that does not lead it.
-        var report: TopicReport?
-        /// What this node said last about it, as the leader, and when.
-        var reported: (report: TopicReport, at: Instant)?
+        /// The leader's last report, on a node that does not lead the topic.
+        var received: TopicReport?
+        /// The last report that this node sent as the leader, and its time.
+        var sent: (report: TopicReport, at: Instant)?
     }
 
     init(_ lower: ClusterDependencies, _ leadership: Leadership) {
@@ -34,33 +32,68 @@ package final class TopicReports {
         self.leadership = leadership
     }
 
-    /// Reports a topic that this node leads, at most twice a second while something happens in it.
+    // MARK: Sending
+
+    /// Broadcasts the report of a topic that this node leads, if one is due.
+    ///
+    /// An active topic reports changes at most twice a second. Every topic reports every 10
+    /// seconds.
     package func sendIfDue(_ slot: Int) {
         guard groups[slot].isLeader, groups[slot].id != .meta, peers.count > 1 else { return }
-        let pause = groups.isActive(slot) ? Instant.Span.milliseconds(500) : .seconds(10)
-        if let last = states[slot].reported?.at, shard.now.since(last) < pause { return }
+        let interval = groups.isActive(slot) ? Instant.Span.milliseconds(500) : .seconds(10)
+        if let last = states[slot].sent?.at, shard.now.since(last) < interval { return }
         let report = report(slot)
-        if let last = states[slot].reported, last.report == report,
+        if let last = states[slot].sent, last.report == report,
             shard.now.since(last.at) < .seconds(10)
         {
             return
         }
-        states[slot].reported = (report, shard.now)
+        states[slot].sent = (report, shard.now)
         links.broadcast(.topicReport(report))
     }
 
+    /// Sends all reports again soon, for a peer that has just connected.
+    package func resendAll() { for state in states { state.sent = nil } }
+
+    /// The last report that this node has sent as the leader.
+    package func lastSent(_ slot: Int) -> TopicReport? { states[slot].sent?.report }
+
+    // MARK: Receiving
+
+    /// Stores a leader's report, unless one from a later term is known.
+    package func receive(_ report: TopicReport, from node: NodeID) {
+        guard let slot = groups.slotOfGroup[report.group], !groups[slot].isLeader,
+            report.term >= states[slot].received?.term ?? .zero
+        else { return }
+        states[slot].received = report
+        if groups[slot].raft == nil { groups[slot].leaderHint = node }
+    }
+
+    /// The last report from the leader, on a node that does not lead the topic.
+    package func received(_ slot: Int) -> TopicReport? { states[slot].received }
+
+    /// A fresh report if this node leads the topic, or else the last one received, if any.
+    package func current(_ slot: Int) -> TopicReport? {
+        groups[slot].isLeader ? report(slot) : states[slot].received
+    }
+
+    // MARK: Helpers
+
+    /// Clears the state of a slot that is being freed or reused.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
     private func report(_ slot: Int) -> TopicReport {
         let group = groups[slot]
-        // What was committed within the last second or two may be on its way.
+        // Entries committed in the last second or two may still be in flight to a healthy replica.
         let needed = min(leadership.recentCommit(slot) ?? group.applied, group.applied)
         let replicas = group.members.map { node in
             let match =
                 node.node == shard.selfID
                 ? group.raft?.durableIndex : group.raft?.progress(of: node)?.match
-            let isHeard =
+            let isAlive =
                 peers.index(of: node).map { peers[$0].health == .alive }
                 ?? (node.node == shard.selfID)
-            let isCurrent = isHeard && (match ?? .zero) >= needed
+            let isCurrent = isAlive && (match ?? .zero) >= needed
             return TopicReport.Replica(node: node.node, match: match ?? .zero, isCurrent: isCurrent)
         }
         return TopicReport(
@@ -74,29 +107,4 @@ package final class TopicReports {
             replicas: Array(replicas.prefix(TopicReport.replicasMax))
         )
     }
-
-    package func receive(_ report: TopicReport, from node: NodeID) {
-        guard let slot = groups.slotOfGroup[report.group], !groups[slot].isLeader,
-            report.term >= states[slot].report?.term ?? .zero
-        else { return }
-        states[slot].report = report
-        if groups[slot].raft == nil { groups[slot].leaderHint = node }
-    }
-
-    /// What is known about the topic's replicas: on the leader its own view, elsewhere its report.
-    package func current(_ slot: Int) -> TopicReport? {
-        groups[slot].isLeader ? report(slot) : states[slot].report
-    }
-
-    /// Forgets the state of a slot, which now holds another group or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// The last report from the leader, on a node that does not lead the topic.
-    package func received(_ slot: Int) -> TopicReport? { states[slot].report }
-
-    /// The last report that this node has sent as the leader.
-    package func lastSent(_ slot: Int) -> TopicReport? { states[slot].reported?.report }
-
-    /// Sends all reports again soon, for a peer that has just connected.
-    package func resendAll() { for state in states { state.reported = nil } }
 }

@@ -1,39 +1,34 @@
-package import WiberBase
+import WiberBase
 import WiberShard
 
-/// A command that is under way.
+/// An admin command in progress on the node that received it.
 struct AdminTask {
     enum Work {
-        /// That a node leads a group.
+        /// Makes a node the leader of a group.
         case transfer(GroupID, NodeID)
-        /// That each of these groups is led by a node, a few of them at a time.
+        /// Transfers each group to its target, a few at a time, and then reports the outcome.
         case balance([(group: GroupID, target: NodeID)], then: AdminOutcome)
-        /// The moves that add missing replicas and spread them, a few at a time.
+        /// Adds missing replicas and spreads the replicas evenly, a few moves at a time.
         case balancingMoves
-        /// A command for a group's log.
+        /// Commits an encoded command to a group's log.
         case command(GroupID, [UInt8])
     }
+
+    /// The progress of ``Work/command(_:_:)``.
     enum Stage {
-        /// No leader has taken it.
+        /// No leader has accepted the command, so it is safe to send it again.
         case waiting
-        /// A leader has it; on another node under this number.
-        case taken(request: UInt64?)
-        /// It is in this entry, which this node has not applied yet.
+        /// The command was sent to a leader.
+        ///
+        /// `request` is `nil` if this node is that leader.
+        case sent(request: UInt64?)
+        /// The command is committed at this index, which this node may not have applied yet.
         case committed(LogIndex)
     }
+
     let work: Work
     let deadline: Instant
     var stage = Stage.waiting
-    /// When to go on.
-    var nextAsk: Instant
-}
-
-/// Who waits for a command that is in a group's log.
-package enum CommandOrigin {
-    /// A command of this node.
-    case local(token: UInt64)
-    /// Another node, by the number of its request.
-    case peer(NodeID, request: UInt64)
-    /// Nobody: it is sent again until it shows.
-    case nobody
+    /// The earliest time of the next attempt.
+    var nextAttempt: Instant
 }

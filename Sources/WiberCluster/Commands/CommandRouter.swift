@@ -10,7 +10,9 @@ package import WiberWire
 
 /// Carries admin commands to the leader of a group, and tracks their outcome.
 ///
-/// Commands on their way into the log of a group, whose leader may be another node.
+/// On the node that receives an admin command, the router sends it to the leader and emits one
+/// `adminDone` effect with the command's token. On the meta leader, it validates and proposes the
+/// command. On a topic's leader, it passes the command to the delegate.
 package final class CommandRouter {
     let shard: ShardContext
     private let log: LogScheduler
@@ -25,10 +27,26 @@ package final class CommandRouter {
     let reports: TopicReports
     unowned var delegate: (any ClusterDelegate)?
 
-    /// Commands that are under way, by their number.
+    /// The maximum number of admin commands in progress on one node.
+    package static let tasksMax = 64
+    private static let commandTimeout = Instant.Span.seconds(5)
+    /// The maximum size of a meta command, in bytes.
+    ///
+    /// An update contains a topic's configuration twice, and an entry is limited to 1 MiB.
+    private static let metaCommandMax = 256 << 10
+
+    static let commandUnknown =
+        "The leader changed before it replied, so the command may or may not take effect."
+        + " Check `wiber topic ls` or `wiber cluster status`, and run it again if necessary."
+
+    private static let purgeTimeoutText =
+        "The messages are still being removed, or the leader changed. Watch the message"
+        + " count in `wiber topic info`, and run the command again if it stops falling."
+
+    /// The admin commands in progress, by token.
     var adminTasks: [UInt64: AdminTask] = [:]
-    /// Commands on their way to a leader, by the number of the request.
-    private var commandRequests: [UInt64: UInt64] = [:]
+    /// The tokens of the commands that await a remote leader's reply, by request ID.
+    private var tokenOfRequest: [UInt64: UInt64] = [:]
 
     init(
         _ lower: ClusterDependencies,
@@ -51,85 +69,119 @@ package final class CommandRouter {
         self.reports = reports
     }
 
-    /// Sends a command that is sent again until what it says shows.
-    package func send(_ command: [UInt8], _ group: GroupID) {
-        guard let slot = groups.slotOfGroup[group] else { return }
-        if groups[slot].isLeader { return take(command, slot, .nobody) }
-        guard let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLink != nil
-        else { return }
-        let request = CommandRequest(request: shard.token(), group: group, command: command)
-        links.send(.commandRequest(request), to: place)
-    }
+    // MARK: Submitting commands
 
-    /// Begins a command that a person waits for.
+    /// Starts an admin command for the meta log.
     package func begin(_ token: UInt64, _ command: MetaCommand) {
         begin(token, command.encoded, .meta)
     }
 
+    /// Starts an admin command that commits the encoded `command` to a group's log.
     package func begin(_ token: UInt64, _ command: [UInt8], _ group: GroupID) {
+        start(token, .command(group, command), within: Self.commandTimeout)
+    }
+
+    /// Sends an encoded command to a group's leader, without tracking it.
+    ///
+    /// The command may be lost. The caller repeats it until its effect is visible.
+    package func send(_ command: [UInt8], _ group: GroupID) {
+        guard let slot = groups.slotOfGroup[group] else { return }
+        if groups[slot].isLeader { return accept(command, slot, .untracked) }
+        guard let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].openLink != nil
+        else { return }
+        let request = CommandRequest(request: shard.token(), group: group, command: command)
+        links.send(.commandRequest(request), to: peerIndex)
+    }
+
+    /// Retries, completes or times out each admin command in progress.
+    package func sweep() {
+        for token in adminTasks.keys.sorted() { advance(token) }
+    }
+
+    /// Handles a remote leader's reply to a command of this node.
+    package func receive(_ reply: CommandReply, from node: NodeID) {
+        guard let token = tokenOfRequest.removeValue(forKey: reply.request) else { return }
+        handleReply(token, reply.status, reply.index, reply.text)
+    }
+
+    /// Registers an admin command and makes its first attempt.
+    func start(_ token: UInt64, _ work: AdminTask.Work, within wait: Instant.Span) {
         adminTasks[token] = AdminTask(
-            work: .command(group, command),
-            deadline: shard.now + Self.commandWait,
-            nextAsk: shard.now
+            work: work,
+            deadline: shard.now + wait,
+            nextAttempt: shard.now
         )
         advance(token)
     }
 
-    /// Goes on with a command: hands it to the leader, or sees that this node has applied it.
-    func advance(_ token: UInt64, _ group: GroupID, _ command: [UInt8]) {
+    /// Ends an admin command and reports its outcome.
+    func finish(_ token: UInt64, _ outcome: AdminOutcome) {
+        guard let task = adminTasks.removeValue(forKey: token) else { return }
+        if case .sent(let request?) = task.stage { tokenOfRequest[request] = nil }
+        shard.emit(.adminDone(token, outcome))
+    }
+
+    private func advance(_ token: UInt64) {
+        guard let task = adminTasks[token] else { return }
+        switch task.work {
+        case .command(let group, let command): advanceCommand(token, group, command)
+        case .transfer(let group, let target): advanceTransfer(token, group, to: target)
+        case .balancingMoves: advanceBalancingMoves(token, task)
+        case .balance(let targets, let outcome): advanceLeaderChanges(token, targets, outcome)
+        }
+    }
+
+    /// Sends a command to the leader, times it out, or completes it once this node has applied it.
+    private func advanceCommand(_ token: UInt64, _ group: GroupID, _ command: [UInt8]) {
         guard let task = adminTasks[token] else { return }
         guard let slot = groups.slotOfGroup[group] else {
-            return end(token, .refused("The topic was deleted while the command was running."))
+            return finish(token, .refused("The topic was deleted while the command was running."))
         }
         switch task.stage {
         case .waiting:
             guard !shard.diskPace.isOverdue(task.deadline, at: shard.now) else {
-                let text = group == .meta ? commandUntaken : untakenText(slot)
-                return end(token, .late(text))
+                let text = group == .meta ? metaTimeoutText : topicTimeoutText(slot)
+                return finish(token, .late(text))
             }
-            guard task.nextAsk <= shard.now else { return }
-            adminTasks[token]?.nextAsk = shard.now + .milliseconds(50)
-            hand(token, command, slot)
-        case .taken:
+            guard task.nextAttempt <= shard.now else { return }
+            adminTasks[token]?.nextAttempt = shard.now + .milliseconds(50)
+            sendToLeader(token, command, slot)
+        case .sent:
             guard shard.diskPace.isOverdue(task.deadline, at: shard.now) else { return }
-            end(token, .late(group == .meta ? Self.commandUnknown : Self.purgeLate))
+            finish(token, .late(group == .meta ? Self.commandUnknown : Self.purgeTimeoutText))
         case .committed(let index):
-            // What was done shows here, too; a node that lags behind does not hold up the answer.
+            // Wait until the effect is visible on this node. If this node lags, reply at the
+            // deadline.
             if groups[slot].applied >= index || groups[slot].raft == nil
                 || shard.diskPace.isOverdue(task.deadline, at: shard.now)
             {
-                end(token, .done)
+                finish(token, .done)
             }
         }
     }
 
-    private func hand(_ token: UInt64, _ command: [UInt8], _ slot: Int) {
+    private func sendToLeader(_ token: UInt64, _ command: [UInt8], _ slot: Int) {
         if groups[slot].isLeader {
-            adminTasks[token]?.stage = .taken(request: nil)
-            return take(command, slot, .local(token: token))
+            adminTasks[token]?.stage = .sent(request: nil)
+            return accept(command, slot, .local(token: token))
         }
-        guard let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLink != nil, peers[place].isWritable,
-            peers[place].incoming != nil  // The answer comes on the lane that it opened.
+        guard let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].openLink != nil, peers[peerIndex].isWritable,
+            peers[peerIndex].incoming != nil  // The reply arrives on the incoming link.
         else { return }
         let request = shard.token()
-        commandRequests[request] = token
-        adminTasks[token]?.stage = .taken(request: request)
+        tokenOfRequest[request] = token
+        adminTasks[token]?.stage = .sent(request: request)
         let group = groups[slot].id
         links.send(
             .commandRequest(CommandRequest(request: request, group: group, command: command)),
-            to: place
+            to: peerIndex
         )
     }
 
-    package func receive(_ reply: CommandReply, from node: NodeID) {
-        guard let token = commandRequests.removeValue(forKey: reply.request) else { return }
-        commandAnswered(token, reply.status, reply.index, reply.text)
-    }
-
-    /// Goes on with a command that a leader has answered.
-    private func commandAnswered(
+    /// Handles the leader's reply to an admin command of this node.
+    private func handleReply(
         _ token: UInt64,
         _ status: CommandReply.Status,
         _ index: LogIndex,
@@ -139,28 +191,20 @@ package final class CommandRouter {
         case .done:
             adminTasks[token]?.stage = .committed(index)
             advance(token)
-        case .refused: end(token, .refused(text))
-        case .unknown: end(token, .late(Self.commandUnknown))
+        case .refused: finish(token, .refused(text))
+        case .unknown: finish(token, .late(Self.commandUnknown))
         case .notNow: adminTasks[token]?.stage = .waiting
         }
     }
 
-    /// Ends what a person waits for.
-    func end(_ token: UInt64, _ outcome: AdminOutcome) {
-        guard let task = adminTasks.removeValue(forKey: token) else { return }
-        if case .taken(let request?) = task.stage { commandRequests[request] = nil }
-        shard.emit(.adminDone(token, outcome))
-    }
-
-    private static let commandWait = Instant.Span.seconds(5)
-
-    var commandUntaken: String {
+    /// The error for a command that no meta leader accepted in time.
+    var metaTimeoutText: String {
         let reason = readiness.problem() ?? "the meta leader is busy or unreachable"
         return "Nothing was changed. Try again when `wiber cluster status` shows a leader."
             + " Reason: \(reason)"
     }
 
-    private func untakenText(_ slot: Int) -> String {
+    private func topicTimeoutText(_ slot: Int) -> String {
         guard let leader = groups[slot].leader else { return groups.noLeaderText(slot) }
         return
             "Nothing was changed. The topic's leader, \(peers.name(of: leader)), is busy, out of"
@@ -168,24 +212,41 @@ package final class CommandRouter {
             + " again."
     }
 
-    static let commandUnknown =
-        "The leader changed before it replied, so the command may or may not take effect."
-        + " Check `wiber topic ls` or `wiber cluster status`, and run it again if necessary."
+    // MARK: Accepting commands as the leader
 
-    private static let purgeLate =
-        "The messages are still being removed, or the leader changed. Watch the message"
-        + " count in `wiber topic info`, and run the command again if it stops falling."
-
+    /// Handles another node's command for a group that this node is believed to lead.
     package func receive(_ request: CommandRequest, from node: NodeID) {
         let origin = CommandOrigin.peer(node, request: request.request)
         guard let slot = groups.slotOfGroup[request.group], groups[slot].isLeader else {
             return answer(origin, .notNow)
         }
-        take(request.command, slot, origin)
+        accept(request.command, slot, origin)
     }
 
-    /// Puts a command into the log, unless it makes no sense or others are on their way.
-    private func take(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
+    /// Tells the sender of a command its outcome.
+    ///
+    /// `index` is the command's entry, for `done`. `text` is the reason for the user, for
+    /// `refused`.
+    package func answer(
+        _ origin: CommandOrigin,
+        _ status: CommandReply.Status,
+        at index: LogIndex = .zero,
+        text: String = ""
+    ) {
+        switch origin {
+        case .untracked: break
+        case .local(let token): handleReply(token, status, index, text)
+        case .peer(let node, let request):
+            guard let peerIndex = peers.index(of: node) else { return }
+            let reply = CommandReply(request: request, status: status, index: index, text: text)
+            links.send(.commandReply(reply), to: peerIndex)
+        }
+    }
+
+    /// Validates and proposes a command on the leader.
+    ///
+    /// A topic's commands go to the delegate.
+    private func accept(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
         guard groups[slot].id == .meta else {
             delegate?.receivedTopicCommand(bytes, in: slot, from: origin)
             return
@@ -204,12 +265,12 @@ package final class CommandRouter {
             var reader = ByteReader(raw)
             return try? MetaCommand.decode(&reader)
         }
-        guard let asked = decoded, let command = placed(asked) else {
+        guard let requested = decoded, let command = resolve(requested) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
             return answer(origin, .refused, text: text)
         }
-        guard meta.mayDecide || Self.standsAlone(command), !isOutdated(command) else {
+        guard meta.mayDecide || Self.isIndependent(command), !isOutdated(command) else {
             return answer(origin, .notNow)
         }
         if let text = meta.state.refusal(of: command) ?? refusal(ofNew: command) {
@@ -224,27 +285,56 @@ package final class CommandRouter {
         }
         meta.propose(command)
         guard let index = groups[slot].raft?.lastIndex else { return }
-
         if index <= groups[slot].applied { return answer(origin, .done, at: index) }
         delegate?.awaitCommit(of: index, in: slot, for: origin)
     }
 
-    /// The longest command that meta's log takes: an update holds a topic's configuration twice, and an
-    /// entry has room for 1 MiB.
-    private static let metaCommandMax = 256 << 10
+    /// Fills in the choices that the meta leader makes: the replica count and the nodes.
+    ///
+    /// - Returns: `nil` for internal commands, which other nodes may not request.
+    private func resolve(_ command: MetaCommand) -> MetaCommand? {
+        switch command {
+        case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
+            return nil
+        case .recovered, .lostTopic: return nil
+        case .createTopic(var topic, _):
+            if topic.replicas == 0 {
+                (topic.replicas, topic.replicaGoal) = (meta.defaultReplicas, .clusterDefault)
+            }
+            let nodes = placement.place(replicas: topic.replicas, on: topic.placement)
+            return .createTopic(topic, replicas: nodes)
+        case .resize(let group, let nodes):
+            // A list of zeros asks the leader to choose that many nodes.
+            let named = nodes.filter { $0 != .zero }
+            guard named.isEmpty, !nodes.isEmpty else { return command }
+            let record = meta.state.topic(group)
+            let target = placement.place(
+                replicas: nodes.count,
+                on: record?.configuration.placement ?? TopicConfiguration.Placement(),
+                keeping: record?.replicas ?? []
+            )
+            // With too few nodes, keep the zeros. Validation then refuses with an explanation.
+            return target.count == nodes.count ? .resize(group, to: target) : command
+        case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
+            .restored, .tagNode, .claimTopic, .expireTopic:
+            return command
+        }
+    }
 
-    /// Whether a command makes sense, or not, whatever others are on their way: many topics may be claimed
-    /// at once.
-    private static func standsAlone(_ command: MetaCommand) -> Bool {
+    /// Whether a command may be proposed while earlier entries are still unapplied.
+    ///
+    /// This lets many idle topics be claimed and deleted at once.
+    private static func isIndependent(_ command: MetaCommand) -> Bool {
         switch command {
         case .claimTopic, .expireTopic: true
         default: false
         }
     }
 
-    /// Whether a topic would end by a limit that it has no more, or is about to lose.
+    /// Whether a command deletes an idle topic whose idle limit was removed, or may be about to be.
     ///
-    /// An update is proposed only once all before it is applied: it can only be the next entry.
+    /// An update is proposed only after all earlier entries are applied. An unapplied update can
+    /// therefore only be the next entry.
     private func isOutdated(_ command: MetaCommand) -> Bool {
         guard case .expireTopic(let group, _) = command else { return false }
         let next = groups.meta.applied.next
@@ -257,7 +347,7 @@ package final class CommandRouter {
             || meta.state.topic(group)?.configuration.deleteAfterIdle == nil
     }
 
-    /// Why a topic is not made where it would be.
+    /// The reason why a new topic cannot be created on its chosen nodes, or `nil`.
     private func refusal(ofNew command: MetaCommand) -> String? {
         guard case .createTopic(let topic, let nodes) = command,
             meta.state.group(named: topic.name) == nil
@@ -266,51 +356,13 @@ package final class CommandRouter {
             ?? placement.refusal(ofNew: topic, on: nodes)
     }
 
-    /// A command as the leader puts it into the log; `nil` if it is none that others may ask for.
-    private func placed(_ command: MetaCommand) -> MetaCommand? {
-        switch command {
-        case .form, .bindStore, .forgetNode, .moveNode, .announce, .raise, .markTestLevel:
-            return nil
-        case .recovered, .lostTopic: return nil
-        case .createTopic(var topic, _):
-            if topic.replicas == 0 {
-                (topic.replicas, topic.replicaGoal) = (meta.defaultReplicas, .clusterDefault)
-            }
-            let nodes = placement.place(replicas: topic.replicas, on: topic.placement)
-            return .createTopic(topic, replicas: nodes)
-        case .resize(let group, let nodes):
-            // Nodes that are not named: as many as there are zeros, the best ones.
-            let named = nodes.filter { $0 != .zero }
-            guard named.isEmpty, !nodes.isEmpty else { return command }
-            let record = meta.state.topic(group)
-            let target = placement.place(
-                replicas: nodes.count,
-                on: record?.configuration.placement ?? TopicConfiguration.Placement(),
-                keeping: record?.replicas ?? []
-            )
-            // With too few of them the command is refused, with words.
-            return target.count == nodes.count ? .resize(group, to: target) : command
-        case .deleteTopic, .updateTopic, .move, .settled, .drain, .addNode, .removeNode,
-            .restored, .tagNode, .claimTopic, .expireTopic:
-            return command
-        }
-    }
+    // MARK: Metrics
 
-    /// Tells who waits for a command what became of it.
-    package func answer(
-        _ origin: CommandOrigin,
-        _ status: CommandReply.Status,
-        at index: LogIndex = .zero,
-        text: String = ""
-    ) {
-        switch origin {
-        case .nobody: break
-        case .local(let token): commandAnswered(token, status, index, text)
-        case .peer(let node, let request):
-            guard let place = peers.index(of: node) else { return }
-            let reply = CommandReply(request: request, status: status, index: index, text: text)
-            links.send(.commandReply(reply), to: place)
-        }
+    /// The number of admin commands in progress.
+    package var taskCount: Int { adminTasks.count }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("commands", adminTasks.count, limit: Self.tasksMax)]
     }
 
     var metrics: [Metric] {

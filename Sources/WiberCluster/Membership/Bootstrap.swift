@@ -9,18 +9,10 @@ import WiberWire
 /// An empty node cannot tell a first start from a lost disk. Only the other founders can, so all of
 /// them must be present and empty (docs/invariants.md, "Cluster formation").
 struct Bootstrap {
-    /// The founders that prevent a new cluster, by name.
-    struct Obstacles {
-        var missing: [String] = []
-        var notEmpty: [String] = []
-
-        var isEmpty: Bool { missing.isEmpty && notEmpty.isEmpty }
-    }
-
     private static let recoveryAdvice =
         "run `wiber data recover` on a node that still has its data. See"
         + " docs/how-to/recover-from-a-lost-majority.md."
-    /// A founder counts as present for this long after a heartbeat, which tells if it is empty.
+    /// A founder counts as present for this long after a heartbeat, which says whether it is empty.
     private static let presence = Instant.Span.milliseconds(400)
 
     /// Whether this node has proposed the `form` entry in its current term.
@@ -30,10 +22,18 @@ struct Bootstrap {
     /// Members whose last handshake came from an unknown data directory.
     private var emptied: Set<NodeID> = []
 
+    /// The founders that prevent a new cluster, by name.
+    struct Obstacles {
+        var missing: [String] = []
+        var notEmpty: [String] = []
+
+        var isEmpty: Bool { missing.isEmpty && notEmpty.isEmpty }
+    }
+
     /// The founders among `others` that keep this node from founding a cluster.
     ///
-    /// An uncommitted `form` entry stops only nodes with an empty log. A node with a log may have a
-    /// later term than that entry, and then nobody else could be elected.
+    /// Another node's uncommitted `form` entry blocks only nodes with an empty log. A node with a
+    /// log may have a later term than that entry, and then no other node could be elected.
     static func obstacles(
         among others: [Peer],
         isLogEmpty: Bool,
@@ -42,10 +42,10 @@ struct Bootstrap {
     ) -> Obstacles {
         var obstacles = Obstacles()
         for peer in others {
-            let isHeard = peer.lastHeartbeat.map { now.since($0.heardAt) <= presence } ?? false
+            let isAlive = peer.lastHeartbeat.map { now.since($0.heardAt) <= presence } ?? false
             if peer.formation == .committed || peer.formation == .inLog && isLogEmpty && !isForced {
                 obstacles.notEmpty.append(peer.address.name)
-            } else if !isForced, !isHeard || peer.openLink == nil {
+            } else if !isForced, !isAlive || peer.openLink == nil {
                 obstacles.missing.append(peer.address.name)
             }
         }
@@ -68,7 +68,7 @@ struct Bootstrap {
     }
 
     /// Records whether a member's handshake named the data directory that is registered for it.
-    mutating func greeted(by node: NodeID, hasOwnStore: Bool) {
+    mutating func recordHandshake(by node: NodeID, hasOwnStore: Bool) {
         if hasOwnStore { emptied.remove(node) } else { emptied.insert(node) }
     }
 

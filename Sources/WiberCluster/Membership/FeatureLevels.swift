@@ -5,13 +5,12 @@ import WiberShard
 import WiberStorage
 import WiberTransport
 
-/// Tracks and raises the cluster's feature level.
+/// Tracks and raises the cluster's feature level, which limits the formats that nodes may write.
 ///
-/// The cluster's feature level (docs/decisions/0014): what may be written, and who is left behind.
-///
-/// A level comes into force on a node when the meta entry that raised it is applied, or when another
-/// node says in HELLO or a beat that it is. Either way the superblock says so before anything that
-/// needs the level is written; and a node says so on each lane before it sends anything that does.
+/// A node activates a level when it applies the meta entry that raised it, or when a peer announces
+/// it in a handshake or heartbeat. The superblock records the level before any data that needs it
+/// is written. The node also announces the level on each peer link before it sends a frame that
+/// needs it (decision 14).
 package final class FeatureLevels {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -29,20 +28,37 @@ package final class FeatureLevels {
         self.meta = meta
     }
 
-    /// Takes in that the cluster is at a level.
+    /// Activates a level that the cluster has reached.
+    ///
+    /// Lower levels are ignored. If this node does not support the level, it stops with a fatal
+    /// error.
     package func activate(_ level: FeatureLevel) {
         guard level > log.store.superblock.level else { return }
         if let conflict = ownConflict(with: level) { return shard.emit(.fatal("\(conflict)")) }
         log.store.raise(to: level)
         detector.sendHeartbeats()
-        // A node that does not know it has no part in the cluster any more.
-        for place in peers.indices where peers[place].isPresent && peers[place].id != shard.selfID {
-            if let levels = peers[place].levels, levels.max < level { links.closeLinks(place) }
+        // Disconnect the peers that do not support the level.
+        for peerIndex in peers.indices
+        where peers[peerIndex].isPresent && peers[peerIndex].id != shard.selfID {
+            if let levels = peers[peerIndex].levels, levels.max < level {
+                links.closeLinks(peerIndex)
+            }
         }
         shard.trace(.info, "feature level raised", [("level", "\(level)")])
     }
 
-    /// Why this node cannot work in a cluster at a level; `nil` if it can.
+    /// The reason why the next level is not active yet, for the cluster status.
+    ///
+    /// This is `nil` if nothing blocks the level, or if this release has no higher one.
+    package var obstacle: String? {
+        let next = FeatureLevel(rawValue: meta.state.level.rawValue &+ 1)
+        guard meta.state.isFormed, shard.configuration.releaseLevels.contains(next) else {
+            return nil
+        }
+        return obstacle(to: next)
+    }
+
+    /// The reason why this node cannot run at `level`, or `nil` if it can.
     func ownConflict(with level: FeatureLevel) -> LevelConflict? {
         let isHeld =
             shard.configuration.levels.max < level
@@ -56,8 +72,9 @@ package final class FeatureLevels {
         )
     }
 
-    /// Writes down what a node says of itself, if the log says something else.
-    func noteAnnouncements() {
+    /// Records the supported levels and release of the first node for which the metadata is
+    /// outdated.
+    func recordAnnouncements() {
         guard meta.mayDecide, meta.state.isFormed else { return }
         for node in meta.state.nodes where node.storeID != .zero {
             guard let (levels, software) = announced(by: node), levels.max >= meta.state.level
@@ -69,21 +86,7 @@ package final class FeatureLevels {
         }
     }
 
-    private func announced(by node: NodeRecord) -> (levels: LevelRange, software: String?)? {
-        if node.id == shard.selfID {
-            return (shard.configuration.levels, Self.name(shard.configuration.version))
-        }
-        guard let place = peers.index(of: node.id), peers[place].storeID == node.storeID,
-            let levels = peers[place].levels
-        else { return nil }
-        return (levels, Self.name(peers[place].software))
-    }
-
-    private static func name(_ software: String) -> String? {
-        SoftwareName.isValid(software) ? software : nil
-    }
-
-    /// Raises the level as far as all nodes know, if all of them are there and say so now.
+    /// Raises the level to the highest one that all nodes support, if all of them are up.
     func raiseLevel() {
         guard meta.mayDecide, meta.state.isFormed else { return }
         if Mutant.levelRaisedEarly.isOn, shard.configuration.levels.max > meta.state.level {
@@ -93,39 +96,44 @@ package final class FeatureLevels {
             return meta.propose(.markTestLevel)
         }
         let next = meta.state.levelOfAll
-        guard next > meta.state.level, waiting(for: next) == nil else { return }
+        guard next > meta.state.level, obstacle(to: next) == nil else { return }
         meta.propose(.raise(next))
     }
 
-    /// Why the level does not rise, for people; `nil` if nothing is in the way of it or it is as high
-    /// as this node knows.
-    package var obstacle: String? {
-        let next = FeatureLevel(rawValue: meta.state.level.rawValue &+ 1)
-        guard meta.state.isFormed, shard.configuration.releaseLevels.contains(next) else {
-            return nil
+    private func announced(by node: NodeRecord) -> (levels: LevelRange, software: String?)? {
+        if node.id == shard.selfID {
+            return (shard.configuration.levels, Self.validName(shard.configuration.version))
         }
-        return waiting(for: next)
+        guard let peerIndex = peers.index(of: node.id), peers[peerIndex].storeID == node.storeID,
+            let levels = peers[peerIndex].levels
+        else { return nil }
+        return (levels, Self.validName(peers[peerIndex].software))
     }
 
-    private func waiting(for level: FeatureLevel) -> String? {
+    private static func validName(_ software: String) -> String? {
+        SoftwareName.isValid(software) ? software : nil
+    }
+
+    /// Describes the first node that blocks `level`, or returns `nil` if none does.
+    private func obstacle(to level: FeatureLevel) -> String? {
         for node in meta.state.nodes where node.storeID != .zero {
-            let place = peers.index(of: node.id)
+            let peerIndex = peers.index(of: node.id)
             let levels =
                 node.id == shard.selfID
-                ? shard.configuration.levels : place.flatMap { peers[$0].levels }
-            let isDown = place.map { peers[$0].health != .alive } ?? (node.id != shard.selfID)
+                ? shard.configuration.levels : peerIndex.flatMap { peers[$0].levels }
+            let isDown = peerIndex.map { peers[$0].health != .alive } ?? (node.id != shard.selfID)
             if node.isLeaving {
-                // It still follows, unless it is gone for good.
+                // A leaving node still replicates, so it must support the level unless it is down.
                 guard isDown || levels.map({ $0.max >= level }) ?? false else {
                     return "\(node.name) is being removed and does not support that level"
                 }
                 continue
             }
             if isDown { return "\(node.name) is down" }
-            guard let levels, let told = node.levels else {
+            guard let levels, let recorded = node.levels else {
                 return "\(node.name) has not reported its supported levels"
             }
-            guard levels.max >= level, told.max >= level else {
+            guard levels.max >= level, recorded.max >= level else {
                 return "\(node.name) supports only level \(levels)"
             }
         }

@@ -8,17 +8,18 @@ import WiberStorage
 import WiberTransport
 package import WiberWire
 
-/// Forms a new cluster, and decides whose votes count until then.
+/// Forms a new cluster, and decides whose votes count in elections.
 ///
-/// A cluster forms once (docs/invariants.md, "Cluster formation"): who may elect whom before
-/// everybody knows that it has.
+/// A cluster forms once (docs/invariants.md, "Cluster formation"). When a data directory is lost,
+/// its votes and acknowledgements are lost too. Its empty replacement must not help to elect a
+/// leader that lacks entries which the old one acknowledged.
 ///
-/// A data directory that was lost takes its promises along; the empty one in its place must not
-/// help to elect a leader that lacks what the lost one had acknowledged. The meta log names the
-/// store of each node, and an entry that names a store comes after all that its predecessor could
-/// acknowledge. So a candidate counts the votes of the stores that its own log names, committed or
-/// not: what it might lack cannot depend on them. Before there is such a log, a node that lost its
-/// disk may vote twice in a term; so each term is one node's until its cluster has formed.
+/// The meta log names the store of each node. The entry that names a store follows every entry that
+/// the store's predecessor could have acknowledged. A candidate therefore counts votes only from
+/// the stores that its own log names, committed or not (decision 6).
+///
+/// Before such a log exists, a node that lost its disk may vote twice in one term. Each term is
+/// therefore reserved for one candidate until the cluster has formed.
 package final class Formation {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -38,15 +39,14 @@ package final class Formation {
         self.membership = membership
     }
 
-    /// What this node tells others in its beats.
+    /// The progress of formation on this node, which its heartbeats announce.
     package var stage: Heartbeat.Formation {
         if log.store.superblock.clusterID != .zero { return .committed }
         return meta.stateInLog.isFormed ? .inLog : .none
     }
 
-    private var hasMetFormed: Bool { peers.contains { $0.isPresent && $0.formation == .committed } }
-
-    var formationObstacles: Bootstrap.Obstacles {
+    /// The founders that keep this node from founding a cluster.
+    var obstacles: Bootstrap.Obstacles {
         Bootstrap.obstacles(
             among: peers.filter { $0.isPresent && $0.id != shard.selfID },
             isLogEmpty: groups.meta.lastEntry.index == .zero,
@@ -55,57 +55,49 @@ package final class Formation {
         )
     }
 
-    /// Whether this node may try to lead: its log names its store, or it may found a cluster.
+    // MARK: Elections
+
+    /// Whether this node may start an election.
+    ///
+    /// It may if it belongs to a cluster, if its log names its store, or if it may found a cluster.
     package var mayCampaign: Bool {
         guard log.store.superblock.clusterID == .zero else { return true }
         let state = meta.stateInLog
-        guard state.isFormed else { return formationObstacles.isEmpty }
+        guard state.isFormed else { return obstacles.isEmpty }
         return state.node(shard.selfID)?.storeID == log.store.superblock.storeID
     }
 
-    /// Whether this node may vote for another one: not for one that would form a second cluster.
+    /// Whether this node may vote for `node`.
+    ///
+    /// It must not if `node` would form a second cluster.
     package func mayVote(for node: NodeID) -> Bool {
-        guard log.store.superblock.clusterID == .zero, hasMetFormed else { return true }
+        guard log.store.superblock.clusterID == .zero, hasFormedPeer else { return true }
         return peers.index(of: node).map { peers[$0].formation != .none } ?? false
     }
 
-    /// Whether a vote for this node counts: if its log knows a cluster, then only from a store that
-    /// the log names.
+    /// Whether this node, as a candidate, counts the vote of `node`.
+    ///
+    /// Once the log contains a cluster, only the stores that it names count.
     package func countsVote(of node: NodeID) -> Bool {
         let state = meta.stateInLog
         guard state.isFormed else { return mayCampaign }
-        guard !Mutant.unformedVotes.isOn else { return true }
-        guard let place = peers.index(of: node), let record = state.node(node) else { return false }
-        return record.storeID != .zero && record.storeID == peers[place].storeID
-    }
-
-    /// How many of so many nodes vote in meta: 3, from five nodes on 5; the others learn
-    /// (docs/invariants.md, "Cluster formation").
-    static func metaVoters(of nodes: Int) -> Int { nodes >= 5 ? 5 : min(3, nodes) }
-
-    /// Who votes in meta when a cluster begins: the first of its nodes.
-    private static func metaConfiguration(of nodes: Int) -> Configuration {
-        let ids = (1...max(1, UInt64(nodes))).map { NodeID($0) }
-        return Configuration(
-            voters: Array(ids.prefix(metaVoters(of: ids.count))),
-            learners: Array(ids.dropFirst(metaVoters(of: ids.count)))
-        )
-    }
-
-    /// Who votes in meta before its log says so: for a node of a cluster as the first entry has it, or
-    /// nobody; for others as their configuration has it.
-    package func firstMetaConfiguration(_ log: [Chunk]) -> Configuration {
-        for chunk in log {
-            if case .form(_, let nodes)? = MetaCommand(chunk) {
-                return Self.metaConfiguration(of: nodes.count)
-            }
+        if Mutant.unformedVotes.isOn { return true }
+        guard let peerIndex = peers.index(of: node), let record = state.node(node) else {
+            return false
         }
-        return self.log.store.superblock.clusterID == .zero && !shard.configuration.onlyJoins
-            ? Self.metaConfiguration(of: shard.configuration.nodes.count)
-            : Configuration(voters: [])
+        return record.storeID != .zero && record.storeID == peers[peerIndex].storeID
     }
 
-    /// The first leader of an unformed cluster makes it one.
+    /// Allows a new proposal to form the cluster, because this node has been elected meta leader.
+    package func didBecomeLeader() { bootstrap.isProposed = false }
+
+    private var hasFormedPeer: Bool {
+        peers.contains { $0.isPresent && $0.formation == .committed }
+    }
+
+    // MARK: Forming the cluster
+
+    /// Proposes the `form` entry, as the leader of a cluster that has not formed yet.
     func proposeFormation() {
         guard meta.mayDecide, !meta.state.isFormed, !bootstrap.isProposed else { return }
         bootstrap.isProposed = true
@@ -119,10 +111,11 @@ package final class Formation {
         meta.propose(.form(clusterID: cluster, nodes: nodes))
     }
 
-    /// Binds the stores of nodes that were not there when the cluster was formed.
+    /// Registers the store of the next node that was absent at formation or was added later.
     ///
-    /// A founder is who its configuration says. Who joined later must know the cluster, if only from its
-    /// log: until then it may become another one of its name, of which somebody tells it who is behind.
+    /// A founder's configuration fixes its identity. A node that was added later must first know
+    /// the cluster, at least from its log. Until then, a lagging member could assign it the
+    /// identity of another node with the same name.
     func bindStores() {
         guard meta.mayDecide, meta.state.isFormed else { return }
         for peer in peers.present where peer.id != shard.selfID && peer.storeID != .zero {
@@ -136,20 +129,50 @@ package final class Formation {
         }
     }
 
+    /// Handles the applied `form` entry.
     package func formed(_ cluster: UniqueID) {
         shard.trace(.info, "cluster formed", [("cluster_id", "\(cluster)")])
         membership.nodesChanged()
-        // A store that meta does not know yet joins once it is bound.
+        // If the entry does not name this store, the node waits for a `bindStore` entry.
         guard meta.state.node(shard.selfID)?.storeID == log.store.superblock.storeID else { return }
         bind(cluster)
     }
 
+    /// Records the cluster ID and this node's number in the superblock, unless it has them.
     package func bind(_ cluster: UniqueID) {
         guard log.store.superblock.clusterID == .zero else { return }
         log.store.bind(clusterID: cluster, nodeID: shard.selfID)
         groups.meta.raft?.areTermsDivided = false
     }
 
-    /// Allows a new proposal to form the cluster, because this node has been elected meta leader.
-    package func didBecomeLeader() { bootstrap.isProposed = false }
+    // MARK: Initial voters
+
+    /// The meta group's configuration before any configuration entry.
+    ///
+    /// It follows from the `form` entry in `log`. Without that entry, a founder takes it from the
+    /// configuration file, and any other node starts with no voters.
+    package func firstMetaConfiguration(_ log: [Chunk]) -> Configuration {
+        for chunk in log {
+            if case .form(_, let nodes)? = MetaCommand(chunk) {
+                return Self.metaConfiguration(of: nodes.count)
+            }
+        }
+        return self.log.store.superblock.clusterID == .zero && !shard.configuration.onlyJoins
+            ? Self.metaConfiguration(of: shard.configuration.nodes.count)
+            : Configuration(voters: [])
+    }
+
+    /// The number of meta voters in a cluster of `nodes` nodes.
+    ///
+    /// The other nodes are learners.
+    static func metaVoters(of nodes: Int) -> Int { nodes >= 5 ? 5 : min(3, nodes) }
+
+    /// The meta group of a new cluster, in which the lowest-numbered nodes vote.
+    private static func metaConfiguration(of nodes: Int) -> Configuration {
+        let ids = (1...max(1, UInt64(nodes))).map { NodeID($0) }
+        return Configuration(
+            voters: Array(ids.prefix(metaVoters(of: ids.count))),
+            learners: Array(ids.dropFirst(metaVoters(of: ids.count)))
+        )
+    }
 }

@@ -10,9 +10,9 @@ package import WiberWire
 
 /// Accepts or rejects peer connections.
 ///
-/// HELLO: who may talk to whom (docs/invariants.md, "Cluster formation").
-///
-/// What nodes tell each other in HELLO of what they can, and whether that is enough.
+/// The dialing node sends `Hello`, and the other node answers with `HelloReply`. Both check that
+/// they belong to the same cluster, that the peer has its registered data directory, and that they
+/// share a protocol version and feature level (docs/invariants.md, "Cluster formation").
 package final class Handshake {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -27,12 +27,17 @@ package final class Handshake {
     private let levels: FeatureLevels
     unowned var delegate: (any ClusterDelegate)?
 
-    /// Why this node may not join the cluster, as a member says.
+    /// A node stops after some peers have refused it, and none has accepted it, for this long.
+    private static let refusalTimeout = Instant.Span.seconds(3)
+
+    /// The reason that a peer last gave for not admitting this node; `nil` after a successful
+    /// reply.
     private(set) var joinRefusal: String?
-    /// Why this node cannot work with the others: the cluster is at a feature level that it does not
-    /// know, or they speak no common version of the protocol between nodes.
+    /// The reason why this node is incompatible with its peers, or `nil`.
+    ///
+    /// Either it does not support the cluster's feature level, or they share no protocol version.
     private(set) var versionRefusal: String?
-    /// Nodes of the configuration that belong to another cluster than this one.
+    /// The names of the configured nodes that belong to another cluster.
     private var foreignNodes: Set<String> = []
 
     init(
@@ -55,9 +60,12 @@ package final class Handshake {
         self.levels = levels
     }
 
+    // MARK: Incoming connections
+
+    /// Answers a peer's handshake, and closes the connection if the peer is refused.
     package func receive(_ hello: Hello, _ connection: ConnectionID) {
-        let place = place(of: hello)
-        let refusal = refusal(of: hello, place)
+        let peerIndex = identify(hello)
+        let refusal = refusal(of: hello, peerIndex)
         var reply: [UInt8] = []
         var body = HelloReply(
             refusal: refusal?.code,
@@ -75,9 +83,11 @@ package final class Handshake {
         FrameWriter.write(.helloReply(body), sequence: 0, into: &reply)
         shard.emit(.write(connection, reply))
         if let refusal {
-            if refusal.code == .unknownNode { membership.dialMember(hello) }
-            let own = log.store.superblock.clusterID
-            if own != .zero, hello.cluster != .zero, hello.cluster != own { noteForeign(hello) }
+            if refusal.code == .unknownNode { membership.discoverNodes(hello) }
+            let ownCluster = log.store.superblock.clusterID
+            if ownCluster != .zero, hello.cluster != .zero, hello.cluster != ownCluster {
+                noteForeign(hello)
+            }
             if refusal.code == .level { noteConflict(with: hello.level) }
             let level = TraceEvent.Level(refusal.code)
             shard.trace(
@@ -87,79 +97,54 @@ package final class Handshake {
             )
             return shard.emit(.close(connection, reason: refusal.text))
         }
-        guard let place else { return }
-        if peers[place].incoming != connection {
-            links.closeIncoming(from: place, reason: "the node reconnected")
+        if let peerIndex { accept(hello, from: peerIndex, connection) }
+    }
+
+    /// Makes `connection` the peer's incoming link, and records the contents of `hello`.
+    private func accept(_ hello: Hello, from peerIndex: Int, _ connection: ConnectionID) {
+        if peers[peerIndex].incoming != connection {
+            links.closeIncoming(from: peerIndex, reason: "the node reconnected")
         }
         foreignNodes.remove(hello.node)
-        formation.bootstrap.greeted(by: peers[place].id, hasOwnStore: true)
-        peers[place].incoming = connection
-        if peers[place].incarnation != hello.incarnation {
-            peers[place].incarnation = hello.incarnation
-            consensus.stepAll(.restarted(peers[place].id))
+        formation.bootstrap.recordHandshake(by: peers[peerIndex].id, hasOwnStore: true)
+        peers[peerIndex].incoming = connection
+        if peers[peerIndex].incarnation != hello.incarnation {
+            peers[peerIndex].incarnation = hello.incarnation
+            consensus.stepAll(.restarted(peers[peerIndex].id))
         }
-        peers[place].storeID = hello.store
-        take(hello.wire, hello.levels, hello.software, from: place)
-
+        peers[peerIndex].storeID = hello.store
+        recordVersions(hello.wire, hello.levels, hello.software, from: peerIndex)
         levels.activate(hello.level)
-        peers[place].announced = announced(hello)
-        peers[place].advertise(hello.advertised)
+        peers[peerIndex].announced = announced(hello)
+        peers[peerIndex].advertise(hello.advertised)
         delegate?.reachableNodesChanged()
-        peers[place].formation = hello.cluster == .zero ? .none : .committed
-        links.identify(connection, as: place)
-        peers.heardFrom(peers[place].id)
-        links.dialBack(place)
+        peers[peerIndex].formation = hello.cluster == .zero ? .none : .committed
+        links.identify(connection, as: peerIndex)
+        peers.heardFrom(peers[peerIndex].id)
+        links.dialBack(peerIndex)
         meta.decideSoon()
     }
 
-    /// The nodes of the configuration are another cluster's: this node has the wrong data, even if it
-    /// finds the cluster that it has data of.
-    private func noteForeign(_ hello: Hello) {
-        let others = shard.configuration.nodes.filter { $0.name != shard.configuration.nodeName }
-        guard others.contains(where: { $0.name == hello.node }), !isAtHome(others),
-            !meta.state.formerClusters.contains(hello.cluster),
-            meta.state.node(named: hello.node)?.storeID != .zero,
-            // Names that this cluster does not have count only for a node that is alone.
-            meta.state.node(named: hello.node) != nil
-                || !peers.contains(where: { $0.openLink != nil })
-        else { return }
-        foreignNodes.insert(hello.node)
-        guard foreignNodes.count > others.count / 2 else { return }
-        shard.emit(
-            .fatal(
-                "The data directory of \(shard.configuration.nodeName) belongs to cluster"
-                    + " \(log.store.superblock.clusterID), but the configured nodes belong to cluster"
-                    + " \(hello.cluster). Check the data directory and the configuration."
-            )
-        )
-    }
-
-    /// Whether this node is accepted where its configuration has others: then its data are the right ones.
-    private func isAtHome(_ others: [NodeAddress]) -> Bool {
-        peers.contains { peer in
-            peer.openLink != nil
-                && others.contains { other in
-                    other.name == peer.address.name && other.host == peer.address.host
-                        && other.rpcPort == peer.address.rpcPort
-                }
-        }
-    }
-
-    /// The place of a node that greets: the one that has its number or its store, or one of its name
-    /// that has none yet; as long as the cluster's nodes are not known one that the configuration has.
-    private func place(of hello: Hello) -> Int? {
+    /// The peer index of the sender of `hello`, or `nil` if the sender is unknown.
+    ///
+    /// A member is matched by its number. Any other node is matched by name, preferring the record
+    /// with its store and then a record without a store. Until the cluster's nodes are known, only
+    /// configured nodes match.
+    private func identify(_ hello: Hello) -> Int? {
         let known = membership.knownNodes
-        let own = log.store.superblock.clusterID
+        let ownCluster = log.store.superblock.clusterID
         guard !known.isEmpty else {
-            // Another one may have the name by now, elsewhere: that one can tell which nodes there are.
-            let isNumbered = hello.number != .zero && (own == .zero || own == hello.cluster)
+            // A sender with another number has replaced the configured node. Treat it as unknown,
+            // so that this node asks it for the node list.
+            let isNumbered =
+                hello.number != .zero && (ownCluster == .zero || ownCluster == hello.cluster)
             return peers.firstIndex {
                 $0.isPresent && !$0.isGuess && $0.address.name == hello.node
                     && $0.id != shard.selfID
                     && (!isNumbered || $0.id == hello.number)
             }
         }
-        if hello.number != .zero, hello.cluster == own {
+        if hello.number != .zero, hello.cluster == ownCluster {
             let isKnown = known.contains { $0.id == hello.number && $0.name == hello.node }
             return isKnown ? peers.index(of: hello.number) : nil
         }
@@ -170,6 +155,7 @@ package final class Handshake {
         return found.flatMap { peers.index(of: $0.id) }
     }
 
+    /// The address that the sender of `hello` announces, if any.
     private func announced(_ hello: Hello) -> NodeRecord? {
         let record = NodeRecord(
             id: .zero,
@@ -183,52 +169,57 @@ package final class Handshake {
         return record.hasAddress ? record : nil
     }
 
+    /// The reason to refuse a handshake, or `nil` to accept it.
     private func refusal(
         of hello: Hello,
-        _ place: Int?
+        _ peerIndex: Int?
     ) -> (code: HelloRefusal, text: String)? {
-        let own = log.store.superblock.clusterID
+        let ownCluster = log.store.superblock.clusterID
         if let text = wireRefusal(of: hello.wire, hello.node) { return (.version, text) }
         if meta.state.formerClusters.contains(hello.cluster) {
             return (.otherCluster, RecoveryAdvice.formerMember(hello.node))
         }
-        let isGone =
-            own != .zero && own == hello.cluster && hello.number != .zero
+        let isRemoved =
+            ownCluster != .zero && ownCluster == hello.cluster && hello.number != .zero
             && hello.number <= meta.state.lastNode && meta.state.node(hello.number) == nil
-        if isGone || meta.state.formerStores.contains(hello.store) {
+        if isRemoved || meta.state.formerStores.contains(hello.store) {
             return (
                 .removed,
                 "Node \(hello.node) was removed from the cluster, and its data directory"
                     + " cannot be reused. To rejoin, delete the directory and add the node again."
             )
         }
-        // Who replaces a node has its name, and perhaps its address; the lane is not for that one.
-        if own != .zero, own == hello.cluster, hello.receiver != .zero,
+        // A replacement has the old node's name and perhaps its address, but another number.
+        if ownCluster != .zero, ownCluster == hello.cluster, hello.receiver != .zero,
             hello.receiver != shard.selfID
         {
             return (
                 .otherReceiver,
-                "The handshake was meant for node \(hello.receiver), but reached node \(shard.selfID)."
+                "The handshake was meant for node \(hello.receiver), but reached node"
+                    + " \(shard.selfID)."
             )
         }
-        guard let place else {
+        guard let peerIndex else {
             return (
                 .unknownNode,
-                own == .zero || meta.state.nodes.isEmpty
+                ownCluster == .zero || meta.state.nodes.isEmpty
                     ? "Node \(hello.node) is not in this cluster's configuration. Add it"
                         + " to `nodes` on every node."
                     : "Node \(hello.node) is not a member of the cluster yet. Run `wiber"
                         + " cluster add-node \(hello.node)` against an existing member."
             )
         }
-        if own != .zero, hello.cluster != .zero, own != hello.cluster {
+        if ownCluster != .zero, hello.cluster != .zero, ownCluster != hello.cluster {
             return (
                 .otherCluster,
                 "The data directory of \(hello.node) belongs to cluster \(hello.cluster),"
-                    + " not to cluster \(own). Start \(hello.node) with its own data directory."
+                    + " not to cluster \(ownCluster). Start \(hello.node) with its own data"
+                    + " directory."
             )
         }
-        if own == .zero, hello.cluster == .zero, hello.listHash != shard.configuration.listHash {
+        if ownCluster == .zero, hello.cluster == .zero,
+            hello.listHash != shard.configuration.listHash
+        {
             return (
                 .otherNodes,
                 "The `cluster` or `nodes` settings of \(hello.node) and"
@@ -236,15 +227,15 @@ package final class Handshake {
             )
         }
         if let text = levelRefusal(of: hello) { return (.level, text) }
-        let id = peers[place].id
-        // Who was only told of the nodes leaves it to others to judge.
+        let id = peers[peerIndex].id
+        // Skip the store ID check until this node has applied the node list from the meta log.
         if !meta.state.nodes.isEmpty,
             let bound = membership.knownNodes.first(where: { $0.id == id })?.storeID,
             bound != .zero,
-            bound != hello.store,
-            !Mutant.otherStoreAccepted.isOn
+            bound != hello.store
         {
-            formation.bootstrap.greeted(by: id, hasOwnStore: false)
+            if Mutant.otherStoreAccepted.isOn { return nil }
+            formation.bootstrap.recordHandshake(by: id, hasOwnStore: false)
             let text = formation.bootstrap.refusal(
                 of: hello.node,
                 registeredStore: bound,
@@ -256,116 +247,46 @@ package final class Handshake {
         return nil
     }
 
-    package func receive(_ reply: HelloReply, _ connection: ConnectionID) {
-        guard let place = links.peerIndex(of: connection),
-            case .handshake(connection, _) = peers[place].link
+    /// Records a peer from another cluster, and stops this node if most configured nodes are such.
+    ///
+    /// This node then has the wrong data directory, even if it can reach that directory's cluster.
+    private func noteForeign(_ hello: Hello) {
+        let others = shard.configuration.nodes.filter { $0.name != shard.configuration.nodeName }
+        guard others.contains(where: { $0.name == hello.node }), !isAcceptedByAny(others),
+            !meta.state.formerClusters.contains(hello.cluster),
+            meta.state.node(named: hello.node)?.storeID != .zero,
+            // Names that are unknown to this cluster count only while this node has no open link.
+            meta.state.node(named: hello.node) != nil
+                || !peers.contains(where: { $0.openLink != nil })
         else { return }
-        let node = peers[place].id
-        if let refusal = reply.refusal {
-            return refused(refusal, reply, place, connection)
-        }
-        if let text = wireRefusal(of: reply.wire, reply.node) {
-            return links.drop(connection, text)
-        }
-        joinRefusal = nil
-        versionRefusal = nil
-        membership.learn(reply.cluster, reply.nodes)
-        guard membership.joining == nil, place < peers.count,
-            peers[place].linkConnection == connection
-        else {
-            return
-        }
-        guard !peers[place].isGuess else {
-            return shard.emit(.close(connection, reason: "cluster discovery finished"))
-        }
-        guard reply.node == peers[place].address.name else {
-            return links.drop(
-                connection,
-                "expected node \(peers[place].address.name), but \(reply.node) replied"
-            )
-        }
-        if let bound = membership.knownNodes.first(where: { $0.id == node })?.storeID,
-            bound != .zero,
-            bound != reply.store, !Mutant.otherStoreAccepted.isOn
-        {
-            shard.trace(.warning, "peer has an unexpected data directory", [("node", reply.node)])
-            return shard.emit(.close(connection, reason: "peer has an unexpected data directory"))
-        }
-        let isSame = peers[place].incarnation == reply.incarnation
-        // Frames from the previous process must not pass for those of the new one.
-        if !isSame { links.closeIncoming(from: place, reason: "the node restarted") }
-        peers[place].incarnation = reply.incarnation
-        peers[place].storeID = reply.store
-        peers[place].formation = reply.cluster == .zero ? .none : .committed
-        take(reply.wire, reply.levels, reply.software, from: place)
-        levels.activate(reply.level)
-        linkOpened(place, connection, isSame: isSame)
-    }
-
-    private func linkOpened(_ place: Int, _ connection: ConnectionID, isSame: Bool) {
-        let node = peers[place].id
-
-        peers[place].refusedAsForeign = false
-        formation.bootstrap.refusedSince = nil
-        links.open(place, connection, isSameIncarnation: isSame)
-        detector.sendHeartbeat(to: place)
-        delegate?.linkOpened(to: place)
-        let kept = peers[place].incomingKept
-        consensus.stepAll(
-            .linkOpened(
-                node,
-                isSameIncarnation: isSame,
-                isNothingMissed: kept != nil && kept == peers[place].incoming
+        foreignNodes.insert(hello.node)
+        guard foreignNodes.count > others.count / 2 else { return }
+        shard.emit(
+            .fatal(
+                "The data directory of \(shard.configuration.nodeName) belongs to cluster"
+                    + " \(log.store.superblock.clusterID), but the configured nodes belong to"
+                    + " cluster \(hello.cluster). Check the data directory and the configuration."
             )
         )
-        meta.decideSoon()
     }
 
-    /// After this time in which some nodes refuse this one, and none accepts it, it gives up.
-    private static let refusalWait = Instant.Span.seconds(3)
-
-    private func refused(
-        _ refusal: HelloRefusal,
-        _ reply: HelloReply,
-        _ place: Int,
-        _ connection: ConnectionID
-    ) {
-        let text = reply.text
-        // Who refuses may have a cluster: new nodes wait until they belong to it, and form no other one.
-        if log.store.superblock.clusterID == .zero, reply.cluster != .zero {
-            peers[place].formation = .committed
-        }
-        shard.trace(
-            TraceEvent.Level(refusal),
-            "handshake rejected by peer",
-            [("by", peers[place].address.name), ("why", text)]
-        )
-        shard.emit(.close(connection, reason: "refused"))
-        switch refusal {
-        case .removed: shard.emit(.fatal(text))  // It is committed, and for ever.
-        case .otherStore, .otherCluster:
-            joinRefusal = text
-            // One node with foreign data, or that lags behind, must not stop the others: a majority
-            // decides, or whoever there is. One that has yet to come has the foreign data itself.
-            guard meta.state.node(peers[place].id)?.storeID != .zero,
-                !meta.state.formerClusters.contains(reply.cluster)
-            else { return }
-            peers[place].refusedAsForeign = true
-            let others = peers.present.filter { $0.id != shard.selfID }
-            let isMajority = others.count(where: \.refusedAsForeign) > others.count / 2
-            let isAccepted = others.contains { $0.openLink != nil }
-            let since = isAccepted ? shard.now : formation.bootstrap.refusedSince ?? shard.now
-            formation.bootstrap.refusedSince = since
-            if isMajority || shard.now.since(since) > Self.refusalWait { shard.emit(.fatal(text)) }
-        case .unknownNode, .otherNodes: joinRefusal = text  // Somebody may be about to mend it.
-        case .level: noteConflict(with: reply.level)
-        case .version:
-            if !peers.contains(where: { $0.openLink != nil }) { versionRefusal = text }
-        case .otherReceiver, .unknown: break
+    /// Whether a configured node has accepted this one at its configured address.
+    ///
+    /// If so, this node has the right data directory.
+    private func isAcceptedByAny(_ others: [NodeAddress]) -> Bool {
+        peers.contains { peer in
+            peer.openLink != nil
+                && others.contains { other in
+                    other.name == peer.address.name && other.host == peer.address.host
+                        && other.rpcPort == peer.address.rpcPort
+                }
         }
     }
 
-    package func hello(to place: Int) -> Hello {
+    // MARK: Outgoing connections
+
+    /// The handshake that this node sends to the peer at `peerIndex`.
+    package func hello(to peerIndex: Int) -> Hello {
         let known = membership.knownNodes
         var hello = Hello(
             cluster: log.store.superblock.clusterID,
@@ -382,7 +303,9 @@ package final class Handshake {
         hello.level = meta.level
         hello.software = shard.configuration.version
         hello.advertised = shard.ownAddress?.advertised ?? AdvertisedAddresses()
-        if known.contains(where: { $0.id == peers[place].id }) { hello.receiver = peers[place].id }
+        if known.contains(where: { $0.id == peers[peerIndex].id }) {
+            hello.receiver = peers[peerIndex].id
+        }
         if let record = shard.ownAddress.map({ NodeRecord($0) }) {
             hello.host = record.host
             hello.port = record.port
@@ -392,21 +315,139 @@ package final class Handshake {
         return hello
     }
 
-    /// Takes in what a node says that it can.
-    private func take(
+    /// Handles the reply to this node's handshake, and opens the link if both sides agree.
+    package func receive(_ reply: HelloReply, _ connection: ConnectionID) {
+        guard let peerIndex = links.peerIndex(of: connection),
+            case .handshake(connection, _) = peers[peerIndex].link
+        else { return }
+        let node = peers[peerIndex].id
+        if let refusal = reply.refusal {
+            return handleRefusal(refusal, reply, peerIndex, connection)
+        }
+        if let text = wireRefusal(of: reply.wire, reply.node) {
+            return links.drop(connection, text)
+        }
+        joinRefusal = nil
+        versionRefusal = nil
+        membership.learn(reply.cluster, reply.nodes)
+        guard membership.joining == nil, peerIndex < peers.count,
+            peers[peerIndex].linkConnection == connection
+        else {
+            return
+        }
+        guard !peers[peerIndex].isGuess else {
+            return shard.emit(.close(connection, reason: "cluster discovery finished"))
+        }
+        guard reply.node == peers[peerIndex].address.name else {
+            return links.drop(
+                connection,
+                "expected node \(peers[peerIndex].address.name), but \(reply.node) replied"
+            )
+        }
+        if hasOtherStore(node, reply.store) {
+            shard.trace(.warning, "peer has an unexpected data directory", [("node", reply.node)])
+            return shard.emit(.close(connection, reason: "peer has an unexpected data directory"))
+        }
+        let isSameIncarnation = peers[peerIndex].incarnation == reply.incarnation
+        // Frames from the previous process must not be mistaken for frames from the new one.
+        if !isSameIncarnation { links.closeIncoming(from: peerIndex, reason: "the node restarted") }
+        peers[peerIndex].incarnation = reply.incarnation
+        peers[peerIndex].storeID = reply.store
+        peers[peerIndex].formation = reply.cluster == .zero ? .none : .committed
+        recordVersions(reply.wire, reply.levels, reply.software, from: peerIndex)
+        levels.activate(reply.level)
+        linkOpened(peerIndex, connection, isSameIncarnation: isSameIncarnation)
+    }
+
+    /// Whether a store other than `store` is registered for a node.
+    private func hasOtherStore(_ node: NodeID, _ store: UniqueID) -> Bool {
+        if Mutant.otherStoreAccepted.isOn { return false }
+        guard let bound = membership.knownNodes.first(where: { $0.id == node })?.storeID else {
+            return false
+        }
+        return bound != .zero && bound != store
+    }
+
+    private func linkOpened(_ peerIndex: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
+        let node = peers[peerIndex].id
+        peers[peerIndex].refusedAsForeign = false
+        formation.bootstrap.refusedSince = nil
+        links.open(peerIndex, connection, isSameIncarnation: isSameIncarnation)
+        detector.sendHeartbeat(to: peerIndex)
+        delegate?.linkOpened(to: peerIndex)
+        let kept = peers[peerIndex].incomingKept
+        consensus.stepAll(
+            .linkOpened(
+                node,
+                isSameIncarnation: isSameIncarnation,
+                isNothingMissed: kept != nil && kept == peers[peerIndex].incoming
+            )
+        )
+        meta.decideSoon()
+    }
+
+    private func handleRefusal(
+        _ refusal: HelloRefusal,
+        _ reply: HelloReply,
+        _ peerIndex: Int,
+        _ connection: ConnectionID
+    ) {
+        let text = reply.text
+        // If the peer belongs to a cluster, wait to be admitted instead of forming a second one.
+        if log.store.superblock.clusterID == .zero, reply.cluster != .zero {
+            peers[peerIndex].formation = .committed
+        }
+        shard.trace(
+            TraceEvent.Level(refusal),
+            "handshake rejected by peer",
+            [("by", peers[peerIndex].address.name), ("why", text)]
+        )
+        shard.emit(.close(connection, reason: "refused"))
+        switch refusal {
+        case .removed: shard.emit(.fatal(text))  // A removal is committed and final.
+        case .otherStore, .otherCluster:
+            joinRefusal = text
+            // One peer that lags or has foreign data must not stop this node. It stops only if most
+            // peers refuse it, or if no peer accepts it for a while. Ignore a peer that has no
+            // registered store or is from a former cluster: that peer has the wrong data itself.
+            guard meta.state.node(peers[peerIndex].id)?.storeID != .zero,
+                !meta.state.formerClusters.contains(reply.cluster)
+            else { return }
+            peers[peerIndex].refusedAsForeign = true
+            let others = peers.present.filter { $0.id != shard.selfID }
+            let isMajority = others.count(where: \.refusedAsForeign) > others.count / 2
+            let isAccepted = others.contains { $0.openLink != nil }
+            let since = isAccepted ? shard.now : formation.bootstrap.refusedSince ?? shard.now
+            formation.bootstrap.refusedSince = since
+            if isMajority || shard.now.since(since) > Self.refusalTimeout {
+                shard.emit(.fatal(text))
+            }
+        // Keep trying: an operator may be about to add the node or fix the configuration.
+        case .unknownNode, .otherNodes: joinRefusal = text
+        case .level: noteConflict(with: reply.level)
+        case .version:
+            if !peers.contains(where: { $0.openLink != nil }) { versionRefusal = text }
+        case .otherReceiver, .unknown: break
+        }
+    }
+
+    // MARK: Versions and feature levels
+
+    /// Records the protocol versions, feature levels and release that a peer has announced.
+    private func recordVersions(
         _ wire: WireVersions,
         _ levels: LevelRange,
         _ software: String,
-        from place: Int
+        from peerIndex: Int
     ) {
-        peers[place].wire = wire
-        peers[place].wireVersion =
-            shard.configuration.wire.common(with: wire) ?? peers[place].wireVersion
-        peers[place].levels = levels
-        peers[place].software = SoftwareName.isValid(software) ? software : ""
+        peers[peerIndex].wire = wire
+        peers[peerIndex].wireVersion =
+            shard.configuration.wire.common(with: wire) ?? peers[peerIndex].wireVersion
+        peers[peerIndex].levels = levels
+        peers[peerIndex].software = SoftwareName.isValid(software) ? software : ""
     }
 
-    /// Why this node cannot talk to another one; `nil` if both speak a version.
+    /// The reason why this node cannot talk to `node`, or `nil` if they share a protocol version.
     private func wireRefusal(of wire: WireVersions, _ node: String) -> String? {
         shard.configuration.wire.common(with: wire) == nil
             ? WireVersions.conflict(
@@ -417,12 +458,7 @@ package final class Handshake {
             ) : nil
     }
 
-    /// Remembers for `/healthz` that the others are at a level at which this node cannot work.
-    private func noteConflict(with level: FeatureLevel) {
-        if let conflict = levels.ownConflict(with: level) { versionRefusal = "\(conflict)" }
-    }
-
-    /// Why one of this node and another one has no part in the cluster; `nil` if both know its level.
+    /// The reason why the sender or this node cannot run at the cluster's level, or `nil`.
     private func levelRefusal(of hello: Hello) -> String? {
         let theirs = LevelConflict(
             node: hello.node,
@@ -432,9 +468,9 @@ package final class Handshake {
         )
         return (theirs ?? levels.ownConflict(with: max(meta.level, hello.level)))?.description
     }
-}
 
-extension TraceEvent.Level {
-    /// How much a refusal matters; a node that is being replaced is called until it is forgotten.
-    init(_ refusal: HelloRefusal) { self = refusal == .otherReceiver ? .debug : .warning }
+    /// Records for the health check that this node does not support the cluster's feature level.
+    private func noteConflict(with level: FeatureLevel) {
+        if let conflict = levels.ownConflict(with: level) { versionRefusal = "\(conflict)" }
+    }
 }

@@ -3,7 +3,7 @@ package import WiberMeta
 package import WiberShard
 
 extension NodeAddress {
-    /// Where a node of the cluster is.
+    /// Creates the address of a cluster member.
     init(_ record: NodeRecord) {
         self.init(
             name: record.name,
@@ -17,7 +17,7 @@ extension NodeAddress {
 }
 
 extension NodeRecord {
-    /// A node at an address, without number or store.
+    /// Creates a record for the node at `address`, with a zero number and store ID.
     package init(_ address: NodeAddress) {
         self.init(
             id: .zero,

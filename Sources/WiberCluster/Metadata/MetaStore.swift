@@ -8,6 +8,8 @@ import WiberStorage
 import WiberTopic
 
 /// The cluster's metadata, as the meta log records it.
+///
+/// The store applies committed entries on every node, and proposes new ones on the meta leader.
 package final class MetaStore {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -16,11 +18,17 @@ package final class MetaStore {
     private let clocks: TopicClocks
     private let consensus: RaftDriver
 
+    /// The maximum number of unapplied entries that ``stateInLog`` includes.
+    ///
+    /// There are only a few such entries before the meta group has a stable leader.
+    static let unappliedEntriesMax: UInt64 = 1_024
+
+    /// The result of all meta entries that this node has applied.
     package private(set) var state = MetaState()
-    /// What ``metaInLog`` gave last, and for which log.
-    private var metaAhead: (applied: LogIndex, end: EntryID, state: MetaState)?
-    /// Whether the meta leader should look again at what is to be proposed.
-    private var mustDecideMeta = true
+    /// The last value of ``stateInLog``, with the log positions for which it is valid.
+    private var cachedStateInLog: (applied: LogIndex, end: EntryID, state: MetaState)?
+    /// Whether the meta leader must reconsider its proposals.
+    private var mustDecide = true
 
     init(_ lower: ClusterDependencies) {
         shard = lower.shard
@@ -31,20 +39,44 @@ package final class MetaStore {
         consensus = lower.replicas.consensus
     }
 
-    /// How many entries of the meta log's end are looked at; there are a few at most before meta has
-    /// a leader that everybody follows.
-    static let formationEntriesMax: UInt64 = 1_024
+    // MARK: Reading
 
-    /// The meta group's state as it will be if all of this node's log is committed.
+    /// The highest feature level at which this node may write and send.
+    package var level: FeatureLevel { max(state.level, log.store.superblock.level) }
+
+    /// The default replica count: 3, or 1 with fewer than three nodes (docs/invariants.md, "Default
+    /// replicas").
+    package var defaultReplicas: Int {
+        let nodes = state.isFormed ? state.stayingNodes.count : shard.configuration.nodes.count
+        return nodes >= 3 ? 3 : 1
+    }
+
+    /// Whether this node has applied an entry of the current meta leader's term.
     ///
-    /// Every vote asks for it: it is made anew only if the log's end or what is applied has changed.
+    /// If so, ``state`` includes everything that earlier leaders committed.
+    package var isCurrent: Bool {
+        guard let raft = groups.first?.raft, raft.leader != nil else { return false }
+        let applied = groups.meta.applied
+        return log.withStore { $0.term(.meta, at: applied) } == raft.currentTerm
+    }
+
+    /// Whether the applied metadata names this node's data directory.
+    package var isStoreRegistered: Bool {
+        state.node(shard.selfID)?.storeID == log.store.superblock.storeID
+    }
+
+    /// The state that results if this node's whole meta log commits.
+    ///
+    /// Every vote reads this, so it is cached until the log's end or the applied index changes.
     package var stateInLog: MetaState {
         let applied = groups.meta.applied
         let end = groups.meta.lastEntry
         guard applied < end.index else { return state }
-        if let known = metaAhead, known.applied == applied, known.end == end { return known.state }
+        if let cached = cachedStateInLog, cached.applied == applied, cached.end == end {
+            return cached.state
+        }
         let state = stateInLog(after: applied)
-        metaAhead = (applied, end, state)
+        cachedStateInLog = (applied, end, state)
         return state
     }
 
@@ -53,7 +85,7 @@ package final class MetaStore {
         var index = applied
         let last = min(
             groups.meta.raft?.lastIndex ?? .zero,
-            LogIndex(index.rawValue &+ Self.formationEntriesMax)
+            LogIndex(index.rawValue &+ Self.unappliedEntriesMax)
         )
         while index < last {
             index = index.next
@@ -63,10 +95,52 @@ package final class MetaStore {
         return state
     }
 
-    /// The level of all that this node may write and send.
-    package var level: FeatureLevel { max(state.level, log.store.superblock.level) }
+    // MARK: Applying
 
-    /// Appends a command as the meta leader.
+    /// Applies a committed entry of the meta log, and returns the resulting changes.
+    package func apply(_ chunk: Chunk) -> [MetaChange] {
+        mustDecide = true
+        guard chunk.header.kind == .meta else { return [] }
+        let index = chunk.header.index
+        guard let command = MetaCommand(chunk) else {
+            // Skipping the entry would make this node's metadata diverge from the other nodes'.
+            shard.emit(
+                .fatal(
+                    "This version (wiber \(shard.configuration.version)) cannot decode entry"
+                        + " \(index) of the meta log. Start node \(shard.configuration.nodeName)"
+                        + " with the same release as the other nodes."
+                )
+            )
+            return []
+        }
+        // The applied index does not change during the replay at startup, so it cannot invalidate
+        // the cache.
+        cachedStateInLog = nil
+        return state.apply(command, at: index)
+    }
+
+    /// Discards the cached ``stateInLog``, because a log has been replaced.
+    package func invalidateCache() { cachedStateInLog = nil }
+
+    // MARK: Proposing
+
+    /// Whether this node leads the meta group, accepts proposals and can write its log.
+    var isLeading: Bool {
+        guard let raft = groups.first?.raft, disk.fullDisk?.isLogOpen ?? true else { return false }
+        if Mutant.doneInTransfer.isOn, raft.role == .leader { return true }
+        return raft.refusal == nil
+    }
+
+    /// Whether this node leads and has applied its whole log, so that ``state`` is safe to act on.
+    ///
+    /// A proposal makes this `false` until the entry is applied.
+    var mayDecide: Bool {
+        isLeading && groups.meta.applied == groups.first?.raft?.lastIndex
+    }
+
+    /// Appends a command to the meta log.
+    ///
+    /// This does nothing unless this node accepts proposals.
     func propose(_ command: MetaCommand) {
         let slot = GroupTable.metaSlot
         guard let raft = groups[slot].raft, raft.role == .leader, raft.refusal == nil else {
@@ -88,72 +162,18 @@ package final class MetaStore {
         consensus.propose(slot, chunk)
     }
 
-    /// Whether this node leads meta and takes proposals, and its log can be written.
-    var isLeading: Bool {
-        guard let raft = groups.first?.raft, disk.fullDisk?.isLogOpen ?? true else { return false }
-        return raft.refusal == nil || Mutant.doneInTransfer.isOn && raft.role == .leader
-    }
-
-    /// Whether that log is also applied to the end, so that this node may decide.
-    var mayDecide: Bool {
-        isLeading && groups.meta.applied == groups.first?.raft?.lastIndex
-    }
-
-    /// Whether what this node knows of topics is not what it was at some time before its start.
-    package var isCurrent: Bool {
-        guard let raft = groups.first?.raft, raft.leader != nil else { return false }
-        let applied = groups.meta.applied
-        return log.withStore { $0.term(.meta, at: applied) } == raft.currentTerm
-    }
-
-    /// Applies a committed entry of the meta log, and returns the resulting changes.
-    package func apply(_ chunk: Chunk) -> [MetaChange] {
-        mustDecideMeta = true
-        guard chunk.header.kind == .meta else { return [] }
-        let index = chunk.header.index
-        guard let command = MetaCommand(chunk) else {
-            // Without it this node's nodes and topics would differ from those of the others.
-            shard.emit(
-                .fatal(
-                    "This version (wiber \(shard.configuration.version)) cannot decode entry"
-                        + " \(index) of the meta log. Start node \(shard.configuration.nodeName) with"
-                        + " the same release as the other nodes."
-                )
-            )
-            return []
-        }
-        // A start applies one entry after the other, and calls all of them applied.
-        metaAhead = nil
-        return state.apply(command, at: index)
-    }
-
-    /// The default replica count: the largest odd number up to min(3, nodes)
-    /// (docs/invariants.md, "Default replicas").
-    package var defaultReplicas: Int {
-        let nodes = state.isFormed ? state.stayingNodes.count : shard.configuration.nodes.count
-        return nodes >= 3 ? 3 : 1
-    }
-
     /// Makes the meta leader reconsider its proposals when the meta group's turn next ends.
-    package func requestDecision() { mustDecideMeta = true }
+    package func requestDecision() { mustDecide = true }
 
     /// Makes the meta leader reconsider its proposals at the end of this turn.
     package func decideSoon() {
-        mustDecideMeta = true
+        mustDecide = true
         groups.markDirty(GroupTable.metaSlot)
     }
 
     /// Returns whether a decision has been requested, and clears the request.
     func takeDecisionRequest() -> Bool {
-        defer { mustDecideMeta = false }
-        return mustDecideMeta
-    }
-
-    /// Discards the cached ``stateInLog``, because a log has been replaced.
-    package func invalidateCache() { metaAhead = nil }
-
-    /// Whether the applied metadata names this node's data directory.
-    package var isStoreRegistered: Bool {
-        state.node(shard.selfID)?.storeID == log.store.superblock.storeID
+        defer { mustDecide = false }
+        return mustDecide
     }
 }

@@ -1,7 +1,7 @@
 import WiberReplica
 import WiberShard
 
-/// The end of a wait for the current topic list.
+/// The outcome of waiting for the current topic list.
 package enum TopicLookupResult {
     /// This node now knows every topic that existed when the lookup began.
     case current
@@ -13,17 +13,22 @@ package enum TopicLookupResult {
 
 /// Confirms that the topic list is current before a topic is reported as missing.
 ///
-/// Nobody hears that there is no topic before the meta group's leader has confirmed how far its log must
-/// be applied here: the topic may have been made, and used, through another node just now
-/// (docs/invariants.md, "Linearizable reads").
+/// The topic may just have been created and used through another node. A lookup therefore asks the
+/// meta leader for a read index, and waits until this node has applied it (docs/invariants.md,
+/// "Linearizable reads").
 package final class TopicLookups {
     private let shard: ShardContext
     private let readIndex: ReadIndex
     private let readiness: Readiness
 
+    /// The maximum number of pending lookups.
+    private static let lookupsMax = 4_096
+
+    /// The pending lookups, by token.
     private var pending: [UInt64: Lookup] = [:]
+
     private struct Lookup {
-        /// Whether it is for an admin command that changes something.
+        /// Whether the lookup is for an admin command that changes state.
         let isCommand: Bool
         let completion: (TopicLookupResult) -> Void
     }
@@ -33,9 +38,6 @@ package final class TopicLookups {
         readIndex = lower.replicas.readIndex
         self.readiness = readiness
     }
-
-    /// The most that are being looked up at a time.
-    private static let lookupsMax = 4_096
 
     /// Waits until the topic list is current, and calls `completion` once.
     ///
@@ -53,12 +55,15 @@ package final class TopicLookups {
             guard let lookup = pending.removeValue(forKey: id) else { return }
             switch result {
             case .applied: lookup.completion(.current)
-            case .timedOut: lookup.completion(.late(lateText))
+            case .timedOut: lookup.completion(.late(timeoutText))
             }
         }
     }
 
-    private var lateText: String {
+    /// The number of pending lookups for admin commands that change state.
+    package var commandLookupCount: Int { pending.values.count(where: \.isCommand) }
+
+    private var timeoutText: String {
         "This node's topic list may be out of date, and the meta leader is not"
             + " responding. Try again in a moment, or check `wiber cluster status`. "
             + readiness.leaderlessAdvice
@@ -67,9 +72,6 @@ package final class TopicLookups {
     var queueLimits: [QueueLimit] {
         [QueueLimit("topics being looked up", pending.count, limit: Self.lookupsMax)]
     }
-
-    /// The number of waiting admin commands that change something.
-    package var commandLookupCount: Int { pending.values.count(where: \.isCommand) }
 
     var metrics: [Metric] {
         [

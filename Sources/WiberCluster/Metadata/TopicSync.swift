@@ -8,10 +8,11 @@ import WiberStorage
 import WiberTopic
 import WiberTransport
 
-/// Holds requests after a start until the topic list is current.
+/// Holds requests and retention after a start, until the topic list is current.
 ///
-/// Topics after a start: what the meta log says is applied as far as it is known to be committed, and
-/// limits may have been lifted since. So they let nothing go before the rest has been heard.
+/// A restarted node applies its meta log only as far as it knows it to be committed. Topics may
+/// have been created or deleted since, and their limits may have been raised. Retention therefore
+/// deletes nothing until the meta leader has confirmed a read index.
 package final class TopicSync {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -21,18 +22,24 @@ package final class TopicSync {
     private let meta: MetaStore
     unowned var delegate: (any ClusterDelegate)?
 
-    /// Whether all that was decided about topics before this start has been heard.
+    /// The interval between read index requests, which may be lost.
+    private static let retryInterval = Instant.Span.milliseconds(300)
+
+    /// Whether this node has applied every meta entry that was committed before it started.
     package private(set) var areTopicsKnown = false
-    /// Whether requests that are about topics wait, and since when there may be some.
+    /// Whether client requests that involve topics must wait.
     package private(set) var holdsRequests = true
-    private var servesSince: Instant?
-    /// Whether the topics of the configuration are still to be made, as the cluster is new.
-    private var awaitsTopics = false
-    /// When the meta group's leader was asked how far that is.
-    private var topicsAskedAt: Instant?
-    /// The longest window of each topic that was changed, as the meta log had it at the start.
+    /// The start of the wait: the first call of ``releaseRequests()``.
+    private var holdingSince: Instant?
+    /// Whether this node started without a cluster, and so waits for the configured topics.
+    private var awaitsConfiguredTopics = false
+    /// The time at which this node last asked the meta leader for a read index.
+    private var lastRequestedAt: Instant?
+    /// The longest deduplication window among each topic's updates in the meta log at startup.
     private var windowsAtStart: [GroupID: UInt64] = [:]
-    /// Topics of the configuration that somebody has deleted: they are not made again by themselves.
+    /// The configured topics that a user has deleted.
+    ///
+    /// They are not recreated automatically.
     private(set) var deletedByCommand: Set<String> = []
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
@@ -44,69 +51,60 @@ package final class TopicSync {
         self.meta = meta
     }
 
-    /// Looks through the meta log of a start for changes of topics' windows.
-    package func noteWindows(_ log: [Chunk]) {
-        for chunk in log {
-            guard case .updateTopic(let id, _, let new)? = MetaCommand(chunk) else { continue }
-            windowsAtStart[id] = max(windowsAtStart[id] ?? 0, new.dedupWindow)
-        }
-    }
+    // MARK: Confirming the topic list
 
-    /// Asks the meta group's leader, once there is one, how far its log must be applied here.
+    /// Asks the meta leader for a read index, if there is a leader and the topics are unconfirmed.
     package func requestConfirmation() {
         guard !areTopicsKnown, groups.meta.raft?.leader != nil,
-            topicsAskedAt.map({ shard.now.since($0) > Self.askingPause }) ?? true
+            lastRequestedAt.map({ shard.now.since($0) > Self.retryInterval }) ?? true
         else { return }
-        topicsAskedAt = shard.now
+        lastRequestedAt = shard.now
         readIndex.request(GroupTable.metaSlot) { [unowned self] result in
             // After a timeout, the next sweep asks again.
-            if case .applied = result { topicsAreKnown() }
+            if case .applied = result { didConfirmTopics() }
         }
     }
 
-    /// An answer may have got lost.
-    private static let askingPause = Instant.Span.milliseconds(300)
-
-    /// Goes on with requests that are about topics, once this node can tell which there are, or has
-    /// waited for that as long as a publish waits for a leader.
+    /// Releases the held requests once the topics are known, or after the time that a publish waits
+    /// for a leader.
     package func releaseRequests() {
         guard holdsRequests else { return }
-        if servesSince == nil {
-            servesSince = shard.now
-            awaitsTopics = log.store.superblock.clusterID == .zero
+        if holdingSince == nil {
+            holdingSince = shard.now
+            awaitsConfiguredTopics = log.store.superblock.clusterID == .zero
         }
-        let isLate = servesSince.map { shard.now.since($0) >= peers.leaderWait } ?? false
-        guard isLate || areTopicsKnown && (!awaitsTopics || hasConfiguredTopics) else { return }
+        let isLate = holdingSince.map { shard.now.since($0) >= peers.leaderWait } ?? false
+        guard isLate || areTopicsKnown && (!awaitsConfiguredTopics || hasConfiguredTopics) else {
+            return
+        }
         holdsRequests = false
         delegate?.requestsReleased()
     }
 
-    /// Whether a topic that this node leads may have been deleted without its knowledge: where there are
-    /// other replicas, a majority of them is here after some time, and would know.
+    /// Whether a topic that this node leads may have been deleted without its knowledge.
+    ///
+    /// After the initial wait, this applies only to topics with a single voter. Any other topic
+    /// needs a majority of its replicas, and they would know of the deletion.
     package func mayBeGone(_ slot: Int) -> Bool {
         guard !areTopicsKnown else { return false }
         return holdsRequests || groups[slot].raft?.configuration.voters.count == 1
     }
 
-    /// Whether a new cluster still lacks configured topics.
-    ///
-    /// The wait is limited, because a topic may be impossible to place.
-    var isCreatingConfiguredTopics: Bool {
-        awaitsTopics && !hasConfiguredTopics
-            && shard.now.since(topicsAskedAt ?? shard.now) < shard.limits.answerWait
+    /// The topics that may exist but are not applied here; `nil` while this node is up to date.
+    package var unconfirmedTopics: UnconfirmedTopics? {
+        let group = groups.meta
+        guard !areTopicsKnown || group.leader == nil else { return nil }
+        let tail = group.lastEntry.index.rawValue &- group.applied.rawValue
+        guard !areTopicsKnown || tail > 0 else { return nil }
+        return UnconfirmedTopics(
+            inLog: meta.stateInLog,
+            isLogComplete: tail <= MetaStore.unappliedEntriesMax,
+            configured: shard.configuration.topics
+        )
     }
 
-    /// Whether the topics of the configuration have been made.
-    private var hasConfiguredTopics: Bool {
-        meta.state.isFormed
-            && shard.configuration.topics.allSatisfy { topic in
-                groups.slotOfName[Array(topic.name.utf8)] != nil
-                    || deletedByCommand.contains(topic.name)
-            }
-    }
-
-    /// Lets limits hold.
-    private func topicsAreKnown() {
+    /// Marks the topic list as current, and resumes retention.
+    private func didConfirmTopics() {
         guard !areTopicsKnown else { return }
         areTopicsKnown = true
         windowsAtStart = [:]
@@ -116,7 +114,74 @@ package final class TopicSync {
             groups.markActive(slot)
             groups.markDirty(slot)
         }
-        warnOfOtherSettings()
+        warnOfIgnoredSettings()
+    }
+
+    // MARK: Deduplication windows
+
+    /// Records the deduplication windows of the topic updates in the meta log, at startup.
+    package func noteWindows(_ log: [Chunk]) {
+        for chunk in log {
+            guard case .updateTopic(let id, _, let new)? = MetaCommand(chunk) else { continue }
+            windowsAtStart[id] = max(windowsAtStart[id] ?? 0, new.dedupWindow)
+        }
+    }
+
+    /// The longest deduplication window among a topic's updates in the meta log at startup, or 0.
+    package func windowAtStart(of group: GroupID) -> UInt64 { windowsAtStart[group] ?? 0 }
+
+    // MARK: Configured topics
+
+    /// Records the deletion of a topic, so that the configuration file does not recreate it.
+    package func noteDeleted(_ name: String) {
+        if shard.configuration.topics.contains(where: { $0.name == name }) {
+            deletedByCommand.insert(name)
+        }
+    }
+
+    /// Whether a new cluster still lacks configured topics.
+    ///
+    /// The wait is limited, because a topic may be impossible to place.
+    var isCreatingConfiguredTopics: Bool {
+        awaitsConfiguredTopics && !hasConfiguredTopics
+            && shard.now.since(lastRequestedAt ?? shard.now) < shard.limits.answerWait
+    }
+
+    /// Whether every configured topic exists or was deleted by a user.
+    private var hasConfiguredTopics: Bool {
+        meta.state.isFormed
+            && shard.configuration.topics.allSatisfy { topic in
+                groups.slotOfName[Array(topic.name.utf8)] != nil
+                    || deletedByCommand.contains(topic.name)
+            }
+    }
+
+    /// Warns about configured topics that were deleted or have other settings.
+    ///
+    /// The configuration file applies only when a topic is created, so later edits have no effect.
+    private func warnOfIgnoredSettings() {
+        for configured in shard.configuration.topics {
+            guard let id = meta.state.group(named: configured.name),
+                let actual = meta.state.topic(id)?.configuration
+            else {
+                if deletedByCommand.contains(configured.name) { warnOfDeleted(configured.name) }
+                continue
+            }
+            var expected = configured
+            (expected.replicas, expected.replicaGoal) = (actual.replicas, actual.replicaGoal)
+            expected.ownSubject = actual.ownSubject
+            expected.restoredFrom = actual.restoredFrom
+            expected.isRestoring = actual.isRestoring
+            guard expected != actual else { continue }
+            shard.trace(
+                .warning,
+                """
+                topic differs from the configuration, which applies only at creation; change it \
+                with `wiber topic edit`
+                """,
+                [("topic", configured.name)]
+            )
+        }
     }
 
     private func warnOfDeleted(_ topic: String) {
@@ -128,55 +193,5 @@ package final class TopicSync {
             """,
             [("topic", topic)]
         )
-    }
-
-    /// The configuration says what a topic is when it is made, and no more: who has edited it since would
-    /// wait for nothing.
-    private func warnOfOtherSettings() {
-        for asked in shard.configuration.topics {
-            guard let id = meta.state.group(named: asked.name),
-                let there = meta.state.topic(id)?.configuration
-            else {
-                if deletedByCommand.contains(asked.name) { warnOfDeleted(asked.name) }
-                continue
-            }
-            var same = asked
-            (same.replicas, same.replicaGoal) = (there.replicas, there.replicaGoal)
-            same.ownSubject = there.ownSubject
-            same.restoredFrom = there.restoredFrom
-            same.isRestoring = there.isRestoring
-            guard same != there else { continue }
-            shard.trace(
-                .warning,
-                """
-                topic differs from the configuration, which applies only at creation; change it \
-                with `wiber topic edit`
-                """,
-                [("topic", asked.name)]
-            )
-        }
-    }
-
-    /// The topics that may exist but are not applied here; `nil` while this node is up to date.
-    package var unconfirmedTopics: UnconfirmedTopics? {
-        let group = groups.meta
-        guard !areTopicsKnown || group.leader == nil else { return nil }
-        let tail = group.lastEntry.index.rawValue &- group.applied.rawValue
-        guard !areTopicsKnown || tail > 0 else { return nil }
-        return UnconfirmedTopics(
-            inLog: meta.stateInLog,
-            isLogComplete: tail <= MetaStore.formationEntriesMax,
-            configured: shard.configuration.topics
-        )
-    }
-
-    /// The longest deduplication window that the meta log had for a topic at the start, or 0.
-    package func windowAtStart(of group: GroupID) -> UInt64 { windowsAtStart[group] ?? 0 }
-
-    /// Records the deletion of a topic, so that the configuration file does not recreate it.
-    package func noteDeleted(_ name: String) {
-        if shard.configuration.topics.contains(where: { $0.name == name }) {
-            deletedByCommand.insert(name)
-        }
     }
 }

@@ -7,6 +7,7 @@ import WiberSubject
 /// A restarted node applies the end of its meta log only when it hears from the meta leader. Until
 /// then it must not tell publishers that those topics do not exist.
 package struct UnconfirmedTopics {
+    /// The error text for a publish to an unconfirmed topic.
     package static let refusal =
         "This node cannot reach a majority of the cluster to confirm the topic. The message was"
         + " not stored. Try again when more nodes are up."

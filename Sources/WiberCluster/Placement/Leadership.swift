@@ -8,6 +8,9 @@ import WiberTransport
 package import WiberWire
 
 /// Transfers the leadership of groups to other nodes.
+///
+/// A leader steps aside on request, when its disk is full or hangs, and when its clock is an
+/// outlier.
 package final class Leadership {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -18,14 +21,20 @@ package final class Leadership {
     private let consensus: RaftDriver
     private let meta: MetaStore
 
-    /// When to look again for replicas that can lead in place of those whose disk is full or hangs.
+    /// The number of entries by which a replica may lag and still count as caught up.
+    private static let lagMax: UInt64 = 64
+    /// A log write that takes longer than this makes the node give up its leaderships.
+    private static let hungWriteTimeout = Instant.Span.seconds(2)
+
+    /// The earliest time of the next handover because of this node's disk or clock.
     private var nextHandover = Instant.zero
     /// The state of each group, by slot.
     private var states: ContiguousArray<State> = []
 
     private final class State {
-        /// What was committed when its leader looked last, and the time before, a second or two ago.
-        var commitMarks = (old: LogIndex.zero, new: LogIndex.zero, at: Instant.zero)
+        /// The last two samples of the commit index, taken a second apart, and the time of the
+        /// newer.
+        var commitSamples = (old: LogIndex.zero, new: LogIndex.zero, at: Instant.zero)
     }
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
@@ -39,82 +48,49 @@ package final class Leadership {
         self.meta = meta
     }
 
-    /// Asks a group's leader, this node or another, to let another replica lead.
-    func askForTransfer(_ slot: Int, to target: NodeID) {
+    /// Clears the state of a slot that is being freed or reused.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    // MARK: Requested transfers
+
+    /// Asks a group's leader, which may be this node, to transfer the leadership to `target`.
+    func requestTransfer(_ slot: Int, to target: NodeID) {
         guard let leader = groups[slot].leader else { return }
         if leader == shard.selfID {
-            // Publishes would wait for one that is far behind.
-            guard let member = groups[slot].member(on: target), hasNearlyAll(member, slot) else {
+            // Publishes wait during a transfer, so skip a target that is far behind.
+            guard let member = groups[slot].member(on: target), isCaughtUp(member, slot) else {
                 return
             }
             consensus.step(slot, .transfer(to: member))
             groups.markDirty(slot)
-        } else if let place = peers.index(of: leader) {
+        } else if let peerIndex = peers.index(of: leader) {
             let request = TransferLeadership(group: groups[slot].id, node: target)
-            links.send(.transferLeadership(request), to: place)
+            links.send(.transferLeadership(request), to: peerIndex)
         }
     }
 
-    /// Another node was asked for a transfer of what this one leads.
+    /// Handles another node's request to transfer a group that this node leads.
     package func receive(_ request: TransferLeadership) {
         guard let slot = groups.slotOfGroup[request.group], groups[slot].isLeader,
             request.node != shard.selfID, let member = groups[slot].member(on: request.node),
-            hasNearlyAll(member, slot)
+            isCaughtUp(member, slot)
         else { return }
         consensus.step(slot, .transfer(to: member))
     }
 
-    /// How many entries a new node may lack when it gets its vote.
-    private static let nearlyAll: UInt64 = 64
-
-    /// Whether a node lacks next to nothing, or, if it is far away, only what is on its way.
-    func hasNearlyAll(_ node: NodeID, _ slot: Int) -> Bool {
-        guard let raft = groups[slot].raft, let match = raft.progress(of: node)?.match,
-            match > .zero
-        else { return false }
-        let hasCaughtUp = recentCommit(slot).map { match >= $0 } ?? false
-        return hasCaughtUp || match.rawValue + Self.nearlyAll >= raft.commitIndex.rawValue
-    }
-
-    /// Remembers, once a second, what is committed.
-    func markCommit(_ slot: Int) {
-        let marks = states[slot].commitMarks
-        let span = shard.now.since(marks.at)
-        guard span >= .seconds(1), let commit = groups[slot].raft?.commitIndex else { return }
-        states[slot].commitMarks = (span < .seconds(3) ? marks.new : .zero, commit, shard.now)
-    }
-
-    /// Another voter that is well and has most of the log, and is not drained.
+    /// Transfers a group to its best other voter.
     ///
-    /// A node whose clock is an outlier is the last choice.
-    func transferee(_ slot: Int, among nodes: [NodeID]) -> NodeID? {
-        guard let raft = groups[slot].raft else { return nil }
-        let well = nodes.filter { node in
-            guard node != raft.id, raft.configuration.voters.contains(node),
-                let place = peers.index(of: node)
-            else { return false }
-            return peers[place].health == .alive && peers[place].openLink != nil
-                && !peers[place].saidGoodbye && !peers.liveness.isDiskStalled(node)
-                && meta.state.node(node)?.isDrained == false
-                && hasNearlyAll(node, slot)
-        }
-        return well.max { one, other in
-            if shard.clock.shuns(one.node) != shard.clock.shuns(other.node) {
-                return shard.clock.shuns(one.node)
-            }
-            let ones = raft.progress(of: one)?.match ?? .zero
-            let others = raft.progress(of: other)?.match ?? .zero
-            return (ones, other) < (others, one)
-        }
+    /// Drained nodes are not preferred, because they would give the leadership back.
+    package func handOver(_ slot: Int) {
+        consensus.step(slot, .transfer(to: transferee(slot, among: groups[slot].members)))
+        groups.markDirty(slot)
     }
 
-    /// How long a write may take before others shall lead.
-    private static let hangMax = Instant.Span.seconds(2)
+    // MARK: Disk and clock faults
 
-    /// Lets others lead what this node leads, if its disk is full or has not answered for long; tried
-    /// again only while some could.
+    /// Gives up this node's leaderships if its disk is full or hangs, where other nodes can lead.
     package func handOver() {
-        let isHung = log.hasLogJob && shard.now.since(log.logJobSince) > Self.hangMax
+        let isHung = log.hasLogJob && shard.now.since(log.logJobSince) > Self.hungWriteTimeout
         guard disk.fullDisk != nil || isHung, nextHandover <= shard.now else { return }
         nextHandover = shard.now + .seconds(2)
         for slot in groups.indices where groups[slot].isLeader && canOthersLead(slot) {
@@ -122,16 +98,10 @@ package final class Leadership {
         }
     }
 
-    /// Whether a majority is well without this node, whose vote may have to wait for room.
-    package func canOthersLead(_ slot: Int) -> Bool {
-        // Between equally slow disks, leadership would otherwise change hands all the time.
-        let span = Instant.Span.seconds(disk.fullDisk == nil ? 5 : 0)
-        return groups[slot].raft?.configuration.isQuorum { node in
-            guard let place = peers.index(of: node), peers[place].health == .alive else {
-                return false
-            }
-            return !peers.liveness.wasDiskStalled(node, within: span, at: shard.now)
-        } ?? false
+    /// Hands leaderships over at once, because the disk has become full.
+    package func handOverNow() {
+        nextHandover = shard.now
+        handOver()
     }
 
     /// Hands this node's leaderships to nodes with good clocks, if its own is an outlier.
@@ -146,24 +116,70 @@ package final class Leadership {
         }
     }
 
-    /// Forgets the state of a slot, which now holds another group or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    /// Whether the other nodes form a healthy majority of a group.
+    ///
+    /// This node does not count, because its vote may have to wait for disk space.
+    package func canOthersLead(_ slot: Int) -> Bool {
+        // Avoid recently stalled nodes, or leadership would bounce between equally slow disks.
+        let span = Instant.Span.seconds(disk.fullDisk == nil ? 5 : 0)
+        return groups[slot].raft?.configuration.isQuorum { node in
+            guard let peerIndex = peers.index(of: node), peers[peerIndex].health == .alive else {
+                return false
+            }
+            return !peers.liveness.wasDiskStalled(node, within: span, at: shard.now)
+        } ?? false
+    }
+
+    // MARK: Choosing the next leader
+
+    /// The best next leader among `nodes`: a healthy, caught-up voter that is not drained.
+    ///
+    /// The longest log wins, then the lowest ID. A node whose clock is an outlier is the last
+    /// choice.
+    func transferee(_ slot: Int, among nodes: [NodeID]) -> NodeID? {
+        guard let raft = groups[slot].raft else { return nil }
+        let candidates = nodes.filter { node in
+            guard node != raft.id, raft.configuration.voters.contains(node),
+                let peerIndex = peers.index(of: node)
+            else { return false }
+            return peers[peerIndex].health == .alive && peers[peerIndex].openLink != nil
+                && !peers[peerIndex].saidGoodbye && !peers.liveness.isDiskStalled(node)
+                && meta.state.node(node)?.isDrained == false
+                && isCaughtUp(node, slot)
+        }
+        return candidates.max { first, second in
+            if shard.clock.shuns(first.node) != shard.clock.shuns(second.node) {
+                return shard.clock.shuns(first.node)
+            }
+            let firstMatch = raft.progress(of: first)?.match ?? .zero
+            let secondMatch = raft.progress(of: second)?.match ?? .zero
+            return (firstMatch, second) < (secondMatch, first)
+        }
+    }
+
+    /// Whether a replica is close to the leader's commit index.
+    ///
+    /// A distant replica also qualifies if it has everything that was committed a second or two
+    /// ago.
+    func isCaughtUp(_ node: NodeID, _ slot: Int) -> Bool {
+        guard let raft = groups[slot].raft, let match = raft.progress(of: node)?.match,
+            match > .zero
+        else { return false }
+        let hasCaughtUp = recentCommit(slot).map { match >= $0 } ?? false
+        return hasCaughtUp || match.rawValue + Self.lagMax >= raft.commitIndex.rawValue
+    }
+
+    /// Samples the commit index for ``recentCommit(_:)``, at most once a second.
+    func sampleCommit(_ slot: Int) {
+        let samples = states[slot].commitSamples
+        let span = shard.now.since(samples.at)
+        guard span >= .seconds(1), let commit = groups[slot].raft?.commitIndex else { return }
+        states[slot].commitSamples = (span < .seconds(3) ? samples.new : .zero, commit, shard.now)
+    }
 
     /// The commit index of one or two seconds ago; `nil` if it has not been recorded.
     func recentCommit(_ slot: Int) -> LogIndex? {
-        let marks = states[slot].commitMarks
-        return marks.old > .zero && shard.now.since(marks.at) < .seconds(3) ? marks.old : nil
-    }
-
-    /// Hands leaderships over at once, because the disk has become full.
-    package func handOverNow() {
-        nextHandover = shard.now
-        handOver()
-    }
-
-    /// Transfers a group to its best other voter. A drained node would only give it back.
-    package func handOver(_ slot: Int) {
-        consensus.step(slot, .transfer(to: transferee(slot, among: groups[slot].members)))
-        groups.markDirty(slot)
+        let samples = states[slot].commitSamples
+        return samples.old > .zero && shard.now.since(samples.at) < .seconds(3) ? samples.old : nil
     }
 }

@@ -40,6 +40,6 @@ struct MetaMembers {
         )
     }
 
-    /// Whether a node was added and has not come.
+    /// Whether a node was added but has not joined yet.
     private func isExpected(_ node: NodeID) -> Bool { meta.node(node)?.storeID == .zero }
 }

@@ -7,18 +7,16 @@ import WiberTransport
 
 /// Changes the members of each Raft group to match the metadata.
 ///
-/// The meta group's own members: every node follows it, and some vote.
+/// Every node replicates the meta group, and some of them vote. A new node starts as a learner. A
+/// leaving node loses its vote, remains a learner while it has topic replicas, and is then
+/// forgotten.
 ///
-/// The meta log says which nodes there are, and its leader makes the group's members agree with it:
-/// a new node first gets the log, then perhaps a vote; one that leaves loses its vote, follows until
-/// it holds no topic any more, and is forgotten then.
+/// For a topic, the metadata names the target of a move. The topic's leader changes the group step
+/// by step and reports the result to the meta leader.
 ///
-/// Topics that move to other nodes: meta says where to, the topic's leader changes its group step by
-/// step, and tells meta when it is done.
-///
-/// New nodes first get the log without a vote. Once they have nearly all of it, one joint change
-/// gives them theirs and takes it from those that leave (Raft §6). Only when that is committed do
-/// the nodes that have left hear that they hold it no more.
+/// In both cases, new members first catch up as learners. One joint change then promotes them and
+/// removes the leaving voters (Raft §6). The removed nodes drop their replicas only after that
+/// change has committed.
 package final class Reassigner {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -31,13 +29,16 @@ package final class Reassigner {
     private let placement: TopicPlacement
     private let commands: CommandRouter
 
+    /// The interval between two steps of a membership change.
+    private static let stepInterval = Instant.Span.milliseconds(100)
+
     /// The state of each group, by slot.
     private var states: ContiguousArray<State> = []
 
     private final class State {
-        /// When the next step of the topic's move may be made.
-        var nextMoveStep = Instant.zero
-        /// When meta may be told again who the members are.
+        /// The earliest time of the next membership change.
+        var nextStep = Instant.zero
+        /// The earliest time at which the members may be reported to the meta leader again.
         var nextReport = Instant.zero
     }
 
@@ -62,15 +63,22 @@ package final class Reassigner {
         self.commands = commands
     }
 
-    /// Does the next step towards the members that there should be, as the meta leader.
+    /// Clears the state of a slot that is being freed or reused.
+    func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    // MARK: The meta group
+
+    /// Takes the next step towards the meta group's target membership, as its leader.
+    ///
+    /// This also forgets nodes that have left, and raises the feature level.
     package func sweepMembers() {
         let slot = GroupTable.metaSlot
         guard meta.mayDecide, meta.state.isFormed, !shard.isStopping,
-            states[slot].nextMoveStep <= shard.now,
+            states[slot].nextStep <= shard.now,
             let raft = groups[slot].raft
         else { return }
-        states[slot].nextMoveStep = shard.now + Self.movePause
-        leadership.markCommit(slot)
+        states[slot].nextStep = shard.now + Self.stepInterval
+        leadership.sampleCommit(slot)
         let members = MetaMembers(
             meta: meta.state,
             selfID: shard.selfID,
@@ -82,39 +90,40 @@ package final class Reassigner {
         levels.raiseLevel()
     }
 
-    /// Whether a node's vote could count: it is there, on the disk that the log names.
+    /// Whether a node can become a meta voter: it is connected, with its registered store.
     private func mayVoteInMeta(_ node: NodeID) -> Bool {
         guard let record = meta.state.node(node), record.storeID != .zero else { return false }
-        guard let place = peers.index(of: node) else { return node == shard.selfID }
-        return peers[place].health == .alive && peers[place].openLink != nil
-            && peers[place].storeID == record.storeID
+        guard let peerIndex = peers.index(of: node) else { return node == shard.selfID }
+        return peers[peerIndex].health == .alive && peers[peerIndex].openLink != nil
+            && peers[peerIndex].storeID == record.storeID
     }
 
-    /// Nodes that leave, and have no part in anything any more, are forgotten.
+    /// Proposes to forget a leaving node that no longer belongs to any group.
     private func forgetNodes() {
         guard let raft = groups.meta.raft, raft.isConfigurationSettled else {
             return
         }
         let gone = meta.state.nodes.first { node in
-            node.isLeaving && !meta.state.isInUse(node.id) && !raft.configuration.contains(node.id)
-                || node.isLeaving && Mutant.nodeForgottenEarly.isOn
+            guard node.isLeaving else { return false }
+            if Mutant.nodeForgottenEarly.isOn { return true }
+            return !meta.state.isInUse(node.id) && !raft.configuration.contains(node.id)
         }
         if let gone { meta.propose(.forgetNode(gone.id)) }
     }
 
-    /// The time between two steps of a topic's move.
-    private static let movePause = Instant.Span.milliseconds(100)
+    // MARK: Topics
 
-    /// Does the next step of a move, as the topic's leader.
+    /// Takes the next step of a topic's move as its leader, or steps aside if this node is drained.
     ///
-    /// After a start meta's log may be known up to a move that has long been over: it waits.
+    /// This waits for the current topic list. After a start, the applied metadata may end in a move
+    /// that finished long ago.
     package func sweepMove(_ slot: Int) {
         let id = groups[slot].id
         guard groups[slot].isLeader, id != .meta, !shard.isStopping, topicSync.areTopicsKnown,
-            states[slot].nextMoveStep <= shard.now, let record = meta.state.topic(id)
+            states[slot].nextStep <= shard.now, let record = meta.state.topic(id)
         else { return }
-        states[slot].nextMoveStep = shard.now + Self.movePause
-        leadership.markCommit(slot)
+        states[slot].nextStep = shard.now + Self.stepInterval
+        leadership.sampleCommit(slot)
         if let move = record.move {
             groups.markActive(slot)
             reportMembers(slot, record, move)
@@ -122,8 +131,8 @@ package final class Reassigner {
         if meta.state.node(shard.selfID)?.isDrained == true,
             let transferee = leadership.transferee(slot, among: record.replicas)
         {
-            // Whoever leads next goes on with a move.
-            states[slot].nextMoveStep = shard.now + .seconds(1)
+            // The next leader continues the move, if there is one.
+            states[slot].nextStep = shard.now + .seconds(1)
             return consensus.step(slot, .transfer(to: transferee))
         }
         if let move = record.move {
@@ -131,14 +140,21 @@ package final class Reassigner {
         }
     }
 
-    /// Tells meta who the members are, once that is committed, and it does not know.
+    /// Makes the next sweep act on a topic at once, because its placement has changed.
+    package func placementChanged(_ slot: Int) {
+        states[slot].nextStep = shard.now
+        states[slot].nextReport = shard.now
+    }
+
+    /// Reports a topic's committed members to the meta leader, if the metadata is outdated.
     private func reportMembers(_ slot: Int, _ record: TopicRecord, _ move: TopicRecord.Move) {
         guard let raft = groups[slot].raft, raft.isConfigurationSettled else { return }
         let members = raft.configuration.members
-        let areThere = members == move.target
-        // With members that have no vote yet it is not over, and meta would take it to be.
+        let isAtTarget = members == move.target
+        // The meta leader takes a report of the target as the end of the move. Do not send it while
+        // some members are still learners.
         guard
-            areThere
+            isAtTarget
                 ? raft.configuration.learners.isEmpty
                 : Set(members + move.target) != Set(record.replicas),
             states[slot].nextReport <= shard.now
@@ -148,8 +164,9 @@ package final class Reassigner {
         commands.send(command.encoded, .meta)
     }
 
-    /// Goes a step towards a configuration: who comes gets the log first, then all votes change at
-    /// once.
+    // MARK: Membership changes
+
+    /// Takes one step towards `end`: first adds the learners, then changes all voters at once.
     private func advance(_ slot: Int, towards end: Configuration.Target) {
         guard let raft = groups[slot].raft else { return }
         let current = raft.configuration
@@ -159,13 +176,14 @@ package final class Reassigner {
         let followers = missing + end.learners.filter { !current.voters.contains($0) }
         var target = Configuration.Target(voters: current.voters, learners: followers)
         if target.learners == current.learners {
-            guard
-                missing.allSatisfy({ leadership.hasNearlyAll($0, slot) && !placement.hasNoRoom($0) }
-                )
-            else { return }
+            let areReady = missing.allSatisfy {
+                leadership.isCaughtUp($0, slot) && !placement.cannotWrite($0)
+            }
+            guard areReady else { return }
             target = end
             if !end.voters.contains(raft.id) {
-                // Who leads on must not be found by an election.
+                // This leader is leaving. Transfer the leadership to avoid an election, or remain a
+                // voter until a transfer is possible.
                 if let transferee = leadership.transferee(slot, among: end.voters) {
                     return consensus.step(slot, .transfer(to: transferee))
                 }
@@ -175,26 +193,21 @@ package final class Reassigner {
                 )
             }
         }
-        guard raft.refusal(of: target) == nil, isWell(target, slot) else { return }
+        guard raft.refusal(of: target) == nil, hasHealthyQuorum(target, slot) else { return }
         consensus.step(slot, .changeConfiguration(target))
         groups.markDirty(slot)
     }
 
-    /// Whether the voters that shall be can decide at once: a change must not end what works.
-    private func isWell(_ target: Configuration.Target, _ slot: Int) -> Bool {
+    /// Whether the target's voters have a healthy, caught-up majority.
+    ///
+    /// Without one, the change would make a working group unavailable.
+    private func hasHealthyQuorum(_ target: Configuration.Target, _ slot: Int) -> Bool {
         Configuration(voters: target.voters).isQuorum { node in
-            guard let place = peers.index(of: node) else { return node == groups[slot].raft?.id }
-            return peers[place].health == .alive && peers[place].openLink != nil
-                && leadership.hasNearlyAll(node, slot)
+            guard let peerIndex = peers.index(of: node) else {
+                return node == groups[slot].raft?.id
+            }
+            return peers[peerIndex].health == .alive && peers[peerIndex].openLink != nil
+                && leadership.isCaughtUp(node, slot)
         }
-    }
-
-    /// Forgets the state of a slot, which now holds another group or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// Takes the next step of a move at the next sweep, because its placement has changed.
-    package func placementChanged(_ slot: Int) {
-        states[slot].nextMoveStep = shard.now
-        states[slot].nextReport = shard.now
     }
 }

@@ -5,20 +5,27 @@ import WiberShard
 import WiberStorage
 import WiberTransport
 
-/// Chooses the nodes for the replicas of a topic.
+/// Chooses the nodes for the replicas of a topic, on the meta leader.
 ///
-/// Which nodes hold topics, as the meta leader decides it: away from drained nodes, and where a topic's
-/// placement and the nodes' tags have it.
+/// Replicas go to nodes whose tags match the topic's placement rules. They move away from nodes
+/// that are drained or no longer match.
 package final class TopicPlacement {
     private let shard: ShardContext
     private let disk: DiskHealth
     private let peers: PeerTable
     private let meta: MetaStore
 
-    /// What meta will be with the topics that are being proposed: the next ones go where there are fewer.
+    /// The maximum number of concurrent moves that the cluster or the balancer starts.
+    static let movesMax = 4
+    /// The maximum size of ``unplacedTopics``.
+    private static let unplacedTopicsMax = 1_024
+
+    /// The metadata including the topics of the batch being proposed; `nil` outside a batch.
+    ///
+    /// Placing against it spreads the batch over the nodes.
     var plannedMeta: MetaState?
-    /// Topics of which it was said that no nodes will do for them.
-    package internal(set) var unplacedTopics: Set<String> = []
+    /// The names of the topics that are waiting for eligible nodes, and have been logged as such.
+    package private(set) var unplacedTopics: Set<String> = []
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
@@ -27,27 +34,15 @@ package final class TopicPlacement {
         self.meta = meta
     }
 
-    /// Why `max_topics` forbids a new topic; the topics of the configuration are always allowed.
-    package func refusal(ofAnotherTopic name: String) -> String? {
-        let text = shard.limits.clients.refusal(
-            ofTopicBeyond: (plannedMeta ?? meta.state).topicCount
-        )
-        return text == nil || shard.configuration.topics.contains { $0.name == name } ? nil : text
-    }
+    // MARK: New topics
 
-    /// How many topics move at a time without anybody having asked for each.
-    static let movesMax = 4
-
-    /// The most topics of which it is remembered that no nodes will do for them.
-    private static let topicsNotedMax = 1_024
-
-    /// Nodes for a topic's replicas; those that are up and have room first.
+    /// Chooses nodes for a topic's replicas, preferring nodes that are up and have disk space.
     func place(
         replicas: Int,
         on placement: TopicConfiguration.Placement,
         keeping kept: [NodeID] = []
     ) -> [NodeID] {
-        let down = meta.state.nodes.map(\.id).filter { !peers.isUp($0) || hasNoRoom($0) }
+        let down = meta.state.nodes.map(\.id).filter { !peers.isUp($0) || cannotWrite($0) }
         return (plannedMeta ?? meta.state).place(
             replicas: replicas,
             on: placement,
@@ -56,39 +51,20 @@ package final class TopicPlacement {
         )
     }
 
-    /// Whether a node's disk is full, or does not answer.
-    func hasNoRoom(_ node: NodeID) -> Bool {
-        node.node == shard.selfID ? disk.fullDisk != nil : peers.liveness.isDiskStalled(node)
+    /// The reason why `max_topics` forbids a new topic, or `nil`.
+    ///
+    /// Configured topics are always allowed.
+    package func refusal(ofAnotherTopic name: String) -> String? {
+        let text = shard.limits.clients.refusal(
+            ofTopicBeyond: (plannedMeta ?? meta.state).topicCount
+        )
+        return text == nil || shard.configuration.topics.contains { $0.name == name } ? nil : text
     }
 
-    /// Whether a move leads to a node that must be left itself; or to one that cannot get the topic, and
-    /// away from where it may not be.
-    private func isVain(_ move: TopicRecord.Move, of record: TopicRecord) -> Bool {
-        let before = record.replicas.filter { $0.since != move.id }
-        let isAway =
-            record.replicas.contains { meta.state.node($0)?.isDrained ?? true }
-            || !meta.state.fits(before, record.configuration.placement)
-        return move.target.contains {
-            meta.state.node($0)?.isDrained ?? true || isAway && isLost($0, to: move)
-        }
-    }
-
-    /// Whether a move can end: who is to come is there, and so are most of those that the topic had.
-    func canEnd(_ move: TopicRecord.Move, of record: TopicRecord) -> Bool {
-        let new = move.target.filter { $0.since == move.id }
-        let before = record.replicas.filter { $0.since != move.id }
-        return !new.contains { isLost($0, to: move) }
-            && before.count(where: peers.isDead) * 2 < before.count
-    }
-
-    /// Whether a node that a topic is on its way to cannot get it: it is dead, or is new to the topic and
-    /// has had no room for long.
-    private func isLost(_ node: NodeID, to move: TopicRecord.Move) -> Bool {
-        peers.isDead(node) || node.since == move.id && peers.isStuck(node)
-    }
-
-    /// Why a topic is not made on these nodes: they are too few, or could not decide anything, and if
-    /// one of them were lost for good they never would.
+    /// The reason why a topic cannot be created on `nodes`, or `nil`.
+    ///
+    /// A majority of the nodes must be up. Otherwise the group could not elect a leader, and would
+    /// never be able to if a missing node were lost for good.
     func refusal(ofNew topic: TopicConfiguration, on nodes: [NodeID]) -> String? {
         guard !nodes.isEmpty, topic.placement.isAnywhere || nodes.count == topic.replicas else {
             return meta.state.refusal(of: .createTopic(topic, replicas: []))
@@ -98,62 +74,108 @@ package final class TopicPlacement {
         guard down.count * 2 >= nodes.count else { return nil }
         return
             "Cannot create the topic: too few of its \(nodes.count) nodes are up. Start"
-            + " \(down.map { peers.name(of: $0) }.joined(separator: ", ")), or replace or add nodes."
+            + " \(down.map { peers.name(of: $0) }.joined(separator: ", ")), or replace or add"
+            + " nodes."
     }
 
-    /// A topic waits for nodes; said once, unless it has been made meanwhile.
-    func noteWithoutPlace(_ topic: TopicConfiguration, _ why: String) {
-        guard unplacedTopics.count < Self.topicsNotedMax,
+    /// Logs that a topic is waiting for eligible nodes, once until it is created.
+    func noteUnplaced(_ topic: TopicConfiguration, _ reason: String) {
+        guard unplacedTopics.count < Self.unplacedTopicsMax,
             unplacedTopics.insert(topic.name).inserted
         else { return }
         shard.trace(
             .warning,
             "topic waiting for eligible nodes",
-            [("topic", topic.name), ("why", why)]
+            [("topic", topic.name), ("why", reason)]
         )
     }
 
-    /// Asks for the next moves away from nodes that may not hold a topic, as the meta leader.
+    /// Records that a topic no longer waits for eligible nodes.
+    func notePlaced(_ topic: TopicConfiguration) { unplacedTopics.remove(topic.name) }
+
+    /// Whether a node's disk is full or stalled.
+    func cannotWrite(_ node: NodeID) -> Bool {
+        node.node == shard.selfID ? disk.fullDisk != nil : peers.liveness.isDiskStalled(node)
+    }
+
+    // MARK: Moves
+
+    /// Proposes the next move away from nodes that may no longer have a replica of the topic.
     func moveMisplaced() {
         guard meta.mayDecide else { return }
-        let others = hasMovesEnough ? [] : meta.state.topicsToMove
-        let able = meta.state.nodes.count(where: \.canHold)
+        let others = isAtMoveLimit ? [] : meta.state.topicsToMove
+        let eligibleCount = meta.state.nodes.count(where: \.canHold)
         for record in meta.state.movingTopics + others
-        where able >= record.move?.target.count ?? record.replicas.count {
-            guard let target = betterPlace(for: record) else { continue }
+        where eligibleCount >= record.move?.target.count ?? record.replicas.count {
+            guard let target = newTarget(for: record) else { continue }
             return meta.propose(.move(record.group, to: target))
         }
     }
 
-    /// Whether so many topics move that others wait; those that wait for dead nodes do not count.
-    private var hasMovesEnough: Bool {
-        guard meta.state.movingCount >= Self.movesMax else { return false }
-        let going = meta.state.movingTopics.count { record in
-            record.move.map { canEnd($0, of: record) } ?? false
-        }
-        return going >= Self.movesMax
+    /// Whether a move can finish: the new nodes and a majority of the old ones are available.
+    func canFinish(_ move: TopicRecord.Move, of record: TopicRecord) -> Bool {
+        let new = move.target.filter { $0.since == move.id }
+        let before = record.replicas.filter { $0.since != move.id }
+        return !new.contains { isUnavailable($0, to: move) }
+            && before.count(where: peers.isDead) * 2 < before.count
     }
 
-    /// Nodes for a topic that cannot stay where it is, or on its way there; `nil` if it can, or must.
-    private func betterPlace(for record: TopicRecord) -> [NodeID]? {
-        let isMisplaced = meta.state.isMisplaced(record.group)
-        guard isMisplaced || record.move.map({ isVain($0, of: record) }) ?? true else { return nil }
-        let stay = record.replicas.filter { node in
-            meta.state.node(node)?.isDrained == false
-                && !(record.move.map { isLost(node, to: $0) } ?? false)
+    /// Whether further moves must wait.
+    ///
+    /// Moves that cannot finish do not count.
+    private var isAtMoveLimit: Bool {
+        guard meta.state.movingCount >= Self.movesMax else { return false }
+        let activeCount = meta.state.movingTopics.count { record in
+            record.move.map { canFinish($0, of: record) } ?? false
         }
-        guard isMisplaced || stay.count < record.replicas.count else { return nil }
+        return activeCount >= Self.movesMax
+    }
+
+    /// New target nodes for a topic that cannot stay on its nodes or finish its move.
+    ///
+    /// - Returns: `nil` if no change is needed or possible.
+    private func newTarget(for record: TopicRecord) -> [NodeID]? {
+        let isMisplaced = meta.state.isMisplaced(record.group)
+        guard isMisplaced || record.move.map({ needsNewTarget($0, of: record) }) ?? true else {
+            return nil
+        }
+        let kept = record.replicas.filter { node in
+            meta.state.node(node)?.isDrained == false
+                && !(record.move.map { isUnavailable(node, to: $0) } ?? false)
+        }
+        guard isMisplaced || kept.count < record.replicas.count else { return nil }
         let count = record.move?.target.count ?? record.replicas.count
-        let target = place(replicas: count, on: record.configuration.placement, keeping: stay)
-        // With too few nodes a topic stays: it must not have fewer replicas than asked for.
+        let target = place(replicas: count, on: record.configuration.placement, keeping: kept)
+        // With too few nodes the topic stays, because a move must not reduce its replica count.
         guard target.count == count,
             target.allSatisfy({
-                stay.map(\.node).contains($0) || peers.isUp($0) && !peers.isStuck($0)
+                kept.map(\.node).contains($0) || peers.isUp($0) && !peers.isStuck($0)
             })
         else { return nil }
         let present = record.move?.target.map(\.node) ?? []
         return Set(present) == Set(target) ? nil : target
     }
+
+    /// Whether a move needs a new target.
+    ///
+    /// It does if a target node is drained. It also does if the topic must leave its current nodes
+    /// and a target node is unavailable.
+    private func needsNewTarget(_ move: TopicRecord.Move, of record: TopicRecord) -> Bool {
+        let before = record.replicas.filter { $0.since != move.id }
+        let mustLeave =
+            record.replicas.contains { meta.state.node($0)?.isDrained ?? true }
+            || !meta.state.fits(before, record.configuration.placement)
+        return move.target.contains {
+            meta.state.node($0)?.isDrained ?? true || mustLeave && isUnavailable($0, to: move)
+        }
+    }
+
+    /// Whether a node is dead, or is new in this move and has been unable to write for a long time.
+    private func isUnavailable(_ node: NodeID, to move: TopicRecord.Move) -> Bool {
+        peers.isDead(node) || node.since == move.id && peers.isStuck(node)
+    }
+
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

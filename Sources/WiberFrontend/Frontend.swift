@@ -10,7 +10,8 @@ import WiberWire
 
 /// The components that translate client protocols into calls to the broker.
 ///
-/// Connects ``ClientLimits`` and ``ClientMemory`` to the shard's connections.
+/// Clients use the NATS protocol or the text protocol on the same port. This class builds the
+/// components for both, and passes each connection event to the one that handles it.
 package final class Frontend {
     private let shard: ShardContext
     private let clients: ClientTable
@@ -103,7 +104,7 @@ package final class Frontend {
         }
     }
 
-    /// Sends what the turn has produced, and lets go on who was held back.
+    /// Writes the replies that became ready in this turn, and resumes clients that were paused.
     package func flushSessions() {
         for connection in clients.takeTouched() {
             guard let session = sessions[connection] else { continue }
@@ -116,7 +117,9 @@ package final class Frontend {
         }
     }
 
-    /// Answers what a client asked before it closed its side, as `printf … | nc` does, then closes.
+    /// Handles a client that has closed its side of the connection, as `printf … | nc` does.
+    ///
+    /// The node answers the outstanding requests before it closes the connection.
     package func inputEnded(_ connection: ConnectionID) {
         if let client = router.nats.clients[connection] {
             return natsFrontend.natsInputEnded(client)
@@ -144,12 +147,12 @@ package final class Frontend {
         }
     }
 
-    /// Tells a client beyond `max_connections` why it is closed, in nats-server's words.
+    /// Closes a connection that exceeds `max_connections`, with nats-server's error message.
     private func refuseSession(_ connection: ConnectionID) {
         shard.emit(.write(connection, announcer.refusalOfClient()))
         shard.emit(.close(connection, reason: "max_connections is reached"))
         sessions.counters.connectionsRefused += 1
-        // Powers of two keep a flood out of the log.
+        // Log only at powers of two, so that a connection flood cannot flood the log.
         guard sessions.counters.connectionsRefused.nonzeroBitCount == 1 else { return }
         let total = ("refused_so_far", "\(sessions.counters.connectionsRefused)")
         let limit = ("max_connections", "\(shard.limits.clients.connections)")
@@ -176,7 +179,9 @@ package final class Frontend {
         }
     }
 
-    /// Ends a client's connection once it has the answers that are under way.
+    /// Closes a client's connection during shutdown.
+    ///
+    /// A text-protocol client first gets its outstanding replies.
     package func disconnect(_ connection: ConnectionID) {
         if let client = router.nats.clients[connection] {
             router.close(client, .lameDuck)
@@ -186,9 +191,9 @@ package final class Frontend {
         }
     }
 
-    /// Takes bytes from a client.
+    /// Handles bytes from a client.
     ///
-    /// - Returns: `false` if the connection is not a client's.
+    /// - Returns: `false` if the connection does not belong to a client.
     package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
         if let client = router.nats.clients[connection] {
             sessions.counters.clientBytesReceived += UInt64(bytes.count)
@@ -201,14 +206,14 @@ package final class Frontend {
         return true
     }
 
-    /// Takes bytes from a replica that serves a client of this node.
+    /// Handles bytes from a replica that serves a proxied read.
     package func receiveProxied(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
         if let session = proxy.receive(connection, bytes) { meter.charge(session) }
     }
 
-    /// Takes the end of a connection.
+    /// Releases the state of a connection that has closed.
     ///
-    /// - Returns: `false` if it belongs neither to a client nor to the proxy.
+    /// - Returns: `false` if the connection belongs neither to a client nor to the read proxy.
     package func closed(_ connection: ConnectionID) -> Bool {
         if sessions[connection] != nil {
             closeSession(connection)
@@ -219,7 +224,7 @@ package final class Frontend {
         return true
     }
 
-    /// Takes the host's report of output that it could not write yet.
+    /// Charges a client for the output that the host could not write to its socket yet.
     package func charge(_ backlog: WriteBacklog, to connection: ConnectionID) {
         sessions.clientMemory.charge(backlog, to: sessions[connection], at: shard.now)
     }
@@ -233,7 +238,7 @@ package final class Frontend {
     /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
     package var hasLeftovers: Bool { router.nats.hasWaiting || router.nats.hasStale }
 
-    /// Sends the output of the turn to NATS clients and to other nodes, and enforces `client_memory`.
+    /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
     package func endTurn() {
         natsFrontend.flushNATS()
         shedClients()
@@ -246,7 +251,7 @@ package final class Frontend {
         router.nats.pendingBytes >= 256 << 10 || sessions.clientMemory.isExceeded
     }
 
-    /// Revisits every client at the end of the turn.
+    /// Marks every client for ``flushSessions()``, which resumes requests that were waiting.
     package func touchAll() { for connection in sessions.connections { clients.touch(connection) } }
 
     /// Starts the subscriptions that waited for a topic to be created.
@@ -275,7 +280,9 @@ package final class Frontend {
         history.proxyAll(slot)
     }
 
-    /// Ends all reads of a deleted topic with an error `text`, and stops capturing its subjects.
+    /// Ends all reads of a deleted topic, and stops capturing its subjects.
+    ///
+    /// Unanswered requests fail with `text`.
     package func topicDeleted(_ slot: Int, _ text: String) {
         let (id, name) = (groups[slot].id, groups[slot].configuration.name)
         history.failAll(of: id, text)
@@ -287,7 +294,7 @@ package final class Frontend {
         router.endCapture(id)
     }
 
-    /// Whether a NATS client has a publish whose outcome is still open.
+    /// Whether a NATS client has a publish that is not answered yet.
     package var owesNATSReplies: Bool { router.nats.owesReplies }
 
     /// The metrics of all components.

@@ -2,11 +2,11 @@ import WiberBase
 import WiberShard
 import WiberWire
 
-/// What `/connz` says of one client's connection.
+/// One client connection, as a row of `/connz`.
 struct ConnectionReport {
     var id: ConnectionID
     var address: String
-    /// `nats`, or `lines` for a person or a program that speaks lines.
+    /// The protocol: `nats`, or `lines` for the text protocol.
     var kind: StaticString
     var start: Timestamp
     var lastActivity: Timestamp
@@ -24,10 +24,10 @@ struct ConnectionReport {
     var version = ""
     /// Whether the client is not reading its output, so that the socket's buffer is full.
     var isSlow = false
-    /// When and why it ended; `nil` if it has not.
+    /// When and why the connection closed; `nil` while it is open.
     var end: (at: Timestamp, reason: String)?
 
-    /// A row without its closing brace, so that the subscriptions can follow.
+    /// Writes the fields into an open JSON object, to which the caller may add the subscriptions.
     func write(into json: inout JSONWriter) {
         let (host, port) = Self.parts(of: address)
         json.field("cid", id.rawValue)
@@ -56,7 +56,7 @@ struct ConnectionReport {
         if !version.isEmpty { json.field("version", version) }
     }
 
-    /// `127.0.0.1:4222` and `[::1]:4222` in two.
+    /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
     static func parts(of address: String) -> (host: String, port: UInt64) {
         guard let colon = address.lastIndex(of: ":"),
             let port = UInt64(address[colon...].dropFirst())
@@ -66,13 +66,12 @@ struct ConnectionReport {
         return (isBracketed ? String(host.dropFirst().dropLast()) : String(host), port)
     }
 
-    /// The order that was asked for; rows that are equal in it stand in the order of their numbers.
+    /// Compares two rows by the requested order, and breaks ties by connection ID.
     static func isBefore(
         _ one: ConnectionReport,
         _ other: ConnectionReport,
         by order: MonitoringQuery.Order
     ) -> Bool {
-        /// The larger first.
         func descending<Key: Comparable>(_ key: (ConnectionReport) -> Key) -> Bool {
             let (first, second) = (key(one), key(other))
             return first == second ? one.id.rawValue < other.id.rawValue : first > second
@@ -141,7 +140,7 @@ extension ConnectionReport {
     }
 }
 
-/// Why a client's connection ended, in nats-server's words where it has any.
+/// The reason for closing a client's connection, in nats-server's wording where it has one.
 enum CloseReason: String {
     case clientClosed = "Client Closed"
     case pendingBytes = "Slow Consumer (Pending Bytes)"

@@ -1,8 +1,8 @@
 import WiberBase
 
-/// Lengths of time as nats-server writes them, for the tools that read its pages.
+/// Formats durations as nats-server does, for tools that parse its monitoring pages.
 enum ElapsedText {
-    /// Whole units from the largest that is not 0: `3s`, `2m3s`, `1h2m3s`, `4d1h2m3s`.
+    /// Formats whole seconds, without leading zero units: `3s`, `2m3s`, `1h2m3s`, `4d1h2m3s`.
     static func uptime(_ span: Instant.Span) -> String {
         let seconds = span.nanoseconds / 1_000_000_000
         let units: [(UInt64, String)] = [
@@ -12,7 +12,7 @@ enum ElapsedText {
         return shown.joined() + "\(seconds % 60)s"
     }
 
-    /// With a fraction in the unit that fits: `419µs`, `1.5ms`, `2.003s`.
+    /// Formats a duration exactly, in the largest unit that fits: `419µs`, `1.5ms`, `2.003s`.
     static func exact(_ span: Instant.Span) -> String {
         let count = span.nanoseconds
         switch count {
@@ -24,7 +24,7 @@ enum ElapsedText {
         }
     }
 
-    /// A decimal fraction without zeros at its end; `unit` is a power of ten.
+    /// Formats `count / unit` without trailing zeros; `unit` is a power of ten.
     private static func fraction(_ count: UInt64, of unit: UInt64) -> String {
         var rest = count % unit
         guard rest > 0 else { return "\(count / unit)" }

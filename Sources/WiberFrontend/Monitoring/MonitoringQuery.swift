@@ -1,20 +1,20 @@
-/// What a request for one of the monitoring pages wants to see.
+/// The query parameters of a request for `/connz` or `/subsz`.
 public struct MonitoringQuery: Sendable {
-    /// The most rows of one answer, so that no request holds up the node.
+    /// The maximum number of rows in a response, so that no request can stall the node.
     public static let rowsMax = 4_096
 
-    /// How much is said of each connection's subscriptions.
+    /// The level of detail with which subscriptions are listed.
     enum Subscriptions: Equatable {
         case none, subjects, details
     }
 
-    /// Which connections.
+    /// The connections to list.
     enum State: String {
         case open, closed
         case all = "any"
     }
 
-    /// By what connections are sorted.
+    /// The sort key for connections.
     enum Order: String {
         case cid, start, subs, pending, last, idle, uptime, rtt, stop, reason
         case messagesTo = "msgs_to"
@@ -23,9 +23,9 @@ public struct MonitoringQuery: Sendable {
         case bytesFrom = "bytes_from"
     }
 
-    /// A query that cannot be; its description says why.
+    /// An invalid query parameter.
     public struct Problem: Error, Hashable, Sendable, CustomStringConvertible {
-        /// What is wrong.
+        /// The error message for the client.
         public let description: String
     }
 
@@ -35,18 +35,18 @@ public struct MonitoringQuery: Sendable {
     var state = State.open
     var order = Order.cid
     var connection: UInt64?
-    /// Only subscriptions that match this subject.
+    /// If set, only subscriptions that match this subject are listed.
     var test: [UInt8]?
 
-    /// Reads the parameters behind `?`; those that are unknown are passed over.
+    /// Parses the query parameters of a URL, and ignores unknown ones.
     ///
-    /// - Throws: ``Problem``, in nats-server's words where it has any.
+    /// - Throws: ``Problem`` if a value is invalid, in nats-server's wording where it has one.
     public init(_ parameters: [(name: String, value: String)]) throws(Problem) {
         for (name, value) in parameters {
             switch name {
             case "offset": offset = try Self.number(name, value)
             case "limit":
-                // 0 is the default, as in nats-server.
+                // A limit of 0 selects the default, as in nats-server.
                 let rows = try Self.number(name, value)
                 if rows > 0 { limit = min(rows, Self.rowsMax) }
             case "cid": connection = UInt64(try Self.number(name, value))
@@ -70,7 +70,7 @@ public struct MonitoringQuery: Sendable {
         }
     }
 
-    /// The rows of a page: those from ``offset`` on, ``limit`` at most.
+    /// Returns at most ``limit`` rows, starting at ``offset``.
     func page<Rows: RandomAccessCollection>(_ rows: Rows) -> Rows.SubSequence {
         rows.dropFirst(offset).prefix(limit)
     }
@@ -98,7 +98,7 @@ public struct MonitoringQuery: Sendable {
         }
     }
 
-    /// What was given, short and without what would need escapes.
+    /// Shortens a value for an error message, and drops characters that would need escaping.
     private static func shown(_ value: String) -> String {
         String(
             value.unicodeScalars.filter {

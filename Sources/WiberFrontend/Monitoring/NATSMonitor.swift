@@ -7,12 +7,6 @@ import WiberTransport
 package import WiberWire
 
 /// Serves the monitoring pages of nats-server: `/varz`, `/connz`, `/subsz` and `/routez`.
-///
-/// `/connz`: the clients.
-///
-/// `/subsz`: what clients want.
-///
-/// `/varz` and `/routez`: the node, and its lanes to other nodes.
 package final class NATSMonitor {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -21,7 +15,7 @@ package final class NATSMonitor {
     private let router: NATSRouter
     private let announcer: InfoAnnouncer
 
-    /// Clients that are gone, the latest ``closedConnectionsMax`` of them.
+    /// The last ``closedConnectionsMax`` connections that closed, oldest first.
     private var closedConnections = RingBuffer<ConnectionReport>()
 
     init(
@@ -38,12 +32,12 @@ package final class NATSMonitor {
         self.announcer = announcer
     }
 
-    /// How many connections that ended are remembered.
     private static let closedConnectionsMax = 1_024
 
-    /// The JSON of `/connz`.
+    /// The JSON of `/connz`, which lists client connections.
     ///
-    /// At most ``MonitoringQuery/rowsMax`` connections, and so many subscriptions of all together.
+    /// A response has at most ``MonitoringQuery/rowsMax`` connections, and at most as many
+    /// subscriptions in total.
     package func connzJSON(_ query: MonitoringQuery) -> [UInt8] {
         var reports: [ConnectionReport] = []
         if query.state != .closed { reports += openReports(query) }
@@ -92,7 +86,7 @@ package final class NATSMonitor {
         (router.nats.clients[session.connection]?.unwritableSince ?? session.unwritableSince) != nil
     }
 
-    /// Remembers a connection that ends now.
+    /// Records a closing connection for `/connz?state=closed`.
     func rememberClosed(_ session: Session, _ given: CloseReason?) {
         var report = self.report(session)
         let reason = given ?? router.nats.clients[session.connection]?.closeReason ?? .clientClosed
@@ -111,7 +105,7 @@ package final class NATSMonitor {
         guard kind != .none, report.end == nil, let client = router.nats.clients[report.id] else {
             return
         }
-        // Sorted last: a client may have millions.
+        // Take the prefix before sorting, because a client may have millions of subscriptions.
         let numbers = client.subscriptions.values.prefix(left).sorted()
         left -= numbers.count
         let subscriptions = numbers.compactMap { router.nats[$0] }
@@ -128,7 +122,6 @@ package final class NATSMonitor {
         }
     }
 
-    /// A subscription's fields.
     private func write(_ subscription: NATSSubscription, into json: inout JSONWriter) {
         json.field("subject", text(subscription.interest.subject))
         if let queue = subscription.interest.queue { json.field("qgroup", text(queue)) }
@@ -139,18 +132,18 @@ package final class NATSMonitor {
         json.field("cid", client.connection.rawValue)
     }
 
-    /// What every page begins with.
+    /// Writes the fields with which `/connz`, `/subsz` and `/routez` begin.
     private func writeHead(into json: inout JSONWriter) {
         json.field("server_id", "\(log.store.superblock.storeID)")
         json.field("now", shard.time.wall)
     }
 
-    /// What the wall clock said, if it has not been set since.
+    /// The wall-clock time of a past instant, assuming that the clock has not been set since.
     private func wall(of instant: Instant) -> Timestamp { shard.time.wall(at: instant) }
 
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 
-    /// The JSON of `/subsz`.
+    /// The JSON of `/subsz`, which describes the subscriptions and the match cache.
     package func subszJSON(_ query: MonitoringQuery) -> [UInt8] {
         let fanout = router.nats.table.fanout
         let asked = router.nats.table.cacheHits &+ router.nats.table.cacheMisses
@@ -178,7 +171,7 @@ package final class NATSMonitor {
         return json.bytes
     }
 
-    /// The clients' subscriptions that the query asks for, and how many there are in all.
+    /// One page of the client subscriptions that match the query, and the total on all pages.
     private func subscriptions(
         _ query: MonitoringQuery
     ) -> (page: [NATSSubscription], total: Int) {
@@ -193,7 +186,10 @@ package final class NATSMonitor {
         return (Array(query.page(all)), all.count)
     }
 
-    /// The JSON of `/varz`, with what nats-server's readers look at, and real values only.
+    /// The JSON of `/varz`, which describes the node.
+    ///
+    /// It has the fields that tools for nats-server read, as far as this node has real values for
+    /// them.
     package func varzJSON(_ process: ProcessFacts) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
@@ -277,7 +273,7 @@ package final class NATSMonitor {
         }
     }
 
-    /// The JSON of `/routez`.
+    /// The JSON of `/routez`, which lists the open peer links.
     package func routezJSON() -> [UInt8] {
         let open = peers.filter { $0.openLink != nil }
         var json = JSONWriter()

@@ -1,17 +1,17 @@
-/// What the process knows of itself that the shard does not.
+/// Figures about the process that the shard cannot measure itself, for `/varz`.
 public struct ProcessFacts: Sendable {
     /// Resident memory, in bytes.
     public var memory: UInt64
-    /// The share of one core since the start, in percent.
+    /// The CPU use since the process started, in percent of one core.
     public var cpu: Double
-    /// The machine's processors.
+    /// The number of processors of the machine.
     public var cores: UInt64
-    /// The most clients at a time.
+    /// The maximum number of simultaneous clients that the process can accept.
     public var connectionsMax: UInt64
-    /// How often each monitoring page was asked for.
+    /// The number of requests for each monitoring page.
     public var requests: [(path: String, count: UInt64)]
 
-    /// What is known.
+    /// Creates a set of figures from the host's measurements.
     public init(
         memory: UInt64,
         cpu: Double,

@@ -10,8 +10,6 @@ import WiberTransport
 import WiberWire
 
 /// Describes topics as JSON, for `STATS`, `TOPICS` and the HTTP API.
-///
-/// What a node says about itself: JSON that HTTP and the line protocol share.
 package final class TopicListing {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -31,7 +29,7 @@ package final class TopicListing {
         self.subscriptions = subscriptions
     }
 
-    /// The JSON of `/api/topics`: an array.
+    /// The JSON of `/api/topics`: an array of all topics, sorted by name.
     package func topicsJSON() -> [UInt8] { topicsPage(search: "", offset: 0, limit: .max).json }
 
     /// One page of the topics whose names contain `search`, as a JSON array sorted by name.

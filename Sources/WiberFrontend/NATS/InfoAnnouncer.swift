@@ -6,15 +6,13 @@ import WiberTransport
 import WiberWire
 
 /// Builds the INFO message, and sends it again when it changes.
-///
-/// What INFO says to clients, and when it says it again.
 package final class InfoAnnouncer {
     private let shard: ShardContext
     private let log: LogScheduler
     private let peers: PeerTable
     private let router: NATSRouter
 
-    /// The addresses that clients have been given.
+    /// The client URLs in the current version of the INFO message.
     private var announcedURLs: [String] = []
     /// Increases with every change of the INFO message.
     private(set) var infoVersion: UInt64 = 0
@@ -29,7 +27,7 @@ package final class InfoAnnouncer {
         self.router = router
     }
 
-    /// What INFO says to a client.
+    /// Builds the INFO message for one client.
     func info(_ connection: ConnectionID, _ address: String) -> ServerInfo {
         var info = ServerInfo()
         info.serverID = "\(log.store.superblock.storeID)"
@@ -57,10 +55,10 @@ package final class InfoAnnouncer {
         return bytes + Array("-ERR 'maximum connections exceeded'\r\n".utf8)
     }
 
-    /// Where clients may go: the nodes that this one reaches, itself included.
+    /// The client addresses of the nodes that this node can reach, including its own.
     ///
-    /// A node that reaches no majority names all of the configuration: who is cut off does not know
-    /// which of the others are there. A node that announced its shutdown is always left out.
+    /// A node that cannot reach a majority lists all nodes, because it cannot tell which of them
+    /// are up. A node that has announced its shutdown is never listed.
     var clientURLs: [String] {
         let peers = self.peers.present
         guard peers.count > 1, shard.configuration.advertisesNodes else { return [] }
@@ -70,7 +68,8 @@ package final class InfoAnnouncer {
         return staying.map { $0.address.forClients.description }
     }
 
-    /// A lane opened or ended: clients may have to hear of it.
+    /// Schedules a new INFO message if the client URLs changed, as when a peer link opens or
+    /// closes.
     package func nodesChanged() {
         let urls = clientURLs
         guard urls != announcedURLs else { return }
@@ -78,8 +77,10 @@ package final class InfoAnnouncer {
         infoVersion &+= 1
     }
 
-    /// Tells the clients that take INFO at any time what has changed, once a second at most, and not all at
-    /// once: it is news when a node has died, and others wait for this one's vote.
+    /// Sends a changed INFO message to the clients that accept updates, at most once a second.
+    ///
+    /// Clients are updated in batches. INFO changes when a node fails, and updating all clients at
+    /// once would delay this node's votes in the elections that follow.
     func announceInfo() {
         guard toldInfoVersion != infoVersion, nextInfo <= shard.now else { return }
         var left = 1_024
@@ -103,7 +104,7 @@ package final class InfoAnnouncer {
             && !client.isClosing
     }
 
-    /// Sends INFO to a client that has not seen the present one, and takes it now.
+    /// Sends the current INFO message to a client that accepts updates and has an older one.
     func renewInfo(_ client: NATSClient) {
         guard mayTakeInfo(client) else { return }
         client.infoVersion = infoVersion

@@ -4,60 +4,58 @@ import WiberSubject
 import WiberTransport
 import WiberWire
 
-/// A connection that speaks NATS.
+/// A client connection that uses the NATS protocol.
 final class NATSClient {
     let session: Session
     let connection: ConnectionID
     var address: String { session.address }
     let since: Instant
-    /// What CONNECT said; before it, nothing is done for the client.
+    /// The options from the client's `CONNECT`, or the defaults until then.
     var options = NATSConnect()
     var hasConnected = false
-    /// Bytes of an operation that has not ended.
+    /// Received bytes that are not processed: an incomplete operation, or input that is held.
     var inbox: [UInt8] = []
-    /// What goes out at the end of the turn, or once the client reads again.
+    /// Output that is sent at the end of the turn, or when the socket is writable again.
     var output = NATSOutput()
-    /// What a turn's bytes for it may come to, by the turn before.
+    /// The capacity to reserve for a turn's output, in bytes, estimated from the last flush.
     var outCapacity = 0
-    /// By the client's own names.
+    /// The client's subscriptions, by the `sid` that it chose.
     var subscriptions: [[UInt8]: SubscriptionID] = [:]
-    /// An estimate of the memory that they use, in bytes.
+    /// An estimate of the memory that the subscriptions use, in bytes.
     var subscriptionBytes = 0
-    /// Whether the buffer towards the client is full, and since when.
+    /// When the socket's buffer became full; `nil` while the socket is writable.
     var unwritableSince: Instant?
-    /// The connection ends: nothing more is read or delivered.
+    /// Whether the connection is closing, so that nothing more is read or delivered.
     var isClosing = false
     var hasInputEnded = false
-    /// Publishes that topics store, in order: where the acknowledgement of each goes; `nil`: it is out.
+    /// The stored publishes in flight, oldest first.
+    ///
+    /// An entry is `nil` if its publish was answered before an older one.
     var acknowledgements = RingBuffer<NATSAcknowledgement?>()
-    /// How many there were before the first of them.
+    /// The number of entries that have left the front of ``acknowledgements``.
     var acknowledged: UInt64 = 0
-    /// The length of their subjects together.
+    /// The total length of the reply subjects in ``acknowledgements``, in bytes.
     var replyBytes = 0
-    /// Nothing more is done for it until some of them are out.
+    /// Whether processing is paused, usually because too many publishes are in flight.
     var isHeld = false
-    /// It is not read from, because a lane to another node is full, or somebody falls behind.
+    /// Whether reading is paused because a peer link is full or a subscriber is falling behind.
     var isStalled = false
     var isTouched = false
-    /// Whether its first PING was answered.
     var hasPonged = false
-    /// Which INFO it has seen.
+    /// The version of the last INFO message that the client was sent.
     var infoVersion: UInt64 = 0
     var lastHeard: Instant
-    /// When it is pinged first.
     let firstPing: Instant
     var nextPing: Instant
-    /// When something was sent last.
+    /// When output was last sent to the client.
     var lastSent: Instant
-    /// When the PING went out whose answer comes next.
     var pingSentAt: Instant?
     var roundTrip: Instant.Span?
     var closeReason = CloseReason.clientClosed
-    /// PINGs without an answer.
     var unanswered = 0
     var messagesIn: UInt64 = 0
     var messagesOut: UInt64 = 0
-    /// Of headers and payloads.
+    /// The sizes of headers and payloads, in bytes.
     var bytesIn: UInt64 = 0
     var bytesOut: UInt64 = 0
 
@@ -78,7 +76,7 @@ final class NATSClient {
         output.count > limits.pendingBytes && (unwritableSince != nil || output.count > 64 << 20)
     }
 
-    /// Whether it may get a message that `sender` published.
+    /// Whether the client may receive a message that `sender` published.
     func accepts(from sender: NATSClient?) -> Bool {
         !isClosing && (self !== sender || options.echoes)
     }
@@ -106,13 +104,13 @@ final class NATSClient {
         return true
     }
 
-    /// How a log line names it: the client's own name, if it has one.
+    /// The client's address and, if it has one, its name, for the log.
     var label: String { options.name.isEmpty ? address : "\(options.name) (\(address))" }
 }
 
-/// Where the acknowledgement of a stored publish goes.
+/// The topic and reply subject of a stored publish that awaits its acknowledgement.
 struct NATSAcknowledgement {
     let group: GroupID
-    /// `nil`: nobody asked for one.
+    /// The reply subject; `nil` if the publisher did not ask for an acknowledgement.
     let reply: [UInt8]?
 }

@@ -6,7 +6,7 @@ import WiberShard
 import WiberTransport
 import WiberWire
 
-/// Where topics and subjects meet: what a topic captures is stored, and acknowledged once it is safe.
+/// Stores the publishes that a topic captures, and acknowledges them once they are committed.
 extension NATSFrontend {
     func store(_ publish: NATSPublish, in group: GroupID, from client: NATSClient) {
         guard let slot = groups.slotOfGroup[group] else { return }
@@ -54,7 +54,9 @@ extension NATSFrontend {
         return true
     }
 
-    /// Answers the publishes of which something is known: those to one topic wait for no other.
+    /// Acknowledges the stored publishes whose outcome is known.
+    ///
+    /// Publishes to one topic do not wait for those to another.
     func acknowledgeStored(_ client: NATSClient) {
         while let (before, replies) = clients[client.connection]?.replies.nextPublishes() {
             var place = Int(before - client.acknowledged)
@@ -115,7 +117,9 @@ extension NATSFrontend {
         }
     }
 
-    /// Publishes something of the node's own; returns whether it met a node that can take no more.
+    /// Publishes a message that originates on this node.
+    ///
+    /// - Returns: Whether the message was routed to a congested peer link.
     private func send(_ payload: [UInt8], to subject: [UInt8]) -> Bool {
         payload.withUnsafeBytes { payload in
             subject.withUnsafeBytes { subject in

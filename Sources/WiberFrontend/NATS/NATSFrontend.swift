@@ -8,8 +8,6 @@ import WiberTransport
 import WiberWire
 
 /// Parses and performs the operations of NATS clients.
-///
-/// Clients that speak NATS: their bytes become operations.
 final class NATSFrontend {
     let shard: ShardContext
     let clients: ClientTable
@@ -36,7 +34,7 @@ final class NATSFrontend {
         self.announcer = announcer
     }
 
-    /// The first bytes of a connection said that it speaks NATS.
+    /// Turns a session into a NATS client, and processes `bytes`, its input so far.
     func openNATS(_ session: Session, _ bytes: [UInt8]) {
         session.inbox = []
         session.isUndecided = false
@@ -69,8 +67,10 @@ final class NATSFrontend {
         }
     }
 
-    /// Takes in bytes behind an operation that had not ended: joins that one, and looks at what
-    /// follows where it lies.
+    /// Handles bytes that continue an incomplete operation.
+    ///
+    /// Only a prefix is copied to the inbox to complete the operation. The rest is parsed in place
+    /// if possible.
     private func receiveRest(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
         let joined = min(bytes.count, Self.joinedBytes)
         client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[..<joined]))
@@ -80,7 +80,7 @@ final class NATSFrontend {
             client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[joined...]))
             if joined < bytes.count { performInbox(client) }
         } else {
-            // All that is left lies in `bytes`.
+            // The unprocessed input lies entirely within `bytes`.
             client.inbox = []
             let rest = UnsafeRawBufferPointer(rebasing: bytes[(joined - left)...])
             let used = perform(rest, client)
@@ -88,7 +88,7 @@ final class NATSFrontend {
         }
     }
 
-    /// Most operations are shorter.
+    /// The bytes that are copied to complete an operation; most operations are shorter.
     private static let joinedBytes = 4 << 10
 
     private func performInbox(_ client: NATSClient) {
@@ -98,7 +98,7 @@ final class NATSFrontend {
         client.inbox = used == 0 ? inbox : Array(inbox[used...])
     }
 
-    /// Performs whole operations; returns how many bytes are done with.
+    /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
     private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
         var offset = 0
         let payloadMax = shard.limits.clients.payloadBytes
@@ -109,7 +109,7 @@ final class NATSFrontend {
             case .needMore: return offset
             case .operation(let operation, let consumed):
                 if topicSync.holdsRequests, case .publish = operation {
-                    // A topic may capture it.
+                    // A topic that this node does not know yet may capture the subject.
                     hold(client)
                     return offset
                 }
@@ -125,7 +125,7 @@ final class NATSFrontend {
         return client.isClosing ? bytes.count : offset
     }
 
-    /// Reads nothing more until publishes that wait for their commit are answered.
+    /// Stops reading and processing a client's input until ``release(_:)``.
     func hold(_ client: NATSClient) {
         guard !client.isHeld else { return }
         client.isHeld = true
@@ -133,10 +133,10 @@ final class NATSFrontend {
         if !client.isStalled { shard.emit(.setReading(client.connection, false)) }
     }
 
-    /// Goes on with what a client that was held back has sent.
+    /// Resumes processing the input of a held client, unless it must still wait.
     func release(_ client: NATSClient) {
         guard client.isHeld, !client.isClosing, !topicSync.holdsRequests else { return }
-        // Not before what the turn has produced is out.
+        // Wait until the output of this turn has been sent.
         guard router.nats.pendingBytes < router.nats.turnBytes else {
             return clients.touch(client.connection)
         }
@@ -157,11 +157,11 @@ final class NATSFrontend {
             router.stallIfLinksAreFull(client)
         case .ping:
             client.output.tail.appendLiteral("PONG\r\n")
-            // The first PING towards it measures the round trip, and comes in any case.
+            // Never postpone the first PING to the client: it measures the round trip.
             if client.nextPing != client.firstPing {
                 client.nextPing = shard.now + shard.limits.clients.pingInterval
             }
-            // Clients take nothing but this PONG as the first answer.
+            // Clients expect PONG as the first reply, so INFO updates may only follow it.
             client.hasPonged = true
             announcer.renewInfo(client)
         case .pong:
@@ -170,11 +170,11 @@ final class NATSFrontend {
             client.pingSentAt = nil
         case .connect(let json):
             do throws(NATSFailure) {
-                // Not in place: each publish would check that no update is under way.
+                // Update a copy. An update in place would add an exclusivity check to each publish.
                 var options = client.options
                 try options.update(json)
                 client.options = options
-                // Another CONNECT begins anew, as in nats-server 2.15.
+                // A repeated CONNECT removes all subscriptions, as in nats-server 2.15.
                 if client.hasConnected { router.removeSubscriptions(client) }
                 client.hasConnected = true
                 acknowledge(client)
@@ -186,7 +186,7 @@ final class NATSFrontend {
         }
     }
 
-    /// `+OK`, if the client wants to hear it.
+    /// Sends `+OK` if the client is in verbose mode.
     private func acknowledge(_ client: NATSClient) {
         if client.options.isVerbose { client.output.tail.appendLiteral("+OK\r\n") }
     }
@@ -198,7 +198,7 @@ final class NATSFrontend {
         client.bytesIn &+= length
         sessions.counters.natsBytesIn &+= length
         if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
-            // No more than a hint: the publish is done, and acknowledged.
+            // This is only a warning: the message is still published and acknowledged.
             NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
         }
         if NATSReserved.isSubject(publish.subject) {
@@ -208,7 +208,7 @@ final class NATSFrontend {
             return NATSWriter.violation(replyTo: reply, into: &client.output.tail)
         }
         acknowledge(client)
-        // `nats trace` asks where it would go; there are no answers to that yet.
+        // `nats trace` only asks where a message would go. Tracing is not supported yet.
         if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
         let outcome = router.route(publish, from: client)
         if let group = outcome.topic { return store(publish, in: group, from: client) }
@@ -221,7 +221,7 @@ final class NATSFrontend {
 
     private func subscribe(_ request: NATSSubscribe, _ client: NATSClient) {
         let sid = Array(request.sid)
-        // A name that is in use: nats-server keeps the old subscription, and says nothing.
+        // If the sid is in use, nats-server keeps the old subscription and reports no error.
         guard client.subscriptions[sid] == nil else { return acknowledge(client) }
         guard client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
         else {
@@ -243,14 +243,14 @@ final class NATSFrontend {
         subscription.max = max
     }
 
-    /// Says why, if nats-server would, and closes.
+    /// Closes the connection, after an error message if nats-server would send one.
     private func end(_ client: NATSClient, _ failure: NATSFailure) {
         if let text = failure.text { NATSWriter.error(text, into: &client.output.tail) }
         if failure == .stale { sessions.counters.staleConnections += 1 }
         router.close(client, CloseReason(failure))
     }
 
-    /// The connection is gone.
+    /// Removes the client of a connection that has closed, if it is a NATS client.
     func natsClosed(_ connection: ConnectionID) {
         guard let client = router.nats.clients.removeValue(forKey: connection) else { return }
         client.isClosing = true
@@ -258,7 +258,10 @@ final class NATSFrontend {
         router.removeSubscriptions(client)
     }
 
-    /// The client sends nothing more: it may still read answers, and takes no more work.
+    /// Handles a client that has closed its side of the connection.
+    ///
+    /// The client may still read replies, but it leaves its queue groups because it cannot answer
+    /// requests.
     func natsInputEnded(_ client: NATSClient) {
         client.hasInputEnded = true
         let ids = client.subscriptions.values.filter { router.nats[$0]?.interest.queue != nil }
@@ -266,7 +269,9 @@ final class NATSFrontend {
         router.nats.touch(client)
     }
 
-    /// Sends what the turn has produced; a client that does not keep up gets it later.
+    /// Sends the output of this turn.
+    ///
+    /// An unwritable client keeps its output until it is writable.
     func flushNATS() {
         router.nats.pendingBytes = 0
         router.nats.turnBytes = NATSHub.turnBytesMax
@@ -302,7 +307,7 @@ final class NATSFrontend {
         if isWritable { router.nats.touch(client) }
     }
 
-    /// Clients that are gone without a word, and those that do not read.
+    /// Disconnects clients that have stopped reading, and pings those that are due.
     func sweepNATS() {
         for connection in router.nats.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let client = router.nats.clients[connection], !client.isClosing else { continue }

@@ -4,29 +4,31 @@ import WiberSubject
 import WiberTransport
 import WiberWire
 
-/// What a client wants, or what the clients of another node want.
+/// An entry of the subject table: the interest of a client, of another node or of a topic.
 ///
-/// A class: a delivery must not copy it.
+/// It is a class so that a delivery does not copy it.
 final class NATSSubscription {
-    /// Where its messages go.
+    /// The receiver of the matching messages.
     enum Target {
-        /// A client of this node, which calls it so.
+        /// A client of this node, and the `sid` that it chose.
         case client(NATSClient, sid: [UInt8])
-        /// Another node, by its place among the peers.
+        /// Another node, by its peer index.
         case node(Int)
         /// A topic that captures the subject.
         case topic(GroupID)
     }
 
     let target: Target
-    /// Whether it is one of this node's clients'.
+    /// Whether the subscription belongs to a client of this node.
     var isOfClient: Bool {
         if case .client = target { true } else { false }
     }
     let interest: Interest
-    /// Of another node: how many lanes from it had ended before.
+    /// For another node, its epoch when it subscribed.
+    ///
+    /// A later epoch makes the subscription stale.
     let epoch: UInt32
-    /// It ends after so many messages; 0: it does not.
+    /// The number of deliveries after which the subscription ends; 0 means no limit.
     var max: UInt64 = 0
     var delivered: UInt64 = 0
 
@@ -37,7 +39,7 @@ final class NATSSubscription {
     }
 }
 
-/// A subject that is wanted, by a queue group or plainly.
+/// A subject, and the queue group if there is one.
 struct Interest: Hashable, Comparable {
     let subject: [UInt8]
     let queue: [UInt8]?
@@ -60,55 +62,60 @@ struct Interest: Hashable, Comparable {
     }
 }
 
-/// All clients that speak NATS, and who wants what, here and on other nodes.
+/// The NATS clients of this node, and the subscriptions of clients, other nodes and topics.
 struct NATSHub {
     var clients: [ConnectionID: NATSClient] = [:]
     var table: SubjectTable
-    /// By ``SubscriptionID``; a place that is free is `nil`.
+    /// Indexed by `SubscriptionID`; unused entries are `nil`.
     private var subscriptions: ContiguousArray<NATSSubscription?> = []
     private var free: [Int] = []
     private var topicCount = 0
-    /// What each topic captures.
+    /// The subscriptions with which each topic captures its subjects.
     var subscriptionsOfTopic: [GroupID: [SubscriptionID]] = [:]
-    /// Subscriptions that ever began, and that ended.
+    /// The numbers of subscriptions that were added and removed since the start.
     private(set) var inserted: UInt64 = 0
     private(set) var removed: UInt64 = 0
-    /// How many subscriptions of this node's clients there are to each plain interest; kept only
-    /// where there are other nodes to tell.
+    /// The number of local subscriptions to each plain subject; empty if the node is alone.
     private(set) var own: [Interest: UInt32] = [:]
     private let isAlone: Bool
-    /// What the others have not been told.
+    /// Changes of local interest that other nodes have not been sent yet.
     var changes: [InterestChange] = []
-    /// By peer: what it wants.
+    /// The interest of each node, by peer index.
     private var remote: [RemoteInterest] = []
-    /// By peer: how many of its lanes have ended.
+    /// How often each node's interest has been discarded, by peer index.
     private var epochs: [UInt32] = []
-    /// Subscriptions before this place may be gone already, and leave the table in parts.
+    /// Subscriptions below this index may be stale.
+    ///
+    /// ``removeStale()`` removes them in batches.
     private var staleBelow = 0
     var hasStale: Bool { staleBelow > 0 }
-    /// By peer: messages that go out at the end of the turn, and who gets the present one.
+    /// The messages to and from each node, by peer index.
     var routes: [Route] = []
-    /// What the turn has produced for clients, in bytes; not much less than it is.
+    /// An estimate of the output that this turn has produced for clients, in bytes.
     var pendingBytes = 0
-    /// From so many on, the turn takes in nothing more: what is for thousands of clients would fill the
-    /// memory until it ends.
+    /// The output at which a turn stops taking input, in bytes.
+    ///
+    /// Without this limit, fan-out to thousands of clients could fill the memory within one turn.
     static let turnBytesMax = 8 << 20
-    /// The same for clients, who have their share however much other nodes bring.
+    /// The limit on ``pendingBytes`` for input from clients in this turn.
+    ///
+    /// It is raised by the output for waiting routed messages, so that other nodes cannot starve
+    /// local publishers.
     var turnBytes = NATSHub.turnBytesMax
-    /// Whether messages of other nodes wait for the next turn.
+    /// Whether messages from other nodes wait for the next turn.
     var hasWaiting: Bool { routes.contains { $0.waitingBytes > 0 } }
-    /// The payload of the message that is being given out, if it is large and several get it.
+    /// The payload of the message being delivered, if it is large and has several receivers.
     var sharedPayload: SharedPayload?
-    /// Clients with something to send.
+    /// The clients to flush at the end of the turn.
     var touched: [NATSClient] = []
-    /// Clients that are not read from, because a lane is full, or somebody falls behind.
+    /// NATS clients that are paused because a peer link is full or a subscriber is falling behind.
     var stalled: [NATSClient] = []
-    /// The same, of clients that speak lines.
+    /// Text-protocol clients that are paused because a peer link is full.
     var stalledSessions: [ConnectionID] = []
 
-    /// Messages for another node, and from it.
+    /// The core messages on their way to and from one other node.
     struct Route {
-        /// Frames of messages that wait for the next turn, and how much of the first is done.
+        /// Received frames that wait for a later turn, oldest first.
         var waiting = RingBuffer<[UInt8]>()
         var waitingFrom = 0
         var waitingBytes = 0
@@ -120,13 +127,15 @@ struct NATSHub {
         var isWanted: Bool { isPlain || !queues.isEmpty }
     }
 
-    /// `isAlone` says that there can be no other nodes.
+    /// Creates an empty hub.
+    ///
+    /// If `isAlone`, the node can have no peers and tracks no interest changes.
     init(seed: UInt64, isAlone: Bool) {
         table = SubjectTable(seed: seed)
         self.isAlone = isAlone
     }
 
-    /// Makes room for more nodes.
+    /// Extends the per-peer state to `nodes` entries.
     mutating func grow(to nodes: Int) {
         while remote.count < nodes {
             remote.append(RemoteInterest())
@@ -135,10 +144,10 @@ struct NATSHub {
         }
     }
 
-    /// How many subscriptions there are, of clients and of other nodes.
+    /// The number of subscriptions of clients and other nodes, without those of topics.
     var listenerCount: Int { subscriptions.count - free.count - topicCount }
 
-    /// Whether a client has a publish whose outcome is still open.
+    /// Whether a client has a publish that is not answered yet.
     var owesReplies: Bool {
         clients.values.contains { !$0.acknowledgements.isEmpty || $0.isHeld }
     }
@@ -150,7 +159,7 @@ struct NATSHub {
         return found
     }
 
-    /// A page of what the clients of this node want, and how many subscriptions they have in all.
+    /// One page of the subscriptions of this node's clients, and the total on all pages.
     func clientSubscriptions(offset: Int, limit: Int) -> (page: [NATSSubscription], total: Int) {
         var page: [NATSSubscription] = []
         var total = 0
@@ -167,7 +176,7 @@ struct NATSHub {
         return client.accepts(from: sender)
     }
 
-    /// The other node that a subscription stands for.
+    /// The peer index of the node that owns a subscription; `nil` if it is local or has ended.
     func peer(of id: SubscriptionID) -> Int? {
         guard case .node(let place)? = self[id]?.target else { return nil }
         return place
@@ -192,12 +201,14 @@ struct NATSHub {
         return nil
     }
 
-    /// Counts a delivery; a subscription ends with the last one that it may have.
+    /// Counts a delivery, and removes the subscription if it has reached its limit.
     mutating func delivered(_ subscription: NATSSubscription, _ id: SubscriptionID) {
         subscription.delivered &+= 1
         if subscription.max > 0, subscription.delivered >= subscription.max { remove(id) }
     }
 
+    /// Adds a subscription.
+    ///
     /// - Returns: `nil` if the subject is not valid.
     mutating func add(_ target: NATSSubscription.Target, _ interest: Interest) -> SubscriptionID? {
         let place = free.last ?? subscriptions.count
@@ -248,7 +259,7 @@ struct NATSHub {
 
     private mutating func count(_ interest: Interest, isWanted: Bool) {
         guard !isAlone else { return }
-        // Other nodes hear of every worker, but only of the first and last plain subscription.
+        // Other nodes learn of every worker, but only of the first and last plain subscription.
         if interest.queue == nil {
             let before = own[interest] ?? 0
             let after = isWanted ? before + 1 : before - 1
@@ -266,9 +277,8 @@ struct NATSHub {
         touched.append(client)
     }
 
-    // MARK: Other nodes
 
-    /// Takes in what another node's clients want.
+    /// Applies a change of another node's interest.
     mutating func change(_ change: InterestChange, ofPeer place: Int) {
         let interest = Interest(subject: change.subject, queue: change.queue)
         if !change.isWanted {
@@ -278,7 +288,7 @@ struct NATSHub {
         }
     }
 
-    /// Another node wants nothing more.
+    /// Discards all interest of another node.
     mutating func forget(peer place: Int) {
         guard remote[place].count > 0 else { return }
         epochs[place] &+= 1
@@ -286,7 +296,7 @@ struct NATSHub {
         removeStaleLater()
     }
 
-    /// Somebody with many subscriptions is gone: each turn removes some of them.
+    /// Starts a scan for stale subscriptions, which is spread over several turns.
     mutating func removeStaleLater() { staleBelow = subscriptions.count }
 
     mutating func removeStale() {
@@ -304,7 +314,7 @@ struct NATSHub {
         }
     }
 
-    /// How many subscriptions leave at once.
+    /// The maximum number of subscriptions that are removed at once.
     static let staleMax = 4_096
 
     /// This node's interest: each plain subject once, and each queue group once per worker.
@@ -321,6 +331,6 @@ struct NATSHub {
         return wanted
     }
 
-    /// How many interests another node has told of.
+    /// The number of distinct subjects and queue groups that another node has announced.
     func interestCount(ofPeer place: Int) -> Int { remote[place].count }
 }

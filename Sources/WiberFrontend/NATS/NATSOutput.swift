@@ -14,9 +14,11 @@ final class SharedPayload {
     deinit { memory.chargeShared(-contents.bytes.count) }
 }
 
-/// What goes out to a NATS client, in order.
+/// The output that waits for a NATS client, in order.
 struct NATSOutput {
-    /// What ends before `tail` begins.
+    /// A finished part of the output.
+    ///
+    /// All pieces precede ``NATSOutput/tail``.
     private enum Piece {
         case own([UInt8])
         case shared(SharedPayload)
@@ -26,13 +28,13 @@ struct NATSOutput {
     private var pieceBytes = 0
     /// The part of ``count`` that is in shared payloads.
     private(set) var sharedBytes = 0
-    /// The end, to which everything but a shared payload is written.
+    /// The end of the output, to which everything except shared payloads is appended.
     var tail: [UInt8] = []
 
-    /// How much it is.
+    /// The size of the output, in bytes.
     var count: Int { pieceBytes + tail.count }
     var isEmpty: Bool { tail.isEmpty && pieces.isEmpty }
-    /// The memory that it uses besides shared payloads, in bytes.
+    /// The memory that the output uses besides shared payloads, in bytes.
     var ownBytes: Int { count - sharedBytes + pieces.count * 64 }
 
     /// Moves a long tail into a piece of its exact size.
@@ -56,7 +58,7 @@ struct NATSOutput {
 
     mutating func removeAll() { self = NATSOutput() }
 
-    /// Hands all of it over, in order.
+    /// Emits all output as writes, in order, and empties the buffer.
     mutating func drain(to connection: ConnectionID, _ emit: (ShardEffect) -> Void) {
         for piece in pieces {
             switch piece {

@@ -3,10 +3,10 @@ import WiberShard
 import WiberTransport
 package import WiberWire
 
-/// Interest and messages between nodes: each node tells the others what its clients want, and gets
-/// only that.
+/// Routing between nodes: each node announces the interest of its clients, and receives only the
+/// messages that match it.
 extension NATSRouter {
-    /// Tells a node all that this node's clients want: its lane has just opened.
+    /// Sends this node's complete interest to a peer whose link has just opened.
     package func sendInterest(to place: Int) {
         // The list includes the pending changes. Sending both would count workers twice.
         flushChanges(except: place)
@@ -33,15 +33,15 @@ extension NATSRouter {
         for change in changes { nats.change(change, ofPeer: place) }
     }
 
-    /// A node's lane has ended: what its clients want is not known any more.
+    /// Discards the interest of a node whose link has closed.
     package func forgetInterest(of node: NodeID) {
         guard let place = peers.index(of: node) else { return }
         nats.forget(peer: place)
     }
 
-    /// Puts a message into the buffers of the nodes that are marked in `nats.routes`.
+    /// Appends a message to the buffers of the peers that are marked in `hub.routes`.
     ///
-    /// - Returns: whether one of them can take no more for now.
+    /// - Returns: Whether the link to one of them is congested.
     @discardableResult
     func send(_ message: NATSPublish, from sender: NATSClient?) -> Bool {
         var hasMetFullLink = false
@@ -102,14 +102,14 @@ extension NATSRouter {
         }
     }
 
-    /// What a frame of several messages holds at most; a longer message has one to itself.
+    /// The maximum size of a frame of several messages; a longer message gets its own frame.
     ///
-    /// The node that gets it gives all of them to all who want them before it does anything else.
+    /// The limit bounds the work that one frame causes on the receiving node.
     private static let routedFrameBytes = 64 << 10
 
     private func flushRoute(_ place: Int) {
         guard !nats.routes[place].out.isEmpty else { return }
-        flushChanges()  // A request must not come before the interest in its answer.
+        flushChanges()  // A request must not overtake the interest in its reply.
         let messages = nats.routes[place].out
         nats.routes[place].out = []
         guard peers[place].openLink != nil else { return }
@@ -134,7 +134,7 @@ extension NATSRouter {
         }
     }
 
-    /// Sends what the turn has for other nodes.
+    /// Sends this turn's interest changes and routed messages to the other nodes.
     func flushRoutes() {
         flushChanges()
         for place in nats.routes.indices { flushRoute(place) }
@@ -147,14 +147,14 @@ extension NATSRouter {
         deliverWaiting(of: place)
     }
 
-    /// How much of another node waits for the next turn at most.
+    /// The maximum bytes of one node's messages that may wait for a later turn.
     private static let waitingMax = 1 << 20
 
-    /// Goes on with messages of other nodes that would have been too much for the last turn.
+    /// Delivers the routed messages that did not fit into the last turn.
     func deliverWaiting() {
         let before = nats.pendingBytes
         for place in nats.routes.indices where nats.routes[place].waitingBytes > 0 {
-            // Each node has its share: one that sends without end holds up no other.
+            // Give each node its own budget, so that one busy node cannot starve the others.
             deliverWaiting(of: place, upTo: nats.pendingBytes + NATSHub.turnBytesMax)
         }
         nats.turnBytes = NATSHub.turnBytesMax + nats.pendingBytes - before
@@ -162,7 +162,8 @@ extension NATSRouter {
 
     private func deliverWaiting(of place: Int, upTo share: Int = NATSHub.turnBytesMax) {
         while let messages = nats.routes[place].waiting.first {
-            // Beyond that the lane is read no faster than its messages go out, so that the sender waits.
+            // Ignore the budget if too much waits. The link is then read no faster than its
+            // messages are delivered, which slows the sender down.
             let isBehind = nats.routes[place].waitingBytes > Self.waitingMax
             let most = isBehind ? Int.max : share
             guard nats.pendingBytes < most else { return }
@@ -175,7 +176,10 @@ extension NATSRouter {
         }
     }
 
-    /// Returns where to go on once the turn has ended.
+    /// Delivers the messages of a frame from offset `start`, until the turn's output reaches
+    /// `limit`.
+    ///
+    /// - Returns: The offset of the first message that was not delivered.
     private func deliver(_ messages: [UInt8], from start: Int, _ most: Int) -> Int {
         messages.withUnsafeBytes { bytes in
             var reader = ByteReader(bytes, at: start)
@@ -190,7 +194,7 @@ extension NATSRouter {
         }
     }
 
-    /// Reads nothing more from a client until the lanes have room, and to the next sweep at least.
+    /// Pauses reading from a NATS client until ``resumeStalled()`` finds no congested peer link.
     func stall(_ client: NATSClient) {
         guard !client.isStalled, !client.isClosing else { return }
         client.isStalled = true
@@ -199,21 +203,21 @@ extension NATSRouter {
         if !client.isHeld { shard.emit(.setReading(client.connection, false)) }
     }
 
-    /// The same for a client that speaks lines.
+    /// Pauses reading from a text-protocol client in the same way.
     func stall(_ connection: ConnectionID) {
         guard sessions[connection]?.isStalled == false else { return }
         sessions[connection]?.isStalled = true
         nats.stalledSessions.append(connection)
     }
 
-    /// The same, if what a client does makes frames for every node.
+    /// Pauses a client if any peer link is congested, because interest changes go to every node.
     func stallIfLinksAreFull(_ client: NATSClient) {
         if !areLinksWritable { stall(client) }
     }
 
     private var areLinksWritable: Bool { peers.allSatisfy { $0.reach != .congested } }
 
-    /// Goes on with those that waited, if no lane is full.
+    /// Resumes the stalled clients, unless a peer link or `client_memory` still requires the pause.
     package func resumeStalled() {
         guard !nats.stalled.isEmpty || !nats.stalledSessions.isEmpty, areLinksWritable else {
             return
@@ -233,9 +237,9 @@ extension NATSRouter {
         }
     }
 
-    /// Makes room for the interest of `count` nodes.
+    /// Extends the routing state to `count` peers.
     package func growPeers(to count: Int) { nats.grow(to: count) }
 
-    /// Forgets the interest of the peer at an index.
+    /// Discards the interest of the peer at an index.
     package func forgetPeer(_ place: Int) { nats.forget(peer: place) }
 }

@@ -5,8 +5,6 @@ import WiberTransport
 import WiberWire
 
 /// Delivers core NATS messages to subscribers on this node and on others.
-///
-/// From a publish to those who want it.
 package final class NATSRouter {
     let shard: ShardContext
     let peers: PeerTable
@@ -14,7 +12,7 @@ package final class NATSRouter {
     let clients: ClientTable
     let sessions: SessionTable
 
-    /// Clients that speak NATS.
+    /// The NATS clients and all subscriptions.
     var nats: NATSHub
 
     init(_ lower: FrontendDependencies, _ sessions: SessionTable, seed: UInt64) {
@@ -46,22 +44,23 @@ package final class NATSRouter {
         if client.isClosing, client.subscriptions.count > NATSHub.staleMax {
             return nats.removeStaleLater()
         }
-        // From the end of the lists that they are in: each would move all behind it.
+        // Remove the highest IDs first, so that the table's lists need not shift their elements.
         for id in client.subscriptions.values.sorted(by: >) { nats.remove(id) }
     }
 
-    /// Who wants a message.
+    /// The outcome of routing a message.
     struct Routing {
-        /// Whether a client gets it, here or on another node.
+        /// Whether a client receives the message, on this node or on another.
         var isHeard = false
-        /// The oldest topic that captures its subject.
+        /// The oldest topic that captures the subject.
         var topic: GroupID?
-        /// Whether a node that gets it can take no more for now.
+        /// Whether the message was routed to a congested peer link.
         var hasMetFullLink = false
     }
 
-    /// Gives a message to all clients who want it, here and elsewhere; `sender` is `nil` if it is the
-    /// node's own.
+    /// Delivers a message to all matching subscribers, on this node and on others.
+    ///
+    /// `sender` is `nil` if no NATS client published the message.
     @discardableResult
     func route(_ message: NATSPublish, from sender: NATSClient?) -> Routing {
         let matches = nats.table.match(message.subject)
@@ -100,7 +99,7 @@ package final class NATSRouter {
         return routing
     }
 
-    /// Gives a message of another node's client to those of this node whom it is for.
+    /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage) {
         let matches = nats.table.match(routed.message.subject)
         sharePayload(routed.message, matches)
@@ -115,8 +114,8 @@ package final class NATSRouter {
         }
         var isRemote = false
         for name in routed.queues {
-            // If the last worker here has just left, the message goes on to another node. It follows
-            // the news that the worker left, so it does not come back.
+            // If the last local worker has just left, forward the message to another node. It
+            // follows the interest change on the link, so it is not routed back.
             guard let queue = matches.queue(named: name),
                 let id = queue.draw(using: &shard.random, where: { nats.isReceiver($0, of: nil) })
                     ?? nats.drawWorker(of: queue, for: nil, peers: peers, using: &shard.random)
@@ -126,7 +125,7 @@ package final class NATSRouter {
         if isRemote { send(routed.message, from: nil) }
     }
 
-    /// Delivers to a local worker, or marks the worker's node in `nats.routes` and returns `true`.
+    /// Delivers to a local worker, or marks the worker's node in `hub.routes` and returns `true`.
     private func assign(
         _ message: NATSPublish,
         to id: SubscriptionID,
@@ -170,7 +169,8 @@ package final class NATSRouter {
         if client.isSlow(shard.limits.clients) {
             disconnectSlow(client, .pendingBytes)
         } else if let sender, client.unwritableSince != nil || client.output.count > 48 << 20 {
-            // For a moment, as nats-server does: who reads, but more slowly, can keep up.
+            // Pause the publisher briefly, as nats-server does, so that a slower reader can keep
+            // up.
             stall(sender)
             shard.requestSweep(by: shard.now + .milliseconds(10))
         }
@@ -194,7 +194,7 @@ package final class NATSRouter {
         client.output.tail.appendLiteral("\r\n")
     }
 
-    /// A large payload that several clients of this node get is kept once.
+    /// Keeps a single copy of a large payload if several clients may receive it.
     private func sharePayload(_ message: NATSPublish, _ matches: SubjectMatches) {
         guard message.payload.count >= SharedBytes.lengthMin else { return }
         let plain = matches.plain.lazy.filter { self.nats[$0]?.isOfClient == true }.prefix(2)
@@ -202,7 +202,7 @@ package final class NATSRouter {
         nats.sharedPayload = SharedPayload(message.payload, memory: sessions.clientMemory)
     }
 
-    /// A request that nobody hears is answered to the client that made it, if it listens.
+    /// Sends the "no responders" status to a requester, if it subscribes to its reply subject.
     func answerNoResponders(
         _ reply: UnsafeRawBufferPointer,
         _ subject: UnsafeRawBufferPointer,
@@ -231,7 +231,7 @@ package final class NATSRouter {
         close(client, reason)
     }
 
-    /// Lets a topic capture what is published to its subjects.
+    /// Makes a topic capture the messages that are published to `subjects`.
     package func capture(_ group: GroupID, _ subjects: [String]) {
         let ids = subjects.compactMap { subject in
             nats.add(.topic(group), Interest(subject: Array(subject.utf8), queue: nil))
@@ -239,12 +239,12 @@ package final class NATSRouter {
         nats.subscriptionsOfTopic[group] = ids
     }
 
-    /// Ends that.
+    /// Stops a topic from capturing messages.
     package func endCapture(_ group: GroupID) {
         for id in nats.subscriptionsOfTopic.removeValue(forKey: group) ?? [] { nats.remove(id) }
     }
 
-    /// Lets clients that speak NATS hear what a person publishes.
+    /// Delivers a text-protocol publish to the matching NATS subscribers.
     func hear(_ publish: PublishRequest, _ connection: ConnectionID) {
         guard nats.listenerCount > 0 else { return }
         let message = NATSPublish(subject: publish.topic, payload: publish.payload)

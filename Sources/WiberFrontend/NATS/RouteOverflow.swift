@@ -18,7 +18,7 @@ struct RouteOverflow {
         return interestBytes <= Self.interestBytesMax
     }
 
-    /// Starts over, and returns the number of dropped messages.
+    /// Resets the counts, and returns the number of dropped messages.
     mutating func end() -> UInt64 {
         defer { self = RouteOverflow() }
         return dropped

@@ -41,7 +41,7 @@ final class ClientAccount {
     /// Whether the client has recently taken some of its output.
     func isReading(at now: Instant) -> Bool { now.since(outputSince) < .milliseconds(500) }
 
-    /// Takes a new measurement.
+    /// Records a new measurement.
     ///
     /// The client's input counts as stalled while `requestCount` stays the same, unless the node
     /// itself has paused reading.
@@ -52,7 +52,7 @@ final class ClientAccount {
         usage = new
     }
 
-    /// Takes the host's report of unwritten output.
+    /// Records the host's report of unwritten output.
     func update(backlog own: Int, shared: Int, at now: Instant) {
         if outputBytes == 0 || own + shared < backlog.own + backlog.shared { outputSince = now }
         backlog = (own, shared)

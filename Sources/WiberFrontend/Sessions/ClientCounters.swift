@@ -1,6 +1,6 @@
 /// Counts the traffic of clients, for `/metrics`, `/varz` and `/api/stats`.
 ///
-/// The `relayed` counters are the part that belongs to other nodes, which proxy for their clients.
+/// The `proxied` counters are the part that belongs to other nodes, which proxy for their clients.
 final class ClientCounters {
     var badRequests: UInt64 = 0
     var clientBytesReceived: UInt64 = 0

@@ -64,7 +64,6 @@ package final class ClientMemory {
     /// Whether a pause of ``beginsPause(for:at:)`` continues.
     func pausesPublishers(at now: Instant) -> Bool { now < pauseEnd && used > limit / 2 }
 
-    // MARK: Accounting
 
     /// Applies `change` to an account, and adjusts the totals.
     func charge(_ account: ClientAccount, _ change: (ClientAccount) -> Void) {
@@ -83,10 +82,10 @@ package final class ClientMemory {
         publishBytes += sign * account.usage.publishes
     }
 
-    /// Counts a shared payload that begins, or with a negative size one that ends.
+    /// Counts a new shared payload, or a released one if `bytes` is negative.
     func chargeShared(_ bytes: Int) { sharedBytes += bytes }
 
-    /// Takes the host's report of unwritten output; `session` is `nil` if it has ended.
+    /// Records the host's report of unwritten output; `session` is `nil` if it has closed.
     func charge(_ backlog: WriteBacklog, to session: Session?, at now: Instant) {
         hostSharedBytes = backlog.sharedByAll
         guard let session else { return }
@@ -103,7 +102,6 @@ package final class ClientMemory {
 
     package func releaseForHTTP(_ bytes: Int) { httpBytes -= bytes }
 
-    // MARK: Shedding
 
     /// Chooses and counts the clients to disconnect, worst first.
     ///
@@ -119,7 +117,8 @@ package final class ClientMemory {
         var margin = limit / 8
         var victims: [Session] = []
         for (badness, session) in ranked {
-            // The margin is not worth a client that is much better than the worst.
+            // Do not disconnect a client that is much better than the worst only to gain the
+            // margin.
             guard excess > 0 || margin > 0 && badness * 4 >= ranked[0].badness else { break }
             victims.append(session)
             margin -= max(0, session.account.byteCount - max(0, excess))

@@ -5,22 +5,27 @@ import WiberWire
 
 /// One client's connection.
 ///
-/// A reference: a copy that lives while something is appended would copy the buffers, too.
+/// Every connection has a session. A NATS connection also has a ``NATSClient``, which takes over
+/// the buffers.
+///
+/// It is a class because a copy that is alive during an append would copy the buffers too.
 final class Session {
-    /// A client's place in a topic that it follows.
+    /// A text-protocol client's position in a topic that it subscribes to.
     struct Subscription {
         let group: GroupID
-        /// Names it; who follows the topic again has another one.
+        /// Identifies the subscription.
+        ///
+        /// Subscribing to the same topic again yields a new ID.
         let id: UInt64
         let format: SubscribeOptions.Format
         /// `nil` if messages are delivered in the order of the log.
         let reader: OrderedReader?
         /// The next message to read from the log.
         var next: Sequence
-        /// A read from disk that is under way.
+        /// The token of the disk read in progress; `nil` if there is none.
         var readToken: UInt64?
 
-        /// The options that continue it on another node.
+        /// The options that continue the subscription on another node.
         func resumption() -> SubscribeOptions {
             let order = reader?.update { $0.resumption(unread: next) }
             return SubscribeOptions(from: next, format: format, order: order)
@@ -29,39 +34,41 @@ final class Session {
 
     let connection: ConnectionID
     let address: String
-    /// Bytes of a line that has not ended, or of lines that wait because reading is paused.
+    /// Unparsed input: an incomplete line, or requests that must wait.
     var inbox: [UInt8] = []
     var scanner = LineScanner()
     let channel: ReplyChannel
-    /// What goes out at the end of the turn.
+    /// Output that is sent at the end of the turn.
     var out: [UInt8] = []
     var subscriptions: [Subscription] = []
-    /// The last read from disk that was begun for one of them.
+    /// The token of the last disk read that was started for any of the subscriptions.
     var readToken: UInt64?
-    /// The topic that the last publish named, to spare the look-up.
+    /// The name in the last publish, cached with its slot to save a lookup.
     var lastTopicName: [UInt8] = []
     var lastTopicSlot = -1
-    /// It counts as long as no topic has ended or changed its subjects since.
+    /// The cache is valid while this equals the group table's `topicsVersion`.
     var lastTopicVersion: UInt64 = 0
-    /// Whether the buffer towards the client is full, and since when.
+    /// When the socket's buffer became full; `nil` while the socket is writable.
     var unwritableSince: Instant?
     var isReading = true
-    /// Which INFO it began with.
+    /// The version of the INFO message that was sent when the connection opened.
     var infoVersion: UInt64 = 0
-    /// Whether its first bytes have not told yet what it speaks.
+    /// Whether too few bytes have arrived to tell which protocol the client uses.
     var isUndecided = true
     var isQuitting = false
-    /// Whether another node asks for its client, and is to ask elsewhere what this one cannot answer.
+    /// Whether the client is another node's read proxy, which retries elsewhere after an error.
     var isProxied = false
-    /// Whether nothing more is read from it, as a lane to another node is full.
+    /// Whether reading is paused because a peer link is full.
     var isStalled = false
-    /// Whether the client sends no more: it still gets its replies.
+    /// Whether the client has closed its side of the connection.
+    ///
+    /// It still gets its replies.
     var hasInputEnded = false
     let since: Instant
-    /// The last bytes, for half a line that never ends.
+    /// When input last arrived, for the timeout on incomplete lines.
     var lastHeard: Instant
 
-    /// Requests that arrived, for INFO and metrics.
+    /// The number of requests received.
     var requestCount: UInt64 = 0
     /// The size of the `HISTORY` reply that is being assembled, in bytes.
     var historyBytes = 0
@@ -84,7 +91,7 @@ final class Session {
             || channel.replies.memoryBytes >= ClientMemory.allowance && memory.throttlesPublishes
     }
 
-    /// Measures a text-protocol client; `relayBytes` is input from replicas that answer for it.
+    /// Measures a text-protocol client; `proxyBytes` is the buffered input of its proxied reads.
     func charge(
         _ memory: ClientMemory,
         proxyBytes: Int,

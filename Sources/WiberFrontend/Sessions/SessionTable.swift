@@ -30,7 +30,7 @@ package final class SessionTable {
         session.isCongested(shard.limits.clients, clientMemory)
     }
 
-    /// Answers a request at once, or once its turn has come.
+    /// Answers a request as soon as all earlier requests of the connection are answered.
     func reply(_ connection: ConnectionID, _ text: [UInt8]) {
         guard let session = sessions[connection] else { return }
         session.channel.replies.add(reply: text, into: &session.out)
@@ -55,7 +55,7 @@ package final class SessionTable {
         sessions.keys.sorted(by: { one, other in one.rawValue < other.rawValue })
     }
 
-    /// Adds a connection.
+    /// Adds the session of a new connection.
     func open(_ connection: ConnectionID, address: String) -> Session {
         let channel = clients.open(connection)
         let session = Session(
@@ -69,7 +69,6 @@ package final class SessionTable {
         return session
     }
 
-    /// Removes a connection.
     func remove(_ connection: ConnectionID) {
         sessions[connection] = nil
         clients.close(connection)

@@ -50,7 +50,7 @@ struct HeldLines {
         }
     }
 
-    /// Forgets a line.
+    /// Removes a line, and frees its page if no other line uses it.
     mutating func remove(_ tag: UInt32) {
         let number = Int(tag >> 16)
         pages[number].lineCount -= 1

@@ -7,28 +7,32 @@ import WiberTopic
 import WiberTransport
 import WiberWire
 
-/// A HISTORY that is being answered.
+/// A `HISTORY` request in progress.
 struct HistoryJob {
     let connection: ConnectionID
     let slot: UInt64
     let group: GroupID
-    /// What was asked for; `nil`: the newest.
+    /// The first sequence that was requested; `nil` asks for the newest messages.
     let from: Sequence?
     let limit: UInt64
     var next = Sequence.zero
     var end = Sequence.zero
-    /// Where the topic began when the archive was asked last.
+    /// The topic's first sequence at the time of the last archive read.
     var archiveEnd = Sequence.zero
-    /// How many more messages belong to it.
+    /// The number of messages that may still be added to the reply.
     var left: UInt64 = 0
-    /// How many of the newest fit into a reply, if that is known.
+    /// The number of newest messages to retry with, after a reply turned out too large.
     var fitting: UInt64?
-    /// Whether the reply was full before the end.
+    /// Whether the reply reached its size limit before the last message.
     var isCut = false
     var writer: HistoryWriter?
 }
 
 /// Answers `HISTORY` requests.
+///
+/// A request first waits for a read index (docs/invariants.md, "Linearizable reads"). It then
+/// collects messages from the archive, from disk and from memory, until it reaches its count or the
+/// size limit of a reply.
 final class HistoryReader {
     private let shard: ShardContext
     private let diskReads: DiskReads
@@ -77,7 +81,7 @@ final class HistoryReader {
             job.left -= 1
             job.next = message.sequence.next
         }
-        // What has left the topic meanwhile is asked for again.
+        // Messages that moved to the archive during the read are fetched by the next one.
         if job.left > 0, job.next < job.end {
             job.next = max(job.next, through?.next ?? job.archiveEnd)
         }
@@ -85,7 +89,7 @@ final class HistoryReader {
         continueHistory(id)
     }
 
-    /// Begins a HISTORY; its reply comes at `slot` of the connection.
+    /// Starts a request, whose reply completes the job's ticket.
     func beginHistory(_ job: HistoryJob) {
         let id = shard.token()
         histories[id] = job
@@ -164,7 +168,8 @@ final class HistoryReader {
     }
 
     private func finishHistory(_ id: UInt64, _ job: HistoryJob) {
-        // Who wants the newest messages gets fewer of them rather than older ones.
+        // If the newest messages do not fit, retry with fewer, so that the reply ends at the
+        // newest.
         if job.from == nil, job.isCut, let count = job.writer?.count,
             let slot = groups.slotOfGroup[job.group]
         {
@@ -182,7 +187,7 @@ final class HistoryReader {
         var job = before
         job.archiveEnd = groups[slot].topic.firstSequence
         histories[id] = job
-        // What is there so far is an answer, too.
+        // If the reply is full, send the messages collected so far.
         let isFull = (job.writer?.byteCount ?? 0) >= shard.limits.historyBytes
         if isFull { return finishHistory(id, job) }
         let isStarted = archive.read(job.next, slot) { [unowned self] result in

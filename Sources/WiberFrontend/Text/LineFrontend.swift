@@ -4,9 +4,10 @@ import WiberShard
 import WiberTransport
 import WiberWire
 
-/// Parses the input of text-protocol clients, and sends their replies in order.
+/// Parses the input of text-protocol clients, and sends their replies in request order.
 ///
-/// Clients: their bytes become requests, and replies go out in the order of the requests.
+/// It also detects the protocol of a new connection, and passes NATS clients to the
+/// ``NATSFrontend``.
 final class LineFrontend {
     private let shard: ShardContext
     private let clients: ClientTable
@@ -74,11 +75,11 @@ final class LineFrontend {
             inbox.removeFirst(used)
         }
         sessions[connection]?.inbox = inbox
-        // Behind a request that waits its turn more may come than should be kept.
+        // Bound the input that accumulates behind a waiting request.
         if inbox.count > Self.inboxMax { setReading(connection, false) }
     }
 
-    /// Handles whole lines; returns how many bytes are done with.
+    /// Handles the complete lines in `bytes`, and returns the number of bytes consumed.
     private func parse(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Int {
         guard var scanner = sessions[connection]?.scanner else { return bytes.count }
         var offset = 0
@@ -95,14 +96,15 @@ final class LineFrontend {
                 offset += consumed
                 sessions.counters.badRequests += 1
                 sessions.reply(connection, error: error.code, error.text)
-                // Any web page can let a browser send this: what follows is the page's.
+                // Any web page can make a browser send a POST, so its body must not run as
+                // commands.
                 if rest.starts(with: "POST ".utf8) { sessions[connection]?.isQuitting = true }
             }
             guard let session = sessions[connection], !session.isQuitting else {
                 offset = bytes.count
                 break
             }
-            // What NATS clients get of a publish goes out in parts.
+            // Pause if the fan-out to NATS subscribers has filled this turn.
             let isTurnFull = router.nats.pendingBytes >= router.nats.turnBytes
             if isTurnFull { clients.touch(connection) }
             if isTurnFull || sessions.isCongested(session) {
@@ -114,8 +116,10 @@ final class LineFrontend {
         return offset
     }
 
-    /// Whether a request looks at what earlier ones of its connection do: it begins once they are
-    /// answered, so that a client sees its own publishes.
+    /// Whether a request must wait before it starts.
+    ///
+    /// Reads wait until the connection's earlier requests are answered, so that a client sees its
+    /// own publishes.
     private func mustWait(_ request: LineRequest, _ connection: ConnectionID) -> Bool {
         switch request {
         case .ping, .help, .connect, .relayed: return false
@@ -130,17 +134,18 @@ final class LineFrontend {
         sessions[connection].map { $0.channel.replies.requestCount > 0 } ?? false
     }
 
-    /// Whether requests about topics have to wait until this node knows them; a node that asks for its
-    /// client had better ask another one.
+    /// Whether requests about topics must wait until this node knows the topics.
+    ///
+    /// Another node's read proxy does not wait, because it can ask a different replica.
     private func isHeld(_ connection: ConnectionID) -> Bool {
         topicSync.holdsRequests && sessions[connection]?.isProxied != true
     }
 
-    /// More than the longest line, so that one always fits.
+    /// The inbox size at which reading pauses, in bytes; the longest line always fits.
     private static let inboxMax =
         2 * (LineLimits.payloadLengthMax + LineLimits.controlLengthMax)
 
-    /// Whether a client that was held back, or whose request waited, has its turn.
+    /// Whether a client that was paused, or whose request was waiting, can continue.
     private func mayGoOn(_ session: Session) -> Bool {
         if session.channel.replies.requestCount == 0 {
             return !session.isReading || !session.inbox.isEmpty
@@ -157,8 +162,8 @@ final class LineFrontend {
 
     private func flush(_ connection: ConnectionID) {
         guard let session = sessions[connection] else { return }
-        // What is left in the inbox of a client that keeps up is half a line, and stays that; behind a
-        // long reply that is still on its way whole requests may wait.
+        // Unless the client is congested or requests are held, leftover input is an incomplete
+        // line. Otherwise it may contain complete requests that must still be answered.
         let isHalfLine =
             session.inbox.isEmpty || !sessions.isCongested(session) && !topicSync.holdsRequests
         if !session.out.isEmpty {

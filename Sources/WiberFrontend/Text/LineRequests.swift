@@ -8,8 +8,6 @@ import WiberTransport
 import WiberWire
 
 /// Performs the commands of the text protocol.
-///
-/// The commands of the line protocol.
 final class LineRequests {
     private let shard: ShardContext
     private let clients: ClientTable
@@ -65,7 +63,8 @@ final class LineRequests {
     ) {
         let slot = clients.reserveReply(for: connection)
         guard sessions[connection]?.isProxied != true else {
-            return clients.fail(connection, slot, .noTopic, noTopicText(Array(topic)))  // It asks others.
+            // Another node's read proxy tries the next replica instead of waiting for a lookup.
+            return clients.fail(connection, slot, .noTopic, noTopicText(Array(topic)))
         }
         lookups.lookUp { [unowned self, name = Array(topic)] result in
             switch result {
@@ -147,7 +146,7 @@ final class LineRequests {
         autoCreation.waitForTopic(Array(publish.topic), connection, body, at: ticket)
     }
 
-    /// The slot of a name or subject; the last one a connection named costs no look-up.
+    /// Like ``slot(named:)``, but without a lookup if the connection repeats its last name.
     private func cachedSlot(_ name: UnsafeRawBufferPointer, _ connection: ConnectionID) -> Int? {
         guard let session = sessions[connection] else { return nil }
         if session.lastTopicVersion == groups.topicsVersion,
@@ -162,7 +161,7 @@ final class LineRequests {
         return slot
     }
 
-    /// The slot of a topic's name, or of the topic that captures a subject.
+    /// The slot of the topic with this name, or else of the topic that captures it as a subject.
     private func slot(named name: UnsafeRawBufferPointer) -> Int? {
         if let slot = groups.slotOfName[Array(name)] { return slot }
         return meta.state.group(capturing: text(name)).flatMap { groups.slotOfGroup[$0] }
@@ -211,9 +210,7 @@ final class LineRequests {
         subscriptions.waitingSubscriptions.add(topic, options, for: connection)
     }
 
-    /// Whether the connection may have another subscription.
-    ///
-    /// If not, the request is refused.
+    /// Checks the connection's subscription limit, and fails the request if it is reached.
     private func admitSubscription(_ connection: ConnectionID, at ticket: UInt64) -> Bool {
         guard let session = sessions[connection] else { return false }
         let limit = shard.limits.clients.subscriptionsPerConnection

@@ -55,7 +55,7 @@ struct OrderedDelivery {
         lines.byteCount + buffer.count * MemoryLayout<ReorderBuffer.Held>.stride
     }
 
-    /// Takes the log's next message, and writes every message that is due.
+    /// Adds the log's next message, and writes every message that is due.
     ///
     /// `write` appends the message's line. Its flag says whether the message is late.
     mutating func add(

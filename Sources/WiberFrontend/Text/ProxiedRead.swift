@@ -3,48 +3,56 @@ import WiberShard
 import WiberTime
 import WiberWire
 
-/// A request that a replica on another node answers, because this one has none.
+/// A request or subscription that a replica on another node serves for a client of this node.
 struct ProxiedRead {
     enum Purpose {
-        /// One request, whose reply goes to the reply slot.
+        /// A single request line, whose reply completes the ticket.
         case request(String)
-        /// A subscription: its lines are passed on, and its `from` advances with each of them.
+        /// A subscription.
+        ///
+        /// Its lines are forwarded, and `from` advances with each message.
         case subscription(SubscribeOptions)
     }
     let session: ConnectionID
     let group: GroupID
     let ticket: UInt64
     var purpose: Purpose
-    /// The replica that is asked; others follow if it does not answer.
+    /// The index of the replica to ask, modulo the replica count.
+    ///
+    /// It advances after each failure.
     var replica: Int
-    /// Its node.
+    /// The node that was dialed.
     var node = NodeID.zero
     var attempts = 1
-    /// How many replicas have not answered since one did.
+    /// The number of consecutive attempts that got no answer.
     var failures = 0
-    /// Not before this the next one is dialled.
+    /// The earliest time at which the next replica may be dialed.
     var nextDial = Instant.zero
     var stage = Stage.dialed
     var inbox: [UInt8] = []
     var isAnswered = false
     let since: Instant
-    /// When the replica was dialled, or said something.
+    /// When the replica was dialed, or last sent data.
     var lastHeard: Instant
-    /// Whether it was asked since whether it is there.
+    /// Whether a `PING` has been sent since ``lastHeard``.
     var isPinged = false
 
-    /// How far a connection to a replica is.
+    /// The progress of the connection to the replica.
     enum Stage {
-        /// INFO comes next.
+        /// Waiting for INFO.
         case dialed
-        /// The answer to `RELAYED` comes next; it was asked at once.
+        /// `RELAYED` and the request were sent together.
+        ///
+        /// Waiting for the reply to `RELAYED`.
         case greeted
-        /// What was asked for comes next.
+        /// Waiting for the reply to the request, or for messages.
         case asked
     }
 
-    /// What it asks a replica: for a subscription from now on, first where that is, so that another
-    /// replica can go on there.
+    /// The line to send to the replica, without its line ending.
+    ///
+    /// A subscription without a start first asks for `STATS`. This fixes its start sequence, so
+    /// that it can resume on another replica.
     func question(_ topic: String) -> String {
         switch purpose {
         case .request(let request): return request

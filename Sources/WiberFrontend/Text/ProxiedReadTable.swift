@@ -1,8 +1,7 @@
 import WiberShard
 
-/// Relays by their connection to a replica, and which of them each client has.
+/// The proxied reads, by their connection to a replica, with an index by client.
 struct ProxiedReadTable {
-    /// All of them.
     private(set) var all: [ConnectionID: ProxiedRead] = [:]
     private var ofSession: [ConnectionID: Set<ConnectionID>] = [:]
     private var inboxBytes: [ConnectionID: Int] = [:]
@@ -33,7 +32,7 @@ struct ProxiedReadTable {
     /// The bytes of incomplete lines that replicas have sent for a client.
     func inboxBytes(of session: ConnectionID) -> Int { inboxBytes[session] ?? 0 }
 
-    /// The connections of a client's relays, oldest first.
+    /// The replica connections of a client's proxied reads, oldest first.
     func connections(of session: ConnectionID) -> [ConnectionID] {
         (ofSession[session] ?? []).sorted { $0.rawValue < $1.rawValue }
     }

@@ -5,9 +5,11 @@ import WiberTime
 import WiberTransport
 import WiberWire
 
-/// Serves reads through another node when this node has no replica.
+/// Serves reads through another node when this node has no usable replica.
 ///
-/// Reads on a node without a replica: it speaks the line protocol with a node that has one.
+/// Each read opens its own text-protocol connection to a node that has one, and forwards the
+/// replies to the client. If that node fails, the read moves to the next replica. A subscription
+/// resumes there after its last message.
 package final class ReadProxy {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -17,9 +19,9 @@ package final class ReadProxy {
     private let router: NATSRouter
     private let subscriptions: TopicSubscriptions
 
-    /// Requests that a replica on another node answers, by the connection to it.
+    /// The reads that have a connection to a replica.
     private(set) var reads = ProxiedReadTable()
-    /// Relays whose replica did not answer, until the next sweep.
+    /// The reads that wait for ``retry()`` to dial a replica.
     private var waitingReads: [ProxiedRead] = []
 
     init(
@@ -37,7 +39,10 @@ package final class ReadProxy {
         self.subscriptions = subscriptions
     }
 
-    /// Asks a replica for a client, whose reply comes at `replySlot`, or behind all others.
+    /// Forwards a client's request to a replica.
+    ///
+    /// The reply completes `ticket`. If that is `nil`, the reply follows those to all earlier
+    /// requests.
     func forward(
         _ purpose: ProxiedRead.Purpose,
         _ slot: Int,
@@ -45,7 +50,8 @@ package final class ReadProxy {
         at ticket: UInt64? = nil
     ) {
         let ticket = ticket ?? clients.reserveReply(for: session)
-        // Who relays to this node asks the next replica itself: two could send it to each other for ever.
+        // Never forward for another node's proxy: two nodes could pass a request back and forth
+        // forever. That proxy tries the next replica itself.
         guard sessions[session]?.isProxied != true, !groups[slot].isLost else {
             let code = groups[slot].isLost ? LineErrorCode.lost : .noLeader
             return clients.fail(session, ticket, code, groups.unreadableText(slot))
@@ -81,7 +87,7 @@ package final class ReadProxy {
         )
     }
 
-    /// Goes on with a subscription elsewhere, whose client was told `OK` here.
+    /// Continues a subscription through another node, after this node has already confirmed it.
     func follow(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
         guard router.nats.clients[session] == nil else { return }
         guard sessions[session]?.isProxied != true, !groups[slot].isLost,
@@ -103,7 +109,9 @@ package final class ReadProxy {
         )
     }
 
-    /// Ends what is relayed of a topic that is gone.
+    /// Ends the proxied reads of a deleted topic.
+    ///
+    /// Unanswered requests fail with `text`.
     func endRequests(of group: GroupID, named name: String, _ text: String) {
         let ended = reads.all.filter { $0.value.group == group }
             .sorted { $0.key.rawValue < $1.key.rawValue }
@@ -127,7 +135,7 @@ package final class ReadProxy {
             return fail(read, "The topic has no replica. Try again in a moment.")
         }
         let replicas = groups[slot].replicas
-        // A replica of this node that is being repaired is passed over.
+        // Skip this node's own replica, which is not a peer and may be under repair.
         let next = [read.replica, read.replica + 1].lazy.compactMap { replica in
             self.peers.index(of: replicas[replica % replicas.count])
         }
@@ -140,7 +148,10 @@ package final class ReadProxy {
         shard.emit(.dial(connection, host: address.host, port: address.port))
     }
 
-    /// This node alone has a replica: it answers itself, or once it can.
+    /// Handles a read for which there is no other node to ask.
+    ///
+    /// A subscription starts locally if the replica is usable. Otherwise the read waits for a
+    /// retry, or times out.
     private func stay(_ read: ProxiedRead, _ slot: Int) {
         if case .subscription(let options) = read.purpose, !groups[slot].proxiesReads {
             if !read.isAnswered {
@@ -163,17 +174,17 @@ package final class ReadProxy {
         clients.fail(read.session, read.ticket, .noLeader, text)
     }
 
-    /// Takes bytes from a replica.
+    /// Handles bytes from a replica.
     ///
     /// - Returns: The client whose memory use may have changed, if the connection stays open.
     func receive(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Session? {
         guard var read = reads[connection] else { return nil }
         read.lastHeard = shard.now
         read.isPinged = false
-        reads[connection]?.inbox = []  // The only owner adds to it in place.
-        var searched = read.inbox.count  // No line ends before that.
+        reads[connection]?.inbox = []  // Drop the second reference, so that the append is in place.
+        var searched = read.inbox.count  // The earlier bytes contain no newline.
         read.inbox.append(contentsOf: bytes)
-        // A whole HISTORY is one line of at most 8 MiB of messages, twice that escaped.
+        // A HISTORY reply is one line with at most 8 MiB of messages, or twice that when escaped.
         guard read.inbox.count <= 4 * shard.limits.historyBytes else {
             reads[connection] = nil
             shard.emit(.close(connection, reason: "a proxied line is too long"))
@@ -200,13 +211,14 @@ package final class ReadProxy {
 
     private func take(_ line: [UInt8], _ read: inout ProxiedRead, _ connection: ConnectionID) {
         if line.starts(with: "INFO ".utf8) {
-            // A later one says that the topic is gone, as this node will hear from meta.
+            // A later INFO reports that the topic was deleted. This node learns that from the meta
+            // log.
             guard read.stage == .dialed else { return }
             read.stage = .greeted
             return ask(read, connection, first: "RELAYED\r\n")
         }
         if read.stage != .asked {
-            // Also from a release that knows no such word.
+            // This is the reply to RELAYED, whose content does not matter.
             read.stage = .asked
         } else if line.starts(with: "ERR ".utf8) {
             reads[connection] = read
@@ -262,36 +274,38 @@ package final class ReadProxy {
         shard.emit(.write(connection, Array((first + question + "\r\n").utf8)))
     }
 
-    /// A replica does not do what it is asked: the client hears why, unless it was told `OK` by another
-    /// replica before, or there is time to ask one that can.
+    /// Handles an `ERR` line from a replica.
+    ///
+    /// The client gets the error, unless its subscription is already confirmed, or the error is
+    /// transient and there is time to try another replica.
     private func refused(_ line: [UInt8], _ connection: ConnectionID) {
         shard.emit(.close(connection, reason: "the proxied request was refused"))
-        // It may know a new topic later than this node.
+        // The replica may learn of a new topic later than this node.
         let mayChange = [LineErrorCode.noLeader, .noTopic].contains { code in
             line.starts(with: "ERR \(code.rawValue) ".utf8)
         }
         guard let read = reads[connection], !read.isAnswered,
             !mayChange || shard.now.since(read.since) > peers.leaderWait
         else {
-            reads[connection]?.attempts = 0  // It is there.
+            reads[connection]?.attempts = 0  // The replica is up, so reset the attempt limit.
             return connectionEnded(connection)
         }
         reads[connection] = nil
-        // There is such a topic, or the relay would have ended.
+        // The topic exists: its deletion would have ended this read.
         if line.starts(with: "ERR \(LineErrorCode.noTopic.rawValue) ".utf8) {
             return fail(read, "The topic's replicas are not ready yet. Try again in a moment.")
         }
         clients.complete(read.session, read.ticket, line)
     }
 
-    /// The sequence of a `MSG` line.
+    /// Parses the sequence of a `MSG` line.
     private static func sequence(_ line: [UInt8]) -> Sequence? {
         let words = line.split(separator: UInt8(ascii: " "), maxSplits: 3)
         guard words.count == 4 else { return nil }
         return UInt64(String(decoding: words[2], as: UTF8.self)).map { Sequence($0) }
     }
 
-    /// The sequence after the last one that a reply to STATS names.
+    /// Parses a reply to `STATS`, and returns the sequence after the topic's last message.
     private static func end(_ line: [UInt8]) -> Sequence {
         let key = Array("\"last_sequence\":".utf8)
         let digits = line.firstRange(of: key).map {
@@ -300,7 +314,10 @@ package final class ReadProxy {
         return Sequence(digits.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } ?? 0).next
     }
 
-    /// The replica does not answer: the next one is asked, a subscription goes on where it was.
+    /// Handles the loss or failure of a connection to a replica.
+    ///
+    /// The read is retried on the next replica. It fails if it is still unanswered and out of
+    /// attempts or time.
     package func connectionEnded(_ connection: ConnectionID) {
         guard var read = reads[connection] else { return }
         reads[connection] = nil
@@ -324,19 +341,21 @@ package final class ReadProxy {
         waitingReads.append(read)
     }
 
-    /// How long a subscription waits once no replica has answered it, 1 s at most: it never gives up.
+    /// The backoff of a confirmed subscription, which retries forever.
+    ///
+    /// It is zero until every replica has failed once, and then doubles with each round up to 1 s.
     private func pause(of read: ProxiedRead) -> Instant.Span {
         let replicas = groups.slotOfGroup[read.group].map { groups[$0].replicas.count } ?? 1
         let rounds = UInt64(read.failures / max(1, replicas))
         return rounds == 0 ? .milliseconds(0) : .milliseconds(min(1_000, 20 << min(rounds, 6)))
     }
 
-    /// Ends relays to nodes that say nothing although their connections hold: a process that is stopped.
+    /// Detects replicas that are silent although their connection is open, as when a process hangs.
     func sweep() {
         for connection in reads.all.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let read = reads[connection] else { continue }
             guard sessions[read.session]?.unwritableSince == nil else {
-                reads[connection]?.lastHeard = shard.now  // It is not read from.
+                reads[connection]?.lastHeard = shard.now  // This node has paused reading.
                 continue
             }
             let silence = shard.now.since(read.lastHeard)
@@ -352,12 +371,12 @@ package final class ReadProxy {
         }
     }
 
-    /// Dials again, at each sweep.
+    /// Dials a replica for each waiting read that is due.
     package func retry() {
         let waiting = waitingReads
         waitingReads.removeAll()
         for read in waiting where sessions[read.session] != nil {
-            // Who waits for an answer has a limit of its own.
+            // Unanswered requests are exempt from the connection limit, because they time out.
             let isFull =
                 read.isAnswered
                 && sessions.count + reads.count >= shard.limits.clients.connections
@@ -366,7 +385,9 @@ package final class ReadProxy {
         }
     }
 
-    /// Ends what is relayed for a connection, of one group or all; returns whether anything was.
+    /// Cancels a client's proxied reads of one topic, or of all topics if `group` is `nil`.
+    ///
+    /// - Returns: Whether there were any.
     @discardableResult
     func endRequests(of session: ConnectionID, _ group: GroupID?) -> Bool {
         func isMeant(_ read: ProxiedRead) -> Bool {
@@ -387,10 +408,12 @@ package final class ReadProxy {
     /// Whether a connection leads to a replica on behalf of a client.
     package func owns(_ connection: ConnectionID) -> Bool { reads[connection] != nil }
 
-    /// Whether a request waits for ``retryRelays()``.
+    /// Whether a read waits for ``retry()``.
     package var hasRetries: Bool { !waitingReads.isEmpty }
 
-    /// Pauses a new connection if its client is unwritable, which the host reports only on a change.
+    /// Pauses a new connection to a replica if its client is unwritable.
+    ///
+    /// The host reports writability only when it changes.
     package func connected(_ connection: ConnectionID) {
         guard let read = reads[connection], sessions[read.session]?.unwritableSince != nil else {
             return

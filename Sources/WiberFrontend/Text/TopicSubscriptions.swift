@@ -10,7 +10,8 @@ import WiberWire
 
 /// Delivers committed messages to text-protocol subscribers.
 ///
-/// `MSG` lines: each subscription is a place in a topic's committed log that moves forward.
+/// A subscription is a position in the topic's log. Nothing is queued for a slow subscriber: it
+/// falls behind, and later reads from disk.
 package final class TopicSubscriptions {
     private let shard: ShardContext
     private let diskReads: DiskReads
@@ -41,11 +42,11 @@ package final class TopicSubscriptions {
     }
 
     func subscribe(_ connection: ConnectionID, _ slot: Int, _ options: SubscribeOptions) {
-        // The client may have gone while its topic was made.
+        // The client may have disconnected while the topic was being created.
         guard sessions[connection] != nil else { return }
         let group = groups[slot]
         let from = options.order?.cursor?.start ?? options.from
-        // This replica may be far behind what the leader has told of.
+        // This replica may be far behind the end that the leader has reported.
         let end = max(group.topic.appliedNextSequence, reports.received(slot)?.next ?? .zero)
         let start = from.map { max($0, group.topic.firstSequence) } ?? end
         let reader = options.order.map { order in
@@ -70,7 +71,9 @@ package final class TopicSubscriptions {
         groups.markDirty(slot)
     }
 
-    /// - Returns: whether there was a subscription.
+    /// Ends a connection's subscription to a topic.
+    ///
+    /// - Returns: Whether there was one.
     func unsubscribe(_ connection: ConnectionID, _ slot: Int) -> Bool {
         let id = groups[slot].id
         let had = sessions[connection]?.subscriptions.contains { $0.group == id } ?? false
@@ -79,7 +82,7 @@ package final class TopicSubscriptions {
         return had
     }
 
-    /// Sends what is committed to everyone who follows the group.
+    /// Sends newly committed messages to the subscribers of a topic.
     package func deliver(_ slot: Int) {
         guard !states[slot].subscribers.isEmpty else { return }
         let subscribers = states[slot].subscribers
@@ -115,7 +118,8 @@ package final class TopicSubscriptions {
                 budget -= write(chunk, for: subscription, to: connection, slot, &next)
             case .plan(let plan):
                 budget = 0
-                // One at a time: what is read goes out, whether the client takes it or not.
+                // Allow one disk read per connection. Its result is buffered even if the client has
+                // stopped reading.
                 isWaiting = session.readToken.map { diskReads.isRunning($0) } ?? false
                 guard !isWaiting else { continue }
                 let token = diskReads.start(plan, .trimmable) {
@@ -135,7 +139,7 @@ package final class TopicSubscriptions {
         }
     }
 
-    /// Releases what a time entry has made due, and tells the client where it could resume.
+    /// Writes the held messages that log time has made due, and then the client's resume cursor.
     private func endBatch(
         _ reader: OrderedReader,
         _ unread: Sequence,
@@ -154,9 +158,9 @@ package final class TopicSubscriptions {
         clients.touch(connection)
     }
 
-    /// A read from disk has ended: the next one of what the connection follows has its turn.
+    /// Serves a connection's subscriptions in order, until one of them starts the next disk read.
     private func deliveryReadEnded(_ connection: ConnectionID) {
-        // Who has no room goes on with all of it once there is some.
+        // Skip an unwritable connection. All its subscriptions resume when it becomes writable.
         guard let session = sessions[connection], session.unwritableSince == nil else { return }
         let subscriptions = session.subscriptions
         for subscription in subscriptions {
@@ -168,14 +172,16 @@ package final class TopicSubscriptions {
         }
     }
 
-    /// What was read for has its next turn after all others, also if the connection has no room meanwhile.
+    /// Moves a subscription to the end of the list, so that disk reads are shared round-robin.
     private func putBehindOthers(_ place: Int, of connection: ConnectionID) {
         if let served = sessions[connection]?.subscriptions.remove(at: place) {
             sessions[connection]?.subscriptions.append(served)
         }
     }
 
-    /// Writes the part of a chunk from `next` on; returns the bytes.
+    /// Writes the messages of a chunk from `next` on, and advances `next`.
+    ///
+    /// - Returns: The bytes to charge against the turn's delivery budget; at least 1.
     private func write(
         _ chunk: Chunk,
         for subscription: Session.Subscription,
@@ -252,7 +258,7 @@ package final class TopicSubscriptions {
         shard.emit(.close(connection, reason: "event-time subscriptions hold too much memory"))
     }
 
-    /// Where a connection's subscription is; `nil` once it has ended, or its topic is followed anew.
+    /// The index of a subscription in its session; `nil` if it has ended or was replaced.
     private func subscription(_ id: UInt64, of connection: ConnectionID) -> Int? {
         sessions[connection]?.subscriptions.firstIndex { $0.id == id }
     }
@@ -283,13 +289,13 @@ package final class TopicSubscriptions {
         deliveryReadEnded(connection)
     }
 
-    /// Sends `OK` at once, because `MSG` lines do not wait their turn among the replies.
+    /// Writes the `OK` for a subscription at once, so that no `MSG` line can overtake it.
     func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at ticket: UInt64) {
         clients.complete(connection, ticket, Array("OK subscribed to ".utf8) + topic + [13, 10])
         sessions.withOut(of: connection) { out in clients[connection]?.replies.drain(into: &out) }
     }
 
-    /// Tells a client that follows a topic that nothing will come any more.
+    /// Tells a text-protocol subscriber that its topic was deleted.
     func announceEnd(of name: String, to connection: ConnectionID) {
         guard router.nats.clients[connection] == nil else { return }
         sessions.withOut(of: connection) { out in
@@ -302,7 +308,7 @@ package final class TopicSubscriptions {
     /// Forgets the state of a slot, which now holds another group or none.
     package func reset(_ slot: Int) { states.store(State(), at: slot) }
 
-    /// Takes an event of the disk read for a subscription, which may have ended meanwhile.
+    /// Handles an event of a disk read for a subscription, which may have ended meanwhile.
     private func handle(_ event: ReadEvent, for id: UInt64, of connection: ConnectionID) {
         let place = subscription(id, of: connection)
         switch event {

@@ -18,7 +18,7 @@ struct WaitingSubscriptions {
         byConnection[connection, default: []].insert(topic)
     }
 
-    /// - Returns: whether the connection was waiting for the topic.
+    /// Removes a subscription, and returns whether the connection was waiting for the topic.
     @discardableResult
     mutating func remove(_ topic: [UInt8], of connection: ConnectionID) -> Bool {
         guard byTopic[topic]?.removeValue(forKey: connection) != nil else { return false }

@@ -16,21 +16,23 @@ package final class Frontend {
     private let shard: ShardContext
     private let clients: ClientTable
     private let groups: GroupTable
+
     package let sessions: SessionTable
     package let router: NATSRouter
     package let announcer: InfoAnnouncer
-    private let natsFrontend: NATSFrontend
     package let subscriptions: TopicSubscriptions
     package let proxy: ReadProxy
+    package let listing: TopicListing
+    package let monitor: NATSMonitor
+    private let nats: NATSFrontend
     private let meter: SessionMeter
     private let history: HistoryReader
-    package let listing: TopicListing
     private let requests: LineRequests
     private let lines: LineFrontend
-    package let monitor: NATSMonitor
 
     private var nextSweep = Instant.zero
 
+    /// Builds the components on top of the lower layers; `seed` seeds the subject table.
     package init(
         _ shard: ShardContext,
         _ storage: Storage,
@@ -56,42 +58,55 @@ package final class Frontend {
         sessions = SessionTable(lower)
         router = NATSRouter(lower, sessions, seed: seed)
         announcer = InfoAnnouncer(lower, router)
-        natsFrontend = NATSFrontend(lower, sessions, router, announcer)
+        nats = NATSFrontend(lower, sessions, router, announcer)
         subscriptions = TopicSubscriptions(lower, sessions, router)
         proxy = ReadProxy(lower, sessions, router, subscriptions)
         meter = SessionMeter(lower, sessions, subscriptions, proxy)
         history = HistoryReader(lower, sessions, proxy, meter)
         listing = TopicListing(lower, subscriptions)
         requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
-        lines = LineFrontend(lower, sessions, router, natsFrontend, meter, requests)
+        lines = LineFrontend(lower, sessions, router, nats, meter, requests)
         monitor = NATSMonitor(lower, sessions, router, announcer)
     }
 
+    // MARK: Connections
+
+    /// Accepts a client connection and sends it INFO, or refuses it at `max_connections`.
     package func openSession(_ connection: ConnectionID, _ address: String) {
         guard sessions.count < shard.limits.clients.connections else {
             return refuseSession(connection)
         }
         sessions.open(connection, address: address).infoVersion = announcer.infoVersion
-        sessions.withOut(of: connection) { out in
+        sessions.withOutput(of: connection) { out in
             announcer.info(connection, address).write(into: &out)
         }
         clients.touch(connection)
     }
 
-    private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
-        guard let session = sessions[connection] else { return }
-        monitor.rememberClosed(session, reason)
-        sessions.clientMemory.close(session.account)
-        natsFrontend.natsClosed(connection)
-        sessions.remove(connection)
-        subscriptions.removeAll(of: session)
-        proxy.endRequests(of: connection, nil)
-        history.cancelAll(of: connection)
+    /// Handles bytes from a client.
+    ///
+    /// - Returns: `false` if the connection does not belong to a client.
+    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
+        if let client = router.hub.clients[connection] {
+            sessions.counters.clientBytesReceived += UInt64(bytes.count)
+            nats.receive(bytes, from: client)
+            client.charge(sessions.clientMemory, at: shard.now)
+            return true
+        }
+        guard sessions[connection] != nil else { return false }
+        lines.receive(bytes, on: connection)
+        return true
     }
 
+    /// Handles bytes from a replica that serves a proxied read.
+    package func receiveProxied(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        if let session = proxy.receive(bytes, on: connection) { meter.charge(session) }
+    }
+
+    /// Pauses or resumes delivery when a client's socket becomes full or writable again.
     package func writable(_ connection: ConnectionID, _ isWritable: Bool) {
-        if let client = router.nats.clients[connection] {
-            return natsFrontend.natsWritable(client, isWritable)
+        if let client = router.hub.clients[connection] {
+            return nats.setWritable(client, isWritable)
         }
 
         guard sessions[connection] != nil else { return }
@@ -104,111 +119,33 @@ package final class Frontend {
         }
     }
 
-    /// Writes the replies that became ready in this turn, and resumes clients that were paused.
-    package func flushSessions() {
-        for connection in clients.takeTouched() {
-            guard let session = sessions[connection] else { continue }
-            session.channel.isTouched = false
-            if let client = router.nats.clients[connection] {
-                natsFrontend.acknowledgeStored(client)
-            } else {
-                lines.flush(session)
-            }
-        }
+    /// Charges a client for the output that the host could not write to its socket yet.
+    package func charge(_ backlog: WriteBacklog, to connection: ConnectionID) {
+        sessions.clientMemory.charge(backlog, to: sessions[connection], at: shard.now)
     }
 
     /// Handles a client that has closed its side of the connection, as `printf … | nc` does.
     ///
     /// The node answers the outstanding requests before it closes the connection.
     package func inputEnded(_ connection: ConnectionID) {
-        if let client = router.nats.clients[connection] {
-            return natsFrontend.natsInputEnded(client)
+        if let client = router.hub.clients[connection] {
+            return nats.inputEnded(client)
         }
         guard sessions[connection] != nil else { return }
         sessions[connection]?.hasInputEnded = true
         clients.touch(connection)
     }
 
-    /// Checks all clients for timeouts, about once a second.
-    package func sweepSessions() {
-        guard nextSweep <= shard.now else { return }
-        nextSweep = shard.now + shard.limits.clients.sweepInterval
-        natsFrontend.sweepNATS()
-        proxy.sweep()
-        lines.sweep()
-    }
-
-    package func reload(_ new: ClientLimits) {
-        if new.payloadBytes != shard.limits.clients.payloadBytes { announcer.infoChanged() }
-        shard.reload(new)
-        sessions.clientMemory.limit = new.memoryBytes
-        for client in router.nats.clients.values where client.nextPing != client.firstPing {
-            client.nextPing = min(client.nextPing, shard.now + new.pingInterval)
-        }
-    }
-
-    /// Closes a connection that exceeds `max_connections`, with nats-server's error message.
-    private func refuseSession(_ connection: ConnectionID) {
-        shard.emit(.write(connection, announcer.refusalOfClient()))
-        shard.emit(.close(connection, reason: "max_connections is reached"))
-        sessions.counters.connectionsRefused += 1
-        // Log only at powers of two, so that a connection flood cannot flood the log.
-        guard sessions.counters.connectionsRefused.nonzeroBitCount == 1 else { return }
-        let total = ("refused_so_far", "\(sessions.counters.connectionsRefused)")
-        let limit = ("max_connections", "\(shard.limits.clients.connections)")
-        shard.trace(.warning, "connection refused: max_connections is reached", [limit, total])
-    }
-
-    /// Disconnects the worst clients if `client_memory` is exceeded.
-    private func shedClients() {
-        guard sessions.clientMemory.isExceeded else { return }
-        let victims = sessions.victims()
-        let events = sessions.clientMemory.report(victims) {
-            router.nats.clients[$0.connection]?.label ?? $0.address
-        }
-        for event in events { shard.emit(.trace(event)) }
-        for session in victims {
-            if let client = router.nats.clients[session.connection] {
-                if client.shed() { router.close(client, .clientMemory) }
-            } else {
-                shard.emit(.write(session.connection, session.shed()))
-                shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
-            }
-            if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
-            closeSession(session.connection, .clientMemory)
-        }
-    }
-
     /// Closes a client's connection during shutdown.
     ///
     /// A text-protocol client first gets its outstanding replies.
     package func disconnect(_ connection: ConnectionID) {
-        if let client = router.nats.clients[connection] {
+        if let client = router.hub.clients[connection] {
             router.close(client, .lameDuck)
         } else if sessions[connection]?.isQuitting == false {
             sessions[connection]?.isQuitting = true
             clients.touch(connection)
         }
-    }
-
-    /// Handles bytes from a client.
-    ///
-    /// - Returns: `false` if the connection does not belong to a client.
-    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
-        if let client = router.nats.clients[connection] {
-            sessions.counters.clientBytesReceived += UInt64(bytes.count)
-            natsFrontend.receive(bytes, from: client)
-            client.charge(sessions.clientMemory, at: shard.now)
-            return true
-        }
-        guard sessions[connection] != nil else { return false }
-        lines.receiveFromClient(connection, bytes)
-        return true
-    }
-
-    /// Handles bytes from a replica that serves a proxied read.
-    package func receiveProxied(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
-        if let session = proxy.receive(connection, bytes) { meter.charge(session) }
     }
 
     /// Releases the state of a connection that has closed.
@@ -224,58 +161,133 @@ package final class Frontend {
         return true
     }
 
-    /// Charges a client for the output that the host could not write to its socket yet.
-    package func charge(_ backlog: WriteBacklog, to connection: ConnectionID) {
-        sessions.clientMemory.charge(backlog, to: sessions[connection], at: shard.now)
+    /// Closes a connection that exceeds `max_connections`, with nats-server's error message.
+    private func refuseSession(_ connection: ConnectionID) {
+        shard.emit(.write(connection, announcer.refusalOfClient()))
+        shard.emit(.close(connection, reason: "max_connections is reached"))
+        sessions.counters.connectionsRefused += 1
+        // Log only at powers of two, so that a connection flood cannot flood the log.
+        guard sessions.counters.connectionsRefused.nonzeroBitCount == 1 else { return }
+        let total = ("refused_so_far", "\(sessions.counters.connectionsRefused)")
+        let limit = ("max_connections", "\(shard.limits.clients.connections)")
+        shard.trace(.warning, "connection refused: max_connections is reached", [limit, total])
     }
+
+    private func closeSession(_ connection: ConnectionID, _ reason: CloseReason? = nil) {
+        guard let session = sessions[connection] else { return }
+        monitor.rememberClosed(session, reason)
+        sessions.clientMemory.close(session.account)
+        nats.closed(connection)
+        sessions.remove(connection)
+        subscriptions.removeAll(of: session)
+        proxy.cancelReads(of: connection, topic: nil)
+        history.cancelAll(of: connection)
+    }
+
+    // MARK: Turns
 
     /// Continues with routed messages and stale subscriptions that the last turn left over.
     package func resumeLeftovers() {
         router.deliverWaiting()
-        router.nats.removeStale()
+        router.hub.removeStale()
     }
 
     /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
-    package var hasLeftovers: Bool { router.nats.hasWaiting || router.nats.hasStale }
-
-    /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
-    package func endTurn() {
-        natsFrontend.flushNATS()
-        shedClients()
-        sessions.clientMemory.deliveredBytes = 0
-        router.flushRoutes()
-    }
+    package var hasLeftovers: Bool { router.hub.hasWaiting || router.hub.hasStale }
 
     /// Whether so much output is waiting that the turn should end before more input is taken.
     package var hasMuchToSend: Bool {
-        router.nats.pendingBytes >= 256 << 10 || sessions.clientMemory.isExceeded
+        router.hub.pendingBytes >= 256 << 10 || sessions.clientMemory.isExceeded
     }
 
     /// Marks every client for ``flushSessions()``, which resumes requests that were waiting.
     package func touchAll() { for connection in sessions.connections { clients.touch(connection) } }
 
+    /// Writes the replies that became ready in this turn, and resumes clients that were paused.
+    package func flushSessions() {
+        for connection in clients.takeTouched() {
+            guard let session = sessions[connection] else { continue }
+            session.channel.isTouched = false
+            if let client = router.hub.clients[connection] {
+                nats.acknowledgeStored(client)
+            } else {
+                lines.flush(session)
+            }
+        }
+    }
+
+    /// Sends the turn's output to NATS clients and other nodes, and enforces `client_memory`.
+    package func endTurn() {
+        nats.flush()
+        shedClients()
+        sessions.clientMemory.deliveredBytes = 0
+        router.flushRoutes()
+    }
+
+    /// Checks all clients for timeouts, about once a second.
+    package func sweepSessions() {
+        guard nextSweep <= shard.now else { return }
+        nextSweep = shard.now + shard.limits.clients.sweepInterval
+        nats.sweep()
+        proxy.sweep()
+        lines.sweep()
+    }
+
+    // MARK: Limits
+
+    /// Applies reloaded limits, also to the clients that are already connected.
+    package func reload(_ new: ClientLimits) {
+        if new.payloadBytes != shard.limits.clients.payloadBytes { announcer.infoChanged() }
+        shard.reload(new)
+        sessions.clientMemory.limit = new.memoryBytes
+        for client in router.hub.clients.values where !client.ping.isFirst {
+            client.ping.next = min(client.ping.next, shard.now + new.pingInterval)
+        }
+    }
+
+    /// Disconnects the worst clients if `client_memory` is exceeded.
+    private func shedClients() {
+        guard sessions.clientMemory.isExceeded else { return }
+        let victims = sessions.victims()
+        let events = sessions.clientMemory.report(victims) {
+            router.hub.clients[$0.connection]?.label ?? $0.address
+        }
+        for event in events { shard.emit(.trace(event)) }
+        for session in victims {
+            if let client = router.hub.clients[session.connection] {
+                if client.shed() { router.close(client, .clientMemory) }
+            } else {
+                shard.emit(.write(session.connection, session.shed()))
+                shard.emit(.close(session.connection, reason: CloseReason.clientMemory.rawValue))
+            }
+            if session.account.hasBacklog { shard.emit(.abort(session.connection)) }
+            closeSession(session.connection, .clientMemory)
+        }
+    }
+
+    // MARK: Topics
+
     /// Starts the subscriptions that waited for a topic to be created.
     package func startWaitingSubscriptions(_ slot: Int) {
-        for (connection, options) in subscriptions.waitingSubscriptions.take(groups[slot].nameBytes)
-        {
+        for (connection, options) in subscriptions.waiting.take(groups[slot].nameBytes) {
             var start = options
             start.from = options.from ?? Sequence(1)
             if groups[slot].proxiesReads {
-                proxy.follow(slot, start, for: connection)
+                proxy.resumeSubscription(slot, start, for: connection)
             } else {
                 subscriptions.subscribe(connection, slot, start)
             }
         }
     }
 
-    /// Continues all reads of a topic through another node, because the replica is leaving this one.
+    /// Moves all reads of a topic to another node, because the local replica is being removed.
     package func proxyReads(_ slot: Int) {
         let id = groups[slot].id
         for connection in subscriptions.subscribers(slot) {
             let current = sessions[connection]?.subscriptions.first { $0.group == id }
             _ = subscriptions.unsubscribe(connection, slot)
             let options = current?.resumption() ?? SubscribeOptions(from: nil, format: .text)
-            proxy.follow(slot, options, for: connection)
+            proxy.resumeSubscription(slot, options, for: connection)
         }
         history.proxyAll(slot)
     }
@@ -290,12 +302,14 @@ package final class Frontend {
             _ = subscriptions.unsubscribe(connection, slot)
             subscriptions.announceEnd(of: name, to: connection)
         }
-        proxy.endRequests(of: id, named: name, text)
+        proxy.topicDeleted(id, named: name, text)
         router.endCapture(id)
     }
 
+    // MARK: Status
+
     /// Whether a NATS client has a publish that is not answered yet.
-    package var owesNATSReplies: Bool { router.nats.owesReplies }
+    package var owesNATSReplies: Bool { router.hub.owesReplies }
 
     /// The metrics of all components.
     package var metrics: [Metric] {

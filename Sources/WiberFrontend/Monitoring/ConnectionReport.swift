@@ -57,7 +57,7 @@ struct ConnectionReport {
     }
 
     /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
-    static func parts(of address: String) -> (host: String, port: UInt64) {
+    private static func parts(of address: String) -> (host: String, port: UInt64) {
         guard let colon = address.lastIndex(of: ":"),
             let port = UInt64(address[colon...].dropFirst())
         else { return (address, 0) }
@@ -125,7 +125,7 @@ extension ConnectionReport {
             lastActivity: time.wall(at: max(client.lastHeard, client.lastSent)),
             uptime: time.now.since(client.since),
             idle: time.now.since(max(client.lastHeard, client.lastSent)),
-            roundTrip: client.roundTrip,
+            roundTrip: client.ping.roundTrip,
             pendingBytes: client.output.count,
             messagesIn: client.messagesIn,
             messagesOut: client.messagesOut,
@@ -137,34 +137,5 @@ extension ConnectionReport {
             version: client.options.version,
             isSlow: client.unwritableSince != nil
         )
-    }
-}
-
-/// The reason for closing a client's connection, in nats-server's wording where it has one.
-enum CloseReason: String {
-    case clientClosed = "Client Closed"
-    case pendingBytes = "Slow Consumer (Pending Bytes)"
-    case writeDeadline = "Slow Consumer (Write Deadline)"
-    case clientMemory = "Client Memory Exceeded"
-    case stale = "Stale Connection"
-    case parseError = "Parse Error"
-    case protocolViolation = "Protocol Violation"
-    case payload = "Maximum Message Payload Exceeded"
-    case controlLine = "Maximum Control Line Exceeded"
-    case clientProtocol = "Bad Client Protocol Version"
-    case authentication = "Authentication Failure"
-    case lameDuck = "Server Shutdown"
-
-    init(_ failure: NATSFailure) {
-        self =
-            switch failure {
-            case .unknownOperation, .silent: .parseError
-            case .controlLine: .controlLine
-            case .payload: .payload
-            case .clientProtocol: .clientProtocol
-            case .noRespondersWithoutHeaders: .protocolViolation
-            case .authorization: .authentication
-            case .stale: .stale
-            }
     }
 }

@@ -29,11 +29,11 @@ enum ElapsedText {
         var rest = count % unit
         guard rest > 0 else { return "\(count / unit)" }
         var digits = ""
-        var place = unit / 10
-        while rest > 0, place > 0 {
-            digits += "\(rest / place)"
-            rest %= place
-            place /= 10
+        var divisor = unit / 10
+        while rest > 0, divisor > 0 {
+            digits += "\(rest / divisor)"
+            rest %= divisor
+            divisor /= 10
         }
         return "\(count / unit).\(digits)"
     }

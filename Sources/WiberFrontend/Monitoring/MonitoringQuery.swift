@@ -59,7 +59,7 @@ public struct MonitoringQuery: Sendable {
                 state = found
             case "sort":
                 guard let found = Order(rawValue: value.lowercased()) else {
-                    throw Problem(description: "invalid sorting option: \(Self.shown(value))")
+                    throw Problem(description: "invalid sorting option: \(Self.sanitized(value))")
                 }
                 order = found
             default: break
@@ -78,7 +78,7 @@ public struct MonitoringQuery: Sendable {
     private static func number(_ name: String, _ value: String) throws(Problem) -> Int {
         guard let number = Int(value), number >= 0 else {
             throw Problem(
-                description: "Error decoding int for '\(name)': '\(shown(value))' is not a"
+                description: "Error decoding int for '\(name)': '\(sanitized(value))' is not a"
                     + " non-negative integer"
             )
         }
@@ -92,14 +92,14 @@ public struct MonitoringQuery: Sendable {
         case "0", "false", "f", "": return .none
         default:
             throw Problem(
-                description: "Error decoding boolean for 'subs': '\(shown(value))' is not 1, 0 "
+                description: "Error decoding boolean for 'subs': '\(sanitized(value))' is not 1, 0 "
                     + "or detail"
             )
         }
     }
 
     /// Shortens a value for an error message, and drops characters that would need escaping.
-    private static func shown(_ value: String) -> String {
+    private static func sanitized(_ value: String) -> String {
         String(
             value.unicodeScalars.filter {
                 $0.value > 32 && $0.value < 127 && $0 != "\"" && $0 != "\\"

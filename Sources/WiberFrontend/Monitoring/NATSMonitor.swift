@@ -15,6 +15,8 @@ package final class NATSMonitor {
     private let router: NATSRouter
     private let announcer: InfoAnnouncer
 
+    private static let closedConnectionsMax = 1_024
+
     /// The last ``closedConnectionsMax`` connections that closed, oldest first.
     private var closedConnections = RingBuffer<ConnectionReport>()
 
@@ -32,7 +34,7 @@ package final class NATSMonitor {
         self.announcer = announcer
     }
 
-    private static let closedConnectionsMax = 1_024
+    // MARK: Connections
 
     /// The JSON of `/connz`, which lists client connections.
     ///
@@ -42,8 +44,8 @@ package final class NATSMonitor {
         var reports: [ConnectionReport] = []
         if query.state != .closed { reports += openReports(query) }
         if query.state != .open {
-            for place in 0..<closedConnections.count {
-                let report = closedConnections[place]
+            for index in 0..<closedConnections.count {
+                let report = closedConnections[index]
                 if query.connection ?? report.id.rawValue == report.id.rawValue {
                     reports.append(report)
                 }
@@ -54,7 +56,7 @@ package final class NATSMonitor {
         var subscriptionsLeft = MonitoringQuery.rowsMax
         var json = JSONWriter()
         json.object { json in
-            writeHead(into: &json)
+            writeCommonFields(into: &json)
             json.field("num_connections", UInt64(page.count))
             json.field("total", UInt64(reports.count))
             json.field("offset", UInt64(query.offset))
@@ -69,6 +71,17 @@ package final class NATSMonitor {
         return json.bytes
     }
 
+    /// Records a closing connection for `/connz?state=closed`.
+    func rememberClosed(_ session: Session, _ explicitReason: CloseReason?) {
+        var report = self.report(session)
+        let reason =
+            explicitReason ?? router.hub.clients[session.connection]?.closeReason ?? .clientClosed
+        report.end = (at: shard.time.wall, reason: reason.rawValue)
+        report.isSlow = false
+        if closedConnections.count >= Self.closedConnectionsMax { closedConnections.popFirst() }
+        closedConnections.append(report)
+    }
+
     private func openReports(_ query: MonitoringQuery) -> [ConnectionReport] {
         if let number = query.connection {
             return sessions[ConnectionID(rawValue: number)].map { [report($0)] } ?? []
@@ -77,38 +90,23 @@ package final class NATSMonitor {
     }
 
     private func report(_ session: Session) -> ConnectionReport {
-        router.nats.clients[session.connection].map { ConnectionReport($0, at: shard.time) }
+        router.hub.clients[session.connection].map { ConnectionReport($0, at: shard.time) }
             ?? ConnectionReport(session, at: shard.time)
-    }
-
-    /// Whether the client is not reading its output.
-    private func isSlow(_ session: Session) -> Bool {
-        (router.nats.clients[session.connection]?.unwritableSince ?? session.unwritableSince) != nil
-    }
-
-    /// Records a closing connection for `/connz?state=closed`.
-    func rememberClosed(_ session: Session, _ given: CloseReason?) {
-        var report = self.report(session)
-        let reason = given ?? router.nats.clients[session.connection]?.closeReason ?? .clientClosed
-        report.end = (at: shard.time.wall, reason: reason.rawValue)
-        report.isSlow = false
-        if closedConnections.count >= Self.closedConnectionsMax { closedConnections.popFirst() }
-        closedConnections.append(report)
     }
 
     private func write(
         _ kind: MonitoringQuery.Subscriptions,
         of report: ConnectionReport,
-        _ left: inout Int,
+        _ remaining: inout Int,
         into json: inout JSONWriter
     ) {
-        guard kind != .none, report.end == nil, let client = router.nats.clients[report.id] else {
+        guard kind != .none, report.end == nil, let client = router.hub.clients[report.id] else {
             return
         }
         // Take the prefix before sorting, because a client may have millions of subscriptions.
-        let numbers = client.subscriptions.values.prefix(left).sorted()
-        left -= numbers.count
-        let subscriptions = numbers.compactMap { router.nats[$0] }
+        let ids = client.subscriptions.values.prefix(remaining).sorted()
+        remaining -= ids.count
+        let subscriptions = ids.compactMap { router.hub[$0] }
         switch kind {
         case .none: break
         case .subjects:
@@ -122,40 +120,21 @@ package final class NATSMonitor {
         }
     }
 
-    private func write(_ subscription: NATSSubscription, into json: inout JSONWriter) {
-        json.field("subject", text(subscription.interest.subject))
-        if let queue = subscription.interest.queue { json.field("qgroup", text(queue)) }
-        guard case .client(let client, let sid) = subscription.target else { return }
-        json.field("sid", text(sid))
-        json.field("msgs", subscription.delivered)
-        if subscription.max > 0 { json.field("max", subscription.max) }
-        json.field("cid", client.connection.rawValue)
-    }
-
-    /// Writes the fields with which `/connz`, `/subsz` and `/routez` begin.
-    private func writeHead(into json: inout JSONWriter) {
-        json.field("server_id", "\(log.store.superblock.storeID)")
-        json.field("now", shard.time.wall)
-    }
-
-    /// The wall-clock time of a past instant, assuming that the clock has not been set since.
-    private func wall(of instant: Instant) -> Timestamp { shard.time.wall(at: instant) }
-
-    private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
+    // MARK: Subscriptions
 
     /// The JSON of `/subsz`, which describes the subscriptions and the match cache.
     package func subszJSON(_ query: MonitoringQuery) -> [UInt8] {
-        let fanout = router.nats.table.fanout
-        let asked = router.nats.table.cacheHits &+ router.nats.table.cacheMisses
-        let hitRate = Double(router.nats.table.cacheHits) / Double(max(1, asked))
+        let fanout = router.hub.table.fanout
+        let lookups = router.hub.table.cacheHits &+ router.hub.table.cacheMisses
+        let hitRate = Double(router.hub.table.cacheHits) / Double(max(1, lookups))
         var json = JSONWriter()
         json.object { json in
-            writeHead(into: &json)
-            json.field("num_subscriptions", UInt64(router.nats.listenerCount))
-            json.field("num_cache", UInt64(router.nats.table.cacheCount))
-            json.field("num_inserts", router.nats.inserted)
-            json.field("num_removes", router.nats.removed)
-            json.field("num_matches", asked)
+            writeCommonFields(into: &json)
+            json.field("num_subscriptions", UInt64(router.hub.subscriberCount))
+            json.field("num_cache", UInt64(router.hub.table.cacheCount))
+            json.field("num_inserts", router.hub.inserted)
+            json.field("num_removes", router.hub.removed)
+            json.field("num_matches", lookups)
             json.field("cache_hit_rate", thousandths: UInt64(min(1, hitRate) * 1_000))
             json.field("max_fanout", UInt64(fanout.most))
             json.field("avg_fanout", thousandths: UInt64(fanout.mean * 1_000))
@@ -176,15 +155,27 @@ package final class NATSMonitor {
         _ query: MonitoringQuery
     ) -> (page: [NATSSubscription], total: Int) {
         guard let test = query.test else {
-            return router.nats.clientSubscriptions(offset: query.offset, limit: query.limit)
+            return router.hub.clientSubscriptions(offset: query.offset, limit: query.limit)
         }
-        var table = router.nats.table
+        var table = router.hub.table
         let matches = test.withUnsafeBytes { table.match($0) }
         let all = (matches.plain + matches.queues.flatMap(\.members)).compactMap { id in
-            router.nats[id].flatMap { $0.isOfClient ? $0 : nil }
+            router.hub[id].flatMap { $0.isOfClient ? $0 : nil }
         }
         return (Array(query.page(all)), all.count)
     }
+
+    private func write(_ subscription: NATSSubscription, into json: inout JSONWriter) {
+        json.field("subject", text(subscription.interest.subject))
+        if let queue = subscription.interest.queue { json.field("qgroup", text(queue)) }
+        guard case .client(let client, let sid) = subscription.target else { return }
+        json.field("sid", text(sid))
+        json.field("msgs", subscription.delivered)
+        if subscription.max > 0 { json.field("max", subscription.max) }
+        json.field("cid", client.connection.rawValue)
+    }
+
+    // MARK: The node
 
     /// The JSON of `/varz`, which describes the node.
     ///
@@ -214,6 +205,27 @@ package final class NATSMonitor {
             json.field("config_load_time", wall(of: shard.limits.reloadedAt ?? shard.startedAt))
         }
         return json.bytes
+    }
+
+    /// Writes the traffic fields of `/api/stats`, without the reads that other nodes proxy here.
+    package func writeOwnTraffic(into json: inout JSONWriter) {
+        let textDeliveries = sessions.counters.delivered - sessions.counters.proxiedDeliveries
+        json.field(
+            "published_messages",
+            sessions.counters.natsMessagesIn &+ sessions.counters.textPublishes
+        )
+        json.field("delivered_messages", sessions.counters.natsMessagesOut &+ textDeliveries)
+        json.field(
+            "received_bytes",
+            sessions.counters.clientBytesReceived - sessions.counters.proxiedBytesReceived
+        )
+        json.field(
+            "sent_bytes",
+            sessions.counters.clientBytesSent - sessions.counters.proxiedBytesSent
+        )
+        let clients = sessions.values.filter { !$0.isProxied }
+        json.field("connections", UInt64(clients.count))
+        json.field("slow_consumers", UInt64(clients.count(where: isSlow)))
     }
 
     private func writeSettings(_ process: ProcessFacts, into json: inout JSONWriter) {
@@ -264,21 +276,28 @@ package final class NATSMonitor {
         json.field("in_bytes", sessions.counters.natsBytesIn)
         json.field("out_msgs", sessions.counters.natsMessagesOut)
         json.field("out_bytes", sessions.counters.natsBytesOut)
-        json.field("slow_consumers", sessions.counters.slowReaders)
+        json.field("slow_consumers", sessions.counters.slowConsumers)
         json.field("stale_connections", sessions.counters.staleConnections)
-        json.field("subscriptions", UInt64(router.nats.listenerCount))
+        json.field("subscriptions", UInt64(router.hub.subscriberCount))
         json.object("slow_consumer_stats") { json in
-            json.field("clients", sessions.counters.slowReaders)
+            json.field("clients", sessions.counters.slowConsumers)
             for name in ["routes", "gateways", "leafs"] { json.field(name, UInt64(0)) }
         }
     }
+
+    /// Whether the client is not reading its output.
+    private func isSlow(_ session: Session) -> Bool {
+        (router.hub.clients[session.connection]?.unwritableSince ?? session.unwritableSince) != nil
+    }
+
+    // MARK: Routes
 
     /// The JSON of `/routez`, which lists the open peer links.
     package func routezJSON() -> [UInt8] {
         let open = peers.filter { $0.openLink != nil }
         var json = JSONWriter()
         json.object { json in
-            writeHead(into: &json)
+            writeCommonFields(into: &json)
             json.field("server_name", shard.configuration.nodeName)
             json.field("num_routes", UInt64(open.count))
             json.array("routes", open) { json, peer in
@@ -298,8 +317,8 @@ package final class NATSMonitor {
                         json.field("rtt", ElapsedText.exact(roundTrip))
                     }
                     json.field("pending_size", UInt64(peer.out.count))
-                    if let place = peers.index(of: peer.id) {
-                        let count = router.nats.interestCount(ofPeer: place)
+                    if let peerIndex = peers.index(of: peer.id) {
+                        let count = router.hub.interestCount(ofPeer: peerIndex)
                         json.field("subscriptions", UInt64(count))
                     }
                 }
@@ -308,23 +327,16 @@ package final class NATSMonitor {
         return json.bytes
     }
 
-    package func writeOwnTraffic(into json: inout JSONWriter) {
-        let textDeliveries = sessions.counters.delivered - sessions.counters.proxiedDeliveries
-        json.field(
-            "published_messages",
-            sessions.counters.natsMessagesIn &+ sessions.counters.textPublishes
-        )
-        json.field("delivered_messages", sessions.counters.natsMessagesOut &+ textDeliveries)
-        json.field(
-            "received_bytes",
-            sessions.counters.clientBytesReceived - sessions.counters.proxiedBytesReceived
-        )
-        json.field(
-            "sent_bytes",
-            sessions.counters.clientBytesSent - sessions.counters.proxiedBytesSent
-        )
-        let clients = sessions.values.filter { !$0.isProxied }
-        json.field("connections", UInt64(clients.count))
-        json.field("slow_consumers", UInt64(clients.count(where: isSlow)))
+    // MARK: Helpers
+
+    /// Writes the fields with which `/connz`, `/subsz` and `/routez` begin.
+    private func writeCommonFields(into json: inout JSONWriter) {
+        json.field("server_id", "\(log.store.superblock.storeID)")
+        json.field("now", shard.time.wall)
     }
+
+    /// The wall-clock time of a past instant, assuming that the clock has not been set since.
+    private func wall(of instant: Instant) -> Timestamp { shard.time.wall(at: instant) }
+
+    private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 }

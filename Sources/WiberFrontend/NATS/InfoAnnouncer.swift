@@ -17,8 +17,8 @@ package final class InfoAnnouncer {
     /// Increases with every change of the INFO message.
     private(set) var infoVersion: UInt64 = 0
     /// The version that all connected clients have been sent.
-    private var toldInfoVersion: UInt64 = 0
-    private var nextInfo = Instant.zero
+    private var announcedVersion: UInt64 = 0
+    private var nextAnnouncement = Instant.zero
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
         shard = lower.shard
@@ -77,47 +77,47 @@ package final class InfoAnnouncer {
         infoVersion &+= 1
     }
 
-    /// Sends a changed INFO message to the clients that accept updates, at most once a second.
-    ///
-    /// Clients are updated in batches. INFO changes when a node fails, and updating all clients at
-    /// once would delay this node's votes in the elections that follow.
-    func announceInfo() {
-        guard toldInfoVersion != infoVersion, nextInfo <= shard.now else { return }
-        var left = 1_024
-        for connection in router.nats.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
-            guard let client = router.nats.clients[connection], client.hasPonged,
-                mayTakeInfo(client)
-            else { continue }
-            guard left > 0 else {
-                nextInfo = shard.now + .milliseconds(20)
-                return
-            }
-            left -= 1
-            renewInfo(client)
-        }
-        toldInfoVersion = infoVersion
-        nextInfo = shard.now + .seconds(1)
-    }
-
-    private func mayTakeInfo(_ client: NATSClient) -> Bool {
-        client.infoVersion != infoVersion && client.options.protocolVersion >= 1
-            && !client.isClosing
-    }
-
-    /// Sends the current INFO message to a client that accepts updates and has an older one.
-    func renewInfo(_ client: NATSClient) {
-        guard mayTakeInfo(client) else { return }
-        client.infoVersion = infoVersion
-        info(client.connection, client.address).write(into: &client.output.tail)
-        router.nats.touch(client)
-    }
-
     /// Sends the new INFO to clients within a second.
     func infoChanged() { infoVersion &+= 1 }
 
     /// Sends the new INFO to clients at the end of this turn.
     package func announceNow() {
         infoChanged()
-        nextInfo = shard.now
+        nextAnnouncement = shard.now
+    }
+
+    /// Sends a changed INFO message to the clients that accept updates, at most once a second.
+    ///
+    /// Clients are updated in batches. INFO changes when a node fails, and updating all clients at
+    /// once would delay this node's votes in the elections that follow.
+    func announce() {
+        guard announcedVersion != infoVersion, nextAnnouncement <= shard.now else { return }
+        var remaining = 1_024
+        for connection in router.hub.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let client = router.hub.clients[connection], client.ping.hasSentPong,
+                needsUpdate(client)
+            else { continue }
+            guard remaining > 0 else {
+                nextAnnouncement = shard.now + .milliseconds(20)
+                return
+            }
+            remaining -= 1
+            update(client)
+        }
+        announcedVersion = infoVersion
+        nextAnnouncement = shard.now + .seconds(1)
+    }
+
+    /// Sends the current INFO message to a client that accepts updates and has an older one.
+    func update(_ client: NATSClient) {
+        guard needsUpdate(client) else { return }
+        client.infoVersion = infoVersion
+        info(client.connection, client.address).write(into: &client.output.tail)
+        router.hub.touch(client)
+    }
+
+    private func needsUpdate(_ client: NATSClient) -> Bool {
+        client.infoVersion != infoVersion && client.options.protocolVersion >= 1
+            && !client.isClosing
     }
 }

@@ -8,26 +8,25 @@ import WiberWire
 final class NATSClient {
     let session: Session
     let connection: ConnectionID
-    var address: String { session.address }
     let since: Instant
     /// The options from the client's `CONNECT`, or the defaults until then.
     var options = NATSConnect()
     var hasConnected = false
+    /// The version of the last INFO message that the client was sent.
+    var infoVersion: UInt64 = 0
+    var ping: PingState
+
     /// Received bytes that are not processed: an incomplete operation, or input that is held.
     var inbox: [UInt8] = []
     /// Output that is sent at the end of the turn, or when the socket is writable again.
     var output = NATSOutput()
     /// The capacity to reserve for a turn's output, in bytes, estimated from the last flush.
-    var outCapacity = 0
+    var outputCapacity = 0
     /// The client's subscriptions, by the `sid` that it chose.
     var subscriptions: [[UInt8]: SubscriptionID] = [:]
     /// An estimate of the memory that the subscriptions use, in bytes.
     var subscriptionBytes = 0
-    /// When the socket's buffer became full; `nil` while the socket is writable.
-    var unwritableSince: Instant?
-    /// Whether the connection is closing, so that nothing more is read or delivered.
-    var isClosing = false
-    var hasInputEnded = false
+
     /// The stored publishes in flight, oldest first.
     ///
     /// An entry is `nil` if its publish was answered before an older one.
@@ -36,23 +35,22 @@ final class NATSClient {
     var acknowledged: UInt64 = 0
     /// The total length of the reply subjects in ``acknowledgements``, in bytes.
     var replyBytes = 0
+
+    /// When the socket's buffer became full; `nil` while the socket is writable.
+    var unwritableSince: Instant?
     /// Whether processing is paused, usually because too many publishes are in flight.
     var isHeld = false
     /// Whether reading is paused because a peer link is full or a subscriber is falling behind.
     var isStalled = false
     var isTouched = false
-    var hasPonged = false
-    /// The version of the last INFO message that the client was sent.
-    var infoVersion: UInt64 = 0
+    var hasInputEnded = false
+    /// Whether the connection is closing, so that nothing more is read or delivered.
+    var isClosing = false
+    var closeReason = CloseReason.clientClosed
+
     var lastHeard: Instant
-    let firstPing: Instant
-    var nextPing: Instant
     /// When output was last sent to the client.
     var lastSent: Instant
-    var pingSentAt: Instant?
-    var roundTrip: Instant.Span?
-    var closeReason = CloseReason.clientClosed
-    var unanswered = 0
     var messagesIn: UInt64 = 0
     var messagesOut: UInt64 = 0
     /// The sizes of headers and payloads, in bytes.
@@ -65,9 +63,13 @@ final class NATSClient {
         since = now
         lastHeard = now
         lastSent = now
-        firstPing = now + min(.seconds(2), pingInterval)
-        nextPing = firstPing
+        ping = PingState(first: now + min(.seconds(2), pingInterval))
     }
+
+    var address: String { session.address }
+
+    /// The client's address and, if it has one, its name, for the log.
+    var label: String { options.name.isEmpty ? address : "\(options.name) (\(address))" }
 
     /// Whether so much output is waiting that the client must be disconnected.
     ///
@@ -103,9 +105,6 @@ final class NATSClient {
         NATSWriter.error("Client Memory Exceeded: \(session.account.cause)", into: &output.tail)
         return true
     }
-
-    /// The client's address and, if it has one, its name, for the log.
-    var label: String { options.name.isEmpty ? address : "\(options.name) (\(address))" }
 }
 
 /// The topic and reply subject of a stored publish that awaits its acknowledgement.

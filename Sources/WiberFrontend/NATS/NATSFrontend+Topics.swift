@@ -8,6 +8,7 @@ import WiberWire
 
 /// Stores the publishes that a topic captures, and acknowledges them once they are committed.
 extension NATSFrontend {
+    /// Passes a publish to the topic that captures it, or refuses it if its headers are invalid.
     func store(_ publish: NATSPublish, in group: GroupID, from client: NATSClient) {
         guard let slot = groups.slotOfGroup[group] else { return }
         client.acknowledgements.append(
@@ -40,11 +41,15 @@ extension NATSFrontend {
     /// Refuses a request for a topic that this node knows of but cannot confirm.
     ///
     /// - Returns: `false` if there is no such topic.
-    func refuseUnconfirmed(_ publish: NATSPublish, isHeard: Bool, from client: NATSClient) -> Bool {
+    func refuseUnconfirmed(
+        _ publish: NATSPublish,
+        hasReceiver: Bool,
+        from client: NATSClient
+    ) -> Bool {
         guard let reply = publish.reply,
             let name = topicSync.unconfirmedTopics?.name(
                 capturing: publish.subject,
-                isHeard: isHeard
+                isHeard: hasReceiver
             )
         else { return false }
         publisher.countRefusalWithoutLeader()
@@ -59,10 +64,10 @@ extension NATSFrontend {
     /// Publishes to one topic do not wait for those to another.
     func acknowledgeStored(_ client: NATSClient) {
         while let (before, replies) = clients[client.connection]?.replies.nextPublishes() {
-            var place = Int(before - client.acknowledged)
+            var index = Int(before - client.acknowledged)
             for reply in replies {
-                acknowledge(reply, from: place, client)
-                place += Int(reply.count)
+                acknowledge(reply, from: index, client)
+                index += Int(reply.count)
             }
             while case .some(nil) = client.acknowledgements.first {
                 client.acknowledgements.popFirst()
@@ -70,24 +75,16 @@ extension NATSFrontend {
             }
         }
         if !hasMuchPending(client) { release(client) }
-        router.nats.touch(client)
-    }
-
-    private func hasMuchPending(_ client: NATSClient) -> Bool {
-        client.replyBytes >= shard.limits.clients.publishBytesPerConnection
-            || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
-            || client.replyBytes >= ClientMemory.allowance
-                && sessions.clientMemory.throttlesPublishes
-            || sessions.isCongested(client.session)
+        router.hub.touch(client)
     }
 
     private func acknowledge(_ reply: PublishReply, from first: Int, _ client: NATSClient) {
-        for place in 0..<UInt64(reply.count) {
-            let number = first + Int(place)
-            guard number < client.acknowledgements.count,
-                let acknowledgement = client.acknowledgements[number]
+        for offset in 0..<UInt64(reply.count) {
+            let index = first + Int(offset)
+            guard index < client.acknowledgements.count,
+                let acknowledgement = client.acknowledgements[index]
             else { return invariant(false, "reply to an unknown publish") }
-            client.acknowledgements[number] = nil
+            client.acknowledgements[index] = nil
             guard let target = acknowledgement.reply else { continue }
             client.replyBytes -= target.count
             var json: [UInt8] = []
@@ -96,10 +93,10 @@ extension NATSFrontend {
             let stream = slot.map { groups[$0].configuration.name } ?? ""
             switch reply {
             case .stored(let first, _):
-                let sequence = Sequence(first.rawValue &+ place)
+                let sequence = Sequence(first.rawValue &+ offset)
                 NATSWriter.acknowledgement(stream, sequence, isDuplicate: false, into: &json)
             case .duplicate(let first, _):
-                let sequence = Sequence(first.rawValue &+ place)
+                let sequence = Sequence(first.rawValue &+ offset)
                 NATSWriter.acknowledgement(stream, sequence, isDuplicate: true, into: &json)
             case .stamped(let sequence, let isDuplicate, let stamp):
                 NATSWriter.acknowledgement(
@@ -117,6 +114,14 @@ extension NATSFrontend {
         }
     }
 
+    private func hasMuchPending(_ client: NATSClient) -> Bool {
+        client.replyBytes >= shard.limits.clients.publishBytesPerConnection
+            || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
+            || client.replyBytes >= ClientMemory.allowance
+                && sessions.clientMemory.throttlesPublishes
+            || sessions.isCongested(client.session)
+    }
+
     /// Publishes a message that originates on this node.
     ///
     /// - Returns: Whether the message was routed to a congested peer link.
@@ -124,7 +129,7 @@ extension NATSFrontend {
         payload.withUnsafeBytes { payload in
             subject.withUnsafeBytes { subject in
                 router.route(NATSPublish(subject: subject, payload: payload), from: nil)
-                    .hasMetFullLink
+                    .hitCongestedLink
             }
         }
     }

@@ -18,6 +18,9 @@ final class NATSFrontend {
     let router: NATSRouter
     private let announcer: InfoAnnouncer
 
+    /// The bytes that are copied to complete an operation; most operations are shorter.
+    private static let joinedBytesMax = 4 << 10
+
     init(
         _ lower: FrontendDependencies,
         _ sessions: SessionTable,
@@ -34,10 +37,12 @@ final class NATSFrontend {
         self.announcer = announcer
     }
 
+    // MARK: Connections
+
     /// Turns a session into a NATS client, and processes `bytes`, its input so far.
-    func openNATS(_ session: Session, _ bytes: [UInt8]) {
+    func open(_ session: Session, _ bytes: [UInt8]) {
         session.inbox = []
-        session.isUndecided = false
+        session.isProtocolUnknown = false
         session.channel.replies.isUnordered = true
         let client = NATSClient(
             session,
@@ -47,16 +52,50 @@ final class NATSFrontend {
         client.output.tail = session.out
         session.out = []
         client.infoVersion = session.infoVersion
-        router.nats.clients[client.connection] = client
-        router.nats.touch(client)
+        router.hub.clients[client.connection] = client
+        router.hub.touch(client)
         bytes.withUnsafeBytes { receive($0, from: client) }
         client.charge(sessions.clientMemory, at: shard.now)
     }
 
+    /// Removes the client of a connection that has closed, if it is a NATS client.
+    func closed(_ connection: ConnectionID) {
+        guard let client = router.hub.clients.removeValue(forKey: connection) else { return }
+        client.isClosing = true
+        client.output.removeAll()
+        router.removeSubscriptions(client)
+    }
+
+    /// Handles a client that has closed its side of the connection.
+    ///
+    /// The client may still read replies, but it leaves its queue groups because it cannot answer
+    /// requests.
+    func inputEnded(_ client: NATSClient) {
+        client.hasInputEnded = true
+        let ids = client.subscriptions.values.filter { router.hub[$0]?.interest.queue != nil }
+        for id in ids.sorted(by: >) { router.hub.remove(id) }
+        router.hub.touch(client)
+    }
+
+    func setWritable(_ client: NATSClient, _ isWritable: Bool) {
+        client.unwritableSince = isWritable ? nil : client.unwritableSince ?? shard.now
+        if isWritable { router.hub.touch(client) }
+    }
+
+    /// Closes the connection, after an error message if nats-server would send one.
+    private func fail(_ client: NATSClient, _ failure: NATSFailure) {
+        if let text = failure.text { NATSWriter.error(text, into: &client.output.tail) }
+        if failure == .stale { sessions.counters.staleConnections += 1 }
+        router.close(client, CloseReason(failure))
+    }
+
+    // MARK: Input
+
+    /// Performs the complete operations in `bytes`, and buffers the rest.
     func receive(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
         guard !client.isClosing else { return }
         client.lastHeard = shard.now
-        router.nats.touch(client)
+        router.hub.touch(client)
         if client.isHeld {
             client.inbox.append(contentsOf: bytes)
         } else if client.inbox.isEmpty {
@@ -67,12 +106,32 @@ final class NATSFrontend {
         }
     }
 
+    /// Stops reading and processing a client's input until ``release(_:)``.
+    func hold(_ client: NATSClient) {
+        guard !client.isHeld else { return }
+        client.isHeld = true
+        sessions.counters.readingPauses += 1
+        if !client.isStalled { shard.emit(.setReading(client.connection, false)) }
+    }
+
+    /// Resumes processing the input of a held client, unless it must still wait.
+    func release(_ client: NATSClient) {
+        guard client.isHeld, !client.isClosing, !topicSync.holdsRequests else { return }
+        // Wait until the output of this turn has been sent.
+        guard router.hub.pendingBytes < router.hub.turnBytes else {
+            return clients.touch(client.connection)
+        }
+        client.isHeld = false
+        if !client.isStalled { shard.emit(.setReading(client.connection, true)) }
+        performInbox(client)
+    }
+
     /// Handles bytes that continue an incomplete operation.
     ///
     /// Only a prefix is copied to the inbox to complete the operation. The rest is parsed in place
     /// if possible.
     private func receiveRest(_ bytes: UnsafeRawBufferPointer, from client: NATSClient) {
-        let joined = min(bytes.count, Self.joinedBytes)
+        let joined = min(bytes.count, Self.joinedBytesMax)
         client.inbox.appendInput(UnsafeRawBufferPointer(rebasing: bytes[..<joined]))
         performInbox(client)
         let left = client.inbox.count
@@ -87,9 +146,6 @@ final class NATSFrontend {
             if used < rest.count { client.inbox.append(contentsOf: rest[used...]) }
         }
     }
-
-    /// The bytes that are copied to complete an operation; most operations are shorter.
-    private static let joinedBytes = 4 << 10
 
     private func performInbox(_ client: NATSClient) {
         let inbox = client.inbox
@@ -115,35 +171,17 @@ final class NATSFrontend {
                 }
                 offset += consumed
                 perform(operation, client)
-                if router.nats.pendingBytes >= router.nats.turnBytes {
+                if router.hub.pendingBytes >= router.hub.turnBytes {
                     hold(client)
                     clients.touch(client.connection)
                 }
-            case .failed(let failure): end(client, failure)
+            case .failed(let failure): fail(client, failure)
             }
         }
         return client.isClosing ? bytes.count : offset
     }
 
-    /// Stops reading and processing a client's input until ``release(_:)``.
-    func hold(_ client: NATSClient) {
-        guard !client.isHeld else { return }
-        client.isHeld = true
-        sessions.counters.readingPauses += 1
-        if !client.isStalled { shard.emit(.setReading(client.connection, false)) }
-    }
-
-    /// Resumes processing the input of a held client, unless it must still wait.
-    func release(_ client: NATSClient) {
-        guard client.isHeld, !client.isClosing, !topicSync.holdsRequests else { return }
-        // Wait until the output of this turn has been sent.
-        guard router.nats.pendingBytes < router.nats.turnBytes else {
-            return clients.touch(client.connection)
-        }
-        client.isHeld = false
-        if !client.isStalled { shard.emit(.setReading(client.connection, true)) }
-        performInbox(client)
-    }
+    // MARK: Operations
 
     private func perform(_ operation: NATSOperation, _ client: NATSClient) {
         switch operation {
@@ -153,21 +191,18 @@ final class NATSFrontend {
             router.stallIfLinksAreFull(client)
         case .unsubscribe(let sid, let max):
             unsubscribe(Array(sid), max, client)
-            acknowledge(client)
+            sendOK(to: client)
             router.stallIfLinksAreFull(client)
         case .ping:
             client.output.tail.appendLiteral("PONG\r\n")
             // Never postpone the first PING to the client: it measures the round trip.
-            if client.nextPing != client.firstPing {
-                client.nextPing = shard.now + shard.limits.clients.pingInterval
+            if !client.ping.isFirst {
+                client.ping.next = shard.now + shard.limits.clients.pingInterval
             }
             // Clients expect PONG as the first reply, so INFO updates may only follow it.
-            client.hasPonged = true
-            announcer.renewInfo(client)
-        case .pong:
-            client.unanswered = 0
-            if let sent = client.pingSentAt { client.roundTrip = shard.now.since(sent) }
-            client.pingSentAt = nil
+            client.ping.hasSentPong = true
+            announcer.update(client)
+        case .pong: client.ping.didReceivePong(at: shard.now)
         case .connect(let json):
             do throws(NATSFailure) {
                 // Update a copy. An update in place would add an exclusivity check to each publish.
@@ -177,18 +212,13 @@ final class NATSFrontend {
                 // A repeated CONNECT removes all subscriptions, as in nats-server 2.15.
                 if client.hasConnected { router.removeSubscriptions(client) }
                 client.hasConnected = true
-                acknowledge(client)
+                sendOK(to: client)
                 router.stallIfLinksAreFull(client)
             } catch {
-                end(client, error)
+                fail(client, error)
             }
         case .ignored: break
         }
-    }
-
-    /// Sends `+OK` if the client is in verbose mode.
-    private func acknowledge(_ client: NATSClient) {
-        if client.options.isVerbose { client.output.tail.appendLiteral("+OK\r\n") }
     }
 
     private func publish(_ publish: NATSPublish, _ client: NATSClient) {
@@ -207,13 +237,14 @@ final class NATSFrontend {
         if let reply = publish.reply, NATSReserved.isReply(reply) {
             return NATSWriter.violation(replyTo: reply, into: &client.output.tail)
         }
-        acknowledge(client)
+        sendOK(to: client)
         // `nats trace` only asks where a message would go. Tracing is not supported yet.
         if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
         let outcome = router.route(publish, from: client)
         if let group = outcome.topic { return store(publish, in: group, from: client) }
-        if refuseUnconfirmed(publish, isHeard: outcome.isHeard, from: client) { return }
-        guard !outcome.isHeard, let reply = publish.reply, client.options.wantsNoResponders else {
+        if refuseUnconfirmed(publish, hasReceiver: outcome.hasReceiver, from: client) { return }
+        guard !outcome.hasReceiver, let reply = publish.reply, client.options.wantsNoResponders
+        else {
             return
         }
         router.answerNoResponders(reply, publish.subject, client)
@@ -222,7 +253,7 @@ final class NATSFrontend {
     private func subscribe(_ request: NATSSubscribe, _ client: NATSClient) {
         let sid = Array(request.sid)
         // If the sid is in use, nats-server keeps the old subscription and reports no error.
-        guard client.subscriptions[sid] == nil else { return acknowledge(client) }
+        guard client.subscriptions[sid] == nil else { return sendOK(to: client) }
         guard client.subscriptions.count < shard.limits.clients.natsSubscriptionsPerConnection
         else {
             return NATSWriter.error("maximum subscriptions exceeded", into: &client.output.tail)
@@ -231,54 +262,35 @@ final class NATSFrontend {
             subject: Array(request.subject),
             queue: request.queue.map { Array($0) }
         )
-        guard router.nats.add(.client(client, sid: sid), interest) != nil else {
+        guard router.hub.add(.client(client, sid: sid), interest) != nil else {
             return NATSWriter.error("Invalid Subject", into: &client.output.tail)
         }
-        acknowledge(client)
+        sendOK(to: client)
     }
 
     private func unsubscribe(_ sid: [UInt8], _ max: UInt64, _ client: NATSClient) {
-        guard let id = client.subscriptions[sid], let subscription = router.nats[id] else { return }
-        if max == 0 || subscription.delivered >= max { return router.nats.remove(id) }
+        guard let id = client.subscriptions[sid], let subscription = router.hub[id] else { return }
+        if max == 0 || subscription.delivered >= max { return router.hub.remove(id) }
         subscription.max = max
     }
 
-    /// Closes the connection, after an error message if nats-server would send one.
-    private func end(_ client: NATSClient, _ failure: NATSFailure) {
-        if let text = failure.text { NATSWriter.error(text, into: &client.output.tail) }
-        if failure == .stale { sessions.counters.staleConnections += 1 }
-        router.close(client, CloseReason(failure))
+    /// Sends `+OK` if the client is in verbose mode.
+    private func sendOK(to client: NATSClient) {
+        if client.options.isVerbose { client.output.tail.appendLiteral("+OK\r\n") }
     }
 
-    /// Removes the client of a connection that has closed, if it is a NATS client.
-    func natsClosed(_ connection: ConnectionID) {
-        guard let client = router.nats.clients.removeValue(forKey: connection) else { return }
-        client.isClosing = true
-        client.output.removeAll()
-        router.removeSubscriptions(client)
-    }
-
-    /// Handles a client that has closed its side of the connection.
-    ///
-    /// The client may still read replies, but it leaves its queue groups because it cannot answer
-    /// requests.
-    func natsInputEnded(_ client: NATSClient) {
-        client.hasInputEnded = true
-        let ids = client.subscriptions.values.filter { router.nats[$0]?.interest.queue != nil }
-        for id in ids.sorted(by: >) { router.nats.remove(id) }
-        router.nats.touch(client)
-    }
+    // MARK: Output
 
     /// Sends the output of this turn.
     ///
     /// An unwritable client keeps its output until it is writable.
-    func flushNATS() {
-        router.nats.pendingBytes = 0
-        router.nats.turnBytes = NATSHub.turnBytesMax
-        announcer.announceInfo()
-        guard !router.nats.touched.isEmpty else { return }
-        let touched = router.nats.touched
-        router.nats.touched.removeAll(keepingCapacity: true)
+    func flush() {
+        router.hub.pendingBytes = 0
+        router.hub.turnBytes = NATSHub.turnBytesMax
+        announcer.announce()
+        guard !router.hub.touched.isEmpty else { return }
+        let touched = router.hub.touched
+        router.hub.touched.removeAll(keepingCapacity: true)
         for client in touched {
             client.isTouched = false
             flush(client)
@@ -292,7 +304,7 @@ final class NATSFrontend {
             client.lastSent = shard.now
             sessions.counters.clientBytesSent += UInt64(client.output.count)
             let length = client.output.tail.count
-            client.outCapacity = min(length + length / 8, 1 << 20)
+            client.outputCapacity = min(length + length / 8, 1 << 20)
             client.output.drain(to: client.connection, shard.emit)
         } else if client.output.count > shard.limits.clients.pendingBytes {
             return router.disconnectSlow(client, .pendingBytes)
@@ -302,36 +314,34 @@ final class NATSFrontend {
         if client.hasInputEnded, isDone { router.close(client, .clientClosed) }
     }
 
-    func natsWritable(_ client: NATSClient, _ isWritable: Bool) {
-        client.unwritableSince = isWritable ? nil : client.unwritableSince ?? shard.now
-        if isWritable { router.nats.touch(client) }
-    }
+    // MARK: Timeouts
 
     /// Disconnects clients that have stopped reading, and pings those that are due.
-    func sweepNATS() {
-        for connection in router.nats.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
-            guard let client = router.nats.clients[connection], !client.isClosing else { continue }
+    func sweep() {
+        for connection in router.hub.clients.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let client = router.hub.clients[connection], !client.isClosing else { continue }
             if let since = client.unwritableSince,
                 shard.now.since(since) > shard.limits.clients.slowReader
             {
                 router.disconnectSlow(client, .writeDeadline)
-            } else if client.nextPing <= shard.now {
+            } else if client.ping.next <= shard.now {
                 ping(client)
             }
         }
     }
 
     private func ping(_ client: NATSClient) {
-        let isFirst = client.nextPing == client.firstPing
-        client.nextPing = shard.now + shard.limits.clients.pingInterval
+        let isFirst = client.ping.isFirst
+        client.ping.next = shard.now + shard.limits.clients.pingInterval
         if !isFirst, shard.now.since(client.lastHeard) < shard.limits.clients.pingInterval {
-            client.unanswered = 0
+            client.ping.unanswered = 0
             return
         }
-        guard client.unanswered < shard.limits.clients.pingsMax else { return end(client, .stale) }
-        client.unanswered += 1
+        guard client.ping.unanswered < shard.limits.clients.pingsMax else {
+            return fail(client, .stale)
+        }
         client.output.tail.appendLiteral("PING\r\n")
-        client.pingSentAt = shard.now
-        router.nats.touch(client)
+        client.ping.didSendPing(at: shard.now)
+        router.hub.touch(client)
     }
 }

@@ -13,7 +13,17 @@ package final class NATSRouter {
     let sessions: SessionTable
 
     /// The NATS clients and all subscriptions.
-    var nats: NATSHub
+    var hub: NATSHub
+
+    /// The outcome of routing a message.
+    struct Routing {
+        /// Whether a client receives the message, on this node or on another.
+        var hasReceiver = false
+        /// The oldest topic that captures the subject.
+        var topic: GroupID?
+        /// Whether the message was routed to a congested peer link.
+        var hitCongestedLink = false
+    }
 
     init(_ lower: FrontendDependencies, _ sessions: SessionTable, seed: UInt64) {
         shard = lower.shard
@@ -21,92 +31,60 @@ package final class NATSRouter {
         links = lower.transport.links
         clients = lower.transport.clients
         self.sessions = sessions
-        nats = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil)
+        hub = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil)
     }
 
-    func close(_ client: NATSClient, _ reason: CloseReason) {
-        guard !client.isClosing else { return }
-        client.isClosing = true
-        client.closeReason = reason
-        shard.trace(
-            .debug,
-            "nats client disconnected",
-            [("client", client.label), ("reason", reason.rawValue)]
-        )
-        removeSubscriptions(client)
-        client.inbox = []
-        client.output.drain(to: client.connection, shard.emit)
-        client.charge(sessions.clientMemory, at: shard.now)
-        shard.emit(.close(client.connection, reason: reason.rawValue))
-    }
-
-    func removeSubscriptions(_ client: NATSClient) {
-        if client.isClosing, client.subscriptions.count > NATSHub.staleMax {
-            return nats.removeStaleLater()
-        }
-        // Remove the highest IDs first, so that the table's lists need not shift their elements.
-        for id in client.subscriptions.values.sorted(by: >) { nats.remove(id) }
-    }
-
-    /// The outcome of routing a message.
-    struct Routing {
-        /// Whether a client receives the message, on this node or on another.
-        var isHeard = false
-        /// The oldest topic that captures the subject.
-        var topic: GroupID?
-        /// Whether the message was routed to a congested peer link.
-        var hasMetFullLink = false
-    }
+    // MARK: Routing
 
     /// Delivers a message to all matching subscribers, on this node and on others.
     ///
     /// `sender` is `nil` if no NATS client published the message.
     @discardableResult
     func route(_ message: NATSPublish, from sender: NATSClient?) -> Routing {
-        let matches = nats.table.match(message.subject)
+        let matches = hub.table.match(message.subject)
         var routing = Routing()
         var isRemote = false
         sharePayload(message, matches)
-        defer { nats.sharedPayload = nil }
+        defer { hub.sharedPayload = nil }
         for id in matches.plain {
-            guard let subscription = nats[id] else { continue }
+            guard let subscription = hub[id] else { continue }
             switch subscription.target {
             case .client(let client, let sid):
                 if deliver(message, id, subscription, client, sid, from: sender) {
-                    routing.isHeard = true
+                    routing.hasReceiver = true
                 }
-            case .node(let place):
-                guard peers[place].openLink != nil else {
-                    dropRouted(for: place)
+            case .node(let peerIndex):
+                guard peers[peerIndex].openLink != nil else {
+                    dropRouted(for: peerIndex)
                     continue
                 }
-                nats.routes[place].isPlain = true
+                hub.routes[peerIndex].isPlain = true
                 isRemote = true
             case .topic(let group): routing.topic = min(routing.topic ?? group, group)
             }
         }
         for queue in matches.queues {
             guard
-                let id = nats.drawWorker(of: queue, for: sender, peers: peers, using: &shard.random)
+                let id = hub.drawWorker(of: queue, for: sender, peers: peers, using: &shard.random)
             else { continue }
-            routing.isHeard = true
+            routing.hasReceiver = true
             if assign(message, to: id, in: queue, from: sender) { isRemote = true }
         }
         if isRemote {
-            routing.isHeard = true
-            routing.hasMetFullLink = send(message, from: sender)
+            routing.hasReceiver = true
+            routing.hitCongestedLink = send(message, from: sender)
         }
         return routing
     }
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage) {
-        let matches = nats.table.match(routed.message.subject)
+        let matches = hub.table.match(routed.message.subject)
         sharePayload(routed.message, matches)
-        defer { nats.sharedPayload = nil }
+        defer { hub.sharedPayload = nil }
         if routed.isPlain {
             for id in matches.plain {
-                guard let subscription = nats[id],
+                guard let subscription = hub[id],
                     case .client(let client, let sid) = subscription.target
                 else { continue }
                 _ = deliver(routed.message, id, subscription, client, sid, from: nil)
@@ -117,12 +95,40 @@ package final class NATSRouter {
             // If the last local worker has just left, forward the message to another node. It
             // follows the interest change on the link, so it is not routed back.
             guard let queue = matches.queue(named: name),
-                let id = queue.draw(using: &shard.random, where: { nats.isReceiver($0, of: nil) })
-                    ?? nats.drawWorker(of: queue, for: nil, peers: peers, using: &shard.random)
+                let id = queue.draw(using: &shard.random, where: { hub.isReceiver($0, of: nil) })
+                    ?? hub.drawWorker(of: queue, for: nil, peers: peers, using: &shard.random)
             else { continue }
             if assign(routed.message, to: id, in: queue, from: nil) { isRemote = true }
         }
         if isRemote { send(routed.message, from: nil) }
+    }
+
+    /// Delivers a text-protocol publish to the matching NATS subscribers.
+    func routeTextPublish(_ publish: PublishRequest, _ connection: ConnectionID) {
+        guard hub.subscriberCount > 0 else { return }
+        let message = NATSPublish(subject: publish.topic, payload: publish.payload)
+        if route(message, from: nil).hitCongestedLink { stall(connection) }
+    }
+
+    /// Sends the "no responders" status to a requester, if it subscribes to its reply subject.
+    func answerNoResponders(
+        _ reply: UnsafeRawBufferPointer,
+        _ subject: UnsafeRawBufferPointer,
+        _ client: NATSClient
+    ) {
+        for id in hub.table.match(reply).plain {
+            guard let subscription = hub[id],
+                case .client(let owner, let sid) = subscription.target, owner === client
+            else { continue }
+            NATSWriter.noResponders(
+                reply: reply,
+                sid: sid,
+                subject: subject,
+                into: &client.output.tail
+            )
+            hub.delivered(subscription, id)
+            return
+        }
     }
 
     /// Delivers to a local worker, or marks the worker's node in `hub.routes` and returns `true`.
@@ -132,11 +138,11 @@ package final class NATSRouter {
         in queue: QueueMatch,
         from sender: NATSClient?
     ) -> Bool {
-        if let place = nats.peer(of: id) {
-            nats.routes[place].queues.append(queue.name)
+        if let peerIndex = hub.peer(of: id) {
+            hub.routes[peerIndex].queues.append(queue.name)
             return true
         }
-        if let worker = nats[id], case .client(let client, let sid) = worker.target {
+        if let worker = hub[id], case .client(let client, let sid) = worker.target {
             _ = deliver(message, id, worker, client, sid, from: sender)
         }
         return false
@@ -157,9 +163,9 @@ package final class NATSRouter {
         let length = message.payload.count + (message.headers?.count ?? 0)
         client.bytesOut &+= UInt64(length)
         sessions.counters.natsBytesOut &+= UInt64(length)
-        nats.pendingBytes += length + 64
-        nats.delivered(subscription, id)
-        nats.touch(client)
+        hub.pendingBytes += length + 64
+        hub.delivered(subscription, id)
+        hub.touch(client)
         if client.unwritableSince != nil, let sender,
             sessions.clientMemory.beginsPause(for: client.session.account, at: shard.now)
         {
@@ -178,9 +184,9 @@ package final class NATSRouter {
     }
 
     private func write(_ message: NATSPublish, _ sid: [UInt8], to client: NATSClient) {
-        if client.output.isEmpty { client.output.tail.reserveCapacity(client.outCapacity) }
+        if client.output.isEmpty { client.output.tail.reserveCapacity(client.outputCapacity) }
         let hasHeaders = client.options.hasHeaders
-        guard let payload = nats.sharedPayload else {
+        guard let payload = hub.sharedPayload else {
             NATSWriter.message(
                 message,
                 sid: sid,
@@ -197,67 +203,72 @@ package final class NATSRouter {
     /// Keeps a single copy of a large payload if several clients may receive it.
     private func sharePayload(_ message: NATSPublish, _ matches: SubjectMatches) {
         guard message.payload.count >= SharedBytes.lengthMin else { return }
-        let plain = matches.plain.lazy.filter { self.nats[$0]?.isOfClient == true }.prefix(2)
+        let plain = matches.plain.lazy.filter { self.hub[$0]?.isOfClient == true }.prefix(2)
         guard plain.count + matches.queues.count > 1 else { return }
-        nats.sharedPayload = SharedPayload(message.payload, memory: sessions.clientMemory)
+        hub.sharedPayload = SharedPayload(message.payload, memory: sessions.clientMemory)
     }
 
-    /// Sends the "no responders" status to a requester, if it subscribes to its reply subject.
-    func answerNoResponders(
-        _ reply: UnsafeRawBufferPointer,
-        _ subject: UnsafeRawBufferPointer,
-        _ client: NATSClient
-    ) {
-        for id in nats.table.match(reply).plain {
-            guard let subscription = nats[id],
-                case .client(let owner, let sid) = subscription.target, owner === client
-            else { continue }
-            NATSWriter.noResponders(
-                reply: reply,
-                sid: sid,
-                subject: subject,
-                into: &client.output.tail
-            )
-            nats.delivered(subscription, id)
-            return
-        }
+    // MARK: Closing clients
+
+    /// Sends a client's remaining output, and closes its connection.
+    func close(_ client: NATSClient, _ reason: CloseReason) {
+        guard !client.isClosing else { return }
+        client.isClosing = true
+        client.closeReason = reason
+        shard.trace(
+            .debug,
+            "nats client disconnected",
+            [("client", client.label), ("reason", reason.rawValue)]
+        )
+        removeSubscriptions(client)
+        client.inbox = []
+        client.output.drain(to: client.connection, shard.emit)
+        client.charge(sessions.clientMemory, at: shard.now)
+        shard.emit(.close(client.connection, reason: reason.rawValue))
     }
 
+    /// Discards a slow consumer's output, and closes its connection.
     func disconnectSlow(_ client: NATSClient, _ reason: CloseReason) {
-        sessions.counters.slowReaders += 1
-        let facts = [("client", client.label), ("pending_bytes", "\(client.output.count)")]
-        shard.trace(.warning, "slow consumer disconnected", facts)
+        sessions.counters.slowConsumers += 1
+        let metadata = [("client", client.label), ("pending_bytes", "\(client.output.count)")]
+        shard.trace(.warning, "slow consumer disconnected", metadata)
         client.output.removeAll()
         close(client, reason)
     }
 
+    /// Removes a client's subscriptions, over several turns if it is closing and has many.
+    func removeSubscriptions(_ client: NATSClient) {
+        if client.isClosing, client.subscriptions.count > NATSHub.removalBatchSize {
+            return hub.removeStaleLater()
+        }
+        // Remove the highest IDs first, so that the table's lists need not shift their elements.
+        for id in client.subscriptions.values.sorted(by: >) { hub.remove(id) }
+    }
+
+    // MARK: Topics
+
     /// Makes a topic capture the messages that are published to `subjects`.
     package func capture(_ group: GroupID, _ subjects: [String]) {
         let ids = subjects.compactMap { subject in
-            nats.add(.topic(group), Interest(subject: Array(subject.utf8), queue: nil))
+            hub.add(.topic(group), Interest(subject: Array(subject.utf8), queue: nil))
         }
-        nats.subscriptionsOfTopic[group] = ids
+        hub.subscriptionsOfTopic[group] = ids
     }
 
     /// Stops a topic from capturing messages.
     package func endCapture(_ group: GroupID) {
-        for id in nats.subscriptionsOfTopic.removeValue(forKey: group) ?? [] { nats.remove(id) }
+        for id in hub.subscriptionsOfTopic.removeValue(forKey: group) ?? [] { hub.remove(id) }
     }
 
-    /// Delivers a text-protocol publish to the matching NATS subscribers.
-    func hear(_ publish: PublishRequest, _ connection: ConnectionID) {
-        guard nats.listenerCount > 0 else { return }
-        let message = NATSPublish(subject: publish.topic, payload: publish.payload)
-        if route(message, from: nil).hasMetFullLink { stall(connection) }
-    }
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [
-            .gauge("wiber_nats_connections", "Open NATS client connections.", nats.clients.count),
+            .gauge("wiber_nats_connections", "Open NATS client connections.", hub.clients.count),
             .gauge(
                 "wiber_nats_subscriptions",
                 "NATS subscriptions, including those registered by other nodes.",
-                nats.listenerCount
+                hub.subscriberCount
             ),
             .counter(
                 "wiber_nats_messages_received_total",
@@ -287,17 +298,17 @@ package final class NATSRouter {
             .counter(
                 "wiber_nats_messages_unrouted_total",
                 "Core NATS messages dropped because the destination node was unreachable or frozen.",
-                sessions.counters.natsRoutedLost
+                sessions.counters.natsRoutedDropped
             ),
             .counter(
                 "wiber_nats_match_hits_total",
                 "Subject match cache hits.",
-                nats.table.cacheHits
+                hub.table.cacheHits
             ),
             .counter(
                 "wiber_nats_match_misses_total",
                 "Subject match cache misses.",
-                nats.table.cacheMisses
+                hub.table.cacheMisses
             ),
         ]
     }

@@ -14,13 +14,13 @@ final class ClientCounters {
     var natsMessagesIn: UInt64 = 0
     var natsMessagesOut: UInt64 = 0
     var natsRouted: UInt64 = 0
-    var natsRoutedLost: UInt64 = 0
+    var natsRoutedDropped: UInt64 = 0
     var readingPauses: UInt64 = 0
     var proxiedBytesReceived: UInt64 = 0
     var proxiedBytesSent: UInt64 = 0
     var proxiedDeliveries: UInt64 = 0
     var requests: UInt64 = 0
-    var slowReaders: UInt64 = 0
+    var slowConsumers: UInt64 = 0
     var staleConnections: UInt64 = 0
     var textPublishes: UInt64 = 0
 }

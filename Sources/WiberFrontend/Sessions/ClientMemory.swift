@@ -64,6 +64,7 @@ package final class ClientMemory {
     /// Whether a pause of ``beginsPause(for:at:)`` continues.
     func pausesPublishers(at now: Instant) -> Bool { now < pauseEnd && used > limit / 2 }
 
+    // MARK: Accounting
 
     /// Applies `change` to an account, and adjusts the totals.
     func charge(_ account: ClientAccount, _ change: (ClientAccount) -> Void) {
@@ -100,8 +101,10 @@ package final class ClientMemory {
         return true
     }
 
+    /// Releases memory that ``reserveForHTTP(_:)`` reserved.
     package func releaseForHTTP(_ bytes: Int) { httpBytes -= bytes }
 
+    // MARK: Shedding
 
     /// Chooses and counts the clients to disconnect, worst first.
     ///

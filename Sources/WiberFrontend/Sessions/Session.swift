@@ -34,45 +34,48 @@ final class Session {
 
     let connection: ConnectionID
     let address: String
+    let channel: ReplyChannel
+    let account = ClientAccount()
+    let since: Instant
+
     /// Unparsed input: an incomplete line, or requests that must wait.
     var inbox: [UInt8] = []
     var scanner = LineScanner()
-    let channel: ReplyChannel
     /// Output that is sent at the end of the turn.
     var out: [UInt8] = []
+    /// When input last arrived, for the timeout on incomplete lines.
+    var lastHeard: Instant
+    /// The number of requests received.
+    var requestCount: UInt64 = 0
+    /// The size of the `HISTORY` reply that is being assembled, in bytes.
+    var historyBytes = 0
+    /// The version of the INFO message that was sent when the connection opened.
+    var infoVersion: UInt64 = 0
+
     var subscriptions: [Subscription] = []
     /// The token of the last disk read that was started for any of the subscriptions.
     var readToken: UInt64?
+
     /// The name in the last publish, cached with its slot to save a lookup.
     var lastTopicName: [UInt8] = []
     var lastTopicSlot = -1
     /// The cache is valid while this equals the group table's `topicsVersion`.
     var lastTopicVersion: UInt64 = 0
+
     /// When the socket's buffer became full; `nil` while the socket is writable.
     var unwritableSince: Instant?
     var isReading = true
-    /// The version of the INFO message that was sent when the connection opened.
-    var infoVersion: UInt64 = 0
-    /// Whether too few bytes have arrived to tell which protocol the client uses.
-    var isUndecided = true
-    var isQuitting = false
-    /// Whether the client is another node's read proxy, which retries elsewhere after an error.
-    var isProxied = false
     /// Whether reading is paused because a peer link is full.
     var isStalled = false
+    /// Whether too few bytes have arrived to tell which protocol the client uses.
+    var isProtocolUnknown = true
+    /// Whether the client is another node's read proxy, which retries elsewhere after an error.
+    var isProxied = false
     /// Whether the client has closed its side of the connection.
     ///
     /// It still gets its replies.
     var hasInputEnded = false
-    let since: Instant
-    /// When input last arrived, for the timeout on incomplete lines.
-    var lastHeard: Instant
-
-    /// The number of requests received.
-    var requestCount: UInt64 = 0
-    /// The size of the `HISTORY` reply that is being assembled, in bytes.
-    var historyBytes = 0
-    let account = ClientAccount()
+    var isQuitting = false
 
     init(connection: ConnectionID, address: String, channel: ReplyChannel, now: Instant) {
         self.channel = channel
@@ -102,8 +105,8 @@ final class Session {
         usage.input = inbox.isEmpty ? 0 : inbox.capacity
         usage.output = out.count + proxyBytes
         usage.subscriptions = subscriptions.count * 128 + waitingSubscriptions * 768
-        for place in subscriptions.indices {
-            usage.subscriptions += subscriptions[place].reader?.byteCount ?? 0
+        for index in subscriptions.indices {
+            usage.subscriptions += subscriptions[index].reader?.byteCount ?? 0
         }
         usage.history = historyBytes
         usage.publishes = channel.replies.memoryBytes

@@ -17,34 +17,9 @@ package final class SessionTable {
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
     }
 
-    /// Lends a session's output buffer without copying it.
-    func withOut(of connection: ConnectionID, _ body: (inout [UInt8]) -> Void) {
-        guard let session = sessions[connection] else { return }
-        var out = session.out
-        session.out = []
-        body(&out)
-        session.out = out
-    }
-
-    func isCongested(_ session: Session) -> Bool {
-        session.isCongested(shard.limits.clients, clientMemory)
-    }
-
-    /// Answers a request as soon as all earlier requests of the connection are answered.
-    func reply(_ connection: ConnectionID, _ text: [UInt8]) {
-        guard let session = sessions[connection] else { return }
-        session.channel.replies.add(reply: text, into: &session.out)
-        clients.touch(connection)
-    }
-
-    func reply(_ connection: ConnectionID, error code: LineErrorCode, _ text: String) {
-        var bytes: [UInt8] = []
-        LineWriter.error(code, text, into: &bytes)
-        reply(connection, bytes)
-    }
-
     subscript(connection: ConnectionID) -> Session? { sessions[connection] }
 
+    /// The number of open client connections, of both protocols.
     package var count: Int { sessions.count }
 
     /// The sessions, in no particular order.
@@ -72,6 +47,33 @@ package final class SessionTable {
     func remove(_ connection: ConnectionID) {
         sessions[connection] = nil
         clients.close(connection)
+    }
+
+    /// Lends a session's output buffer without copying it.
+    func withOutput(of connection: ConnectionID, _ body: (inout [UInt8]) -> Void) {
+        guard let session = sessions[connection] else { return }
+        var out = session.out
+        session.out = []
+        body(&out)
+        session.out = out
+    }
+
+    /// Answers a request as soon as all earlier requests of the connection are answered.
+    func reply(_ connection: ConnectionID, _ text: [UInt8]) {
+        guard let session = sessions[connection] else { return }
+        session.channel.replies.add(reply: text, into: &session.out)
+        clients.touch(connection)
+    }
+
+    func reply(_ connection: ConnectionID, error code: LineErrorCode, _ text: String) {
+        var bytes: [UInt8] = []
+        LineWriter.error(code, text, into: &bytes)
+        reply(connection, bytes)
+    }
+
+    /// Whether reading from a client must pause until its replies have been sent.
+    func isCongested(_ session: Session) -> Bool {
+        session.isCongested(shard.limits.clients, clientMemory)
     }
 
     /// The clients to disconnect because `client_memory` is exceeded, worst first.
@@ -109,7 +111,7 @@ package final class SessionTable {
             .counter(
                 "wiber_slow_consumers_total",
                 "Clients disconnected for reading too slowly.",
-                counters.slowReaders
+                counters.slowConsumers
             ),
             .counter(
                 "wiber_stale_connections_total",

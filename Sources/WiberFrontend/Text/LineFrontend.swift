@@ -14,15 +14,19 @@ final class LineFrontend {
     private let topicSync: TopicSync
     private let sessions: SessionTable
     private let router: NATSRouter
-    private let natsFrontend: NATSFrontend
+    private let nats: NATSFrontend
     private let meter: SessionMeter
     private let requests: LineRequests
+
+    /// The inbox size at which reading pauses, in bytes; the longest line always fits.
+    private static let inboxMax =
+        2 * (LineLimits.payloadLengthMax + LineLimits.controlLengthMax)
 
     init(
         _ lower: FrontendDependencies,
         _ sessions: SessionTable,
         _ router: NATSRouter,
-        _ natsFrontend: NATSFrontend,
+        _ nats: NATSFrontend,
         _ meter: SessionMeter,
         _ requests: LineRequests
     ) {
@@ -31,24 +35,27 @@ final class LineFrontend {
         topicSync = lower.cluster.topicSync
         self.sessions = sessions
         self.router = router
-        self.natsFrontend = natsFrontend
+        self.nats = nats
         self.meter = meter
         self.requests = requests
     }
 
-    func receiveFromClient(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) {
+    // MARK: Input
+
+    /// Handles bytes from a client that uses the text protocol, or whose protocol is still unknown.
+    func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
         sessions[connection]?.lastHeard = shard.now
         sessions.counters.clientBytesReceived += UInt64(bytes.count)
         clients.touch(connection)
         guard let session = sessions[connection], !session.isQuitting else { return }
         if session.isProxied { sessions.counters.proxiedBytesReceived += UInt64(bytes.count) }
-        if session.isUndecided {
-            let known = session.inbox + Array(bytes)
-            switch known.withUnsafeBytes(NATSScanner.isNATS) {
-            case true?: return natsFrontend.openNATS(session, known)
-            case false?: sessions[connection]?.isUndecided = false
+        if session.isProtocolUnknown {
+            let input = session.inbox + Array(bytes)
+            switch input.withUnsafeBytes(NATSScanner.isNATS) {
+            case true?: return nats.open(session, input)
+            case false?: sessions[connection]?.isProtocolUnknown = false
             case nil:
-                sessions[connection]?.inbox = known
+                sessions[connection]?.inbox = input
                 return
             }
         }
@@ -105,7 +112,7 @@ final class LineFrontend {
                 break
             }
             // Pause if the fan-out to NATS subscribers has filled this turn.
-            let isTurnFull = router.nats.pendingBytes >= router.nats.turnBytes
+            let isTurnFull = router.hub.pendingBytes >= router.hub.turnBytes
             if isTurnFull { clients.touch(connection) }
             if isTurnFull || sessions.isCongested(session) {
                 setReading(connection, false)
@@ -141,18 +148,6 @@ final class LineFrontend {
         topicSync.holdsRequests && sessions[connection]?.isProxied != true
     }
 
-    /// The inbox size at which reading pauses, in bytes; the longest line always fits.
-    private static let inboxMax =
-        2 * (LineLimits.payloadLengthMax + LineLimits.controlLengthMax)
-
-    /// Whether a client that was paused, or whose request was waiting, can continue.
-    private func mayGoOn(_ session: Session) -> Bool {
-        if session.channel.replies.requestCount == 0 {
-            return !session.isReading || !session.inbox.isEmpty
-        }
-        return !session.isReading && session.inbox.count <= Self.inboxMax
-    }
-
     private func setReading(_ connection: ConnectionID, _ isReading: Bool) {
         guard sessions[connection]?.isReading != isReading else { return }
         sessions[connection]?.isReading = isReading
@@ -160,11 +155,39 @@ final class LineFrontend {
         shard.emit(.setReading(connection, isReading))
     }
 
-    private func flush(_ connection: ConnectionID) {
+    // MARK: Output
+
+    /// Sends the replies that are ready, and resumes reading if the client was held back.
+    func flush(_ session: Session) {
+        let connection = session.connection
+        session.channel.replies.drain(into: &session.out)
+        if session.channel.replies.requestCount == 0 { session.historyBytes = 0 }
+        if !sessions.isCongested(session), canResume(session) {
+            if router.hub.pendingBytes < router.hub.turnBytes {
+                setReading(connection, true)
+                parseInbox(connection)
+            } else {
+                setReading(connection, false)  // The waiting input is not an incomplete line.
+                clients.touch(connection)
+            }
+        }
+        sendOutput(connection)
+        meter.charge(session)
+    }
+
+    /// Whether a client that was paused, or whose request was waiting, can continue.
+    private func canResume(_ session: Session) -> Bool {
+        if session.channel.replies.requestCount == 0 {
+            return !session.isReading || !session.inbox.isEmpty
+        }
+        return !session.isReading && session.inbox.count <= Self.inboxMax
+    }
+
+    private func sendOutput(_ connection: ConnectionID) {
         guard let session = sessions[connection] else { return }
         // Unless the client is congested or requests are held, leftover input is an incomplete
         // line. Otherwise it may contain complete requests that must still be answered.
-        let isHalfLine =
+        let hasNoWaitingRequests =
             session.inbox.isEmpty || !sessions.isCongested(session) && !topicSync.holdsRequests
         if !session.out.isEmpty {
             sessions.counters.clientBytesSent += UInt64(session.out.count)
@@ -173,29 +196,14 @@ final class LineFrontend {
             session.out = []
         }
         let isDone =
-            session.isQuitting || (session.hasInputEnded && session.isReading && isHalfLine)
+            session.isQuitting
+            || (session.hasInputEnded && session.isReading && hasNoWaitingRequests)
         if isDone, session.channel.replies.requestCount == 0 {
             shard.emit(.close(connection, reason: "the client quit"))
         }
     }
 
-    /// Sends the replies that are ready, and resumes reading if the client was held back.
-    func flush(_ session: Session) {
-        let connection = session.connection
-        session.channel.replies.drain(into: &session.out)
-        if session.channel.replies.requestCount == 0 { session.historyBytes = 0 }
-        if !sessions.isCongested(session), mayGoOn(session) {
-            if router.nats.pendingBytes < router.nats.turnBytes {
-                setReading(connection, true)
-                parseInbox(connection)
-            } else {
-                setReading(connection, false)  // The waiting input is not an incomplete line.
-                clients.touch(connection)
-            }
-        }
-        flush(connection)
-        meter.charge(session)
-    }
+    // MARK: Timeouts
 
     /// Disconnects clients that do not read, and clients that never finish a line.
     func sweep() {
@@ -205,7 +213,7 @@ final class LineFrontend {
             if let since = session.unwritableSince,
                 shard.now.since(since) > shard.limits.clients.slowReader
             {
-                sessions.counters.slowReaders += 1
+                sessions.counters.slowConsumers += 1
                 shard.trace(.warning, "slow reader disconnected", [("client", session.address)])
                 shard.emit(.close(connection, reason: "the client is not reading"))
                 sessions[connection]?.unwritableSince = shard.now

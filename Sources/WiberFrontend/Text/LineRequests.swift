@@ -56,34 +56,7 @@ final class LineRequests {
         self.listing = listing
     }
 
-    private func lookUp(
-        _ topic: UnsafeRawBufferPointer,
-        _ request: TopicRequest,
-        _ connection: ConnectionID
-    ) {
-        let slot = clients.reserveReply(for: connection)
-        guard sessions[connection]?.isProxied != true else {
-            // Another node's read proxy tries the next replica instead of waiting for a lookup.
-            return clients.fail(connection, slot, .noTopic, noTopicText(Array(topic)))
-        }
-        lookups.lookUp { [unowned self, name = Array(topic)] result in
-            switch result {
-            case .current: perform(request, topic: name, connection, at: slot)
-            case .busy(let text): clients.fail(connection, slot, .overloaded, text)
-            case .late(let text): clients.fail(connection, slot, .noLeader, text)
-            }
-        }
-    }
-
-    private func noTopicText(_ topic: [UInt8]) -> String {
-        let name = String(decoding: topic, as: UTF8.self)
-        let isMadeByUse =
-            shard.configuration.autoCreateTopics && TopicConfiguration.isValidName(topic)
-        let how = isMadeByUse ? "PUB \(name) <text>" : "`wiber topic add`"
-        return "Topic '\(name)' does not exist. List the topics with TOPICS, or create it with"
-            + " \(how)."
-    }
-
+    /// Performs a request, whose reply follows those to the earlier requests of the connection.
     func handle(_ request: LineRequest, _ connection: ConnectionID) {
         sessions[connection]?.requestCount += 1
         sessions.counters.requests += 1
@@ -116,13 +89,15 @@ final class LineRequests {
         }
     }
 
+    // MARK: Publishing
+
     private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
         sessions.counters.textPublishes &+= 1
         var body = MessageBody(payload: publish.payload)
         body.id = publish.id
         body.eventTime = publish.eventTime
         if let slot = cachedSlot(publish.topic, connection) {
-            router.hear(publish, connection)
+            router.routeTextPublish(publish, connection)
             // The subject is stored unless it is the topic's default, which is usually its name.
             if !publish.topic.elementsEqual(groups[slot].ownSubject) {
                 body.subject = publish.topic
@@ -141,7 +116,7 @@ final class LineRequests {
                     + " --core`."
             )
         }
-        router.hear(publish, connection)
+        router.routeTextPublish(publish, connection)
         let ticket = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
         autoCreation.waitForTopic(Array(publish.topic), connection, body, at: ticket)
     }
@@ -161,11 +136,7 @@ final class LineRequests {
         return slot
     }
 
-    /// The slot of the topic with this name, or else of the topic that captures it as a subject.
-    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
-        if let slot = groups.slotOfName[Array(name)] { return slot }
-        return meta.state.group(capturing: text(name)).flatMap { groups.slotOfGroup[$0] }
-    }
+    // MARK: Subscribing
 
     private func handleSubscribe(
         _ topic: UnsafeRawBufferPointer,
@@ -187,7 +158,7 @@ final class LineRequests {
     ) {
         guard admitSubscription(connection, at: ticket) else { return }
         // A second SUB to the same topic replaces the first.
-        proxy.endRequests(of: connection, groups[slot].id)
+        proxy.cancelReads(of: connection, topic: groups[slot].id)
         guard !groups[slot].proxiesReads else {
             _ = subscriptions.unsubscribe(connection, slot)
             return proxy.forward(.subscription(options), slot, for: connection, at: ticket)
@@ -207,7 +178,7 @@ final class LineRequests {
     ) {
         guard admitSubscription(connection, at: ticket) else { return }
         subscriptions.confirmSubscription(topic, connection, at: ticket)
-        subscriptions.waitingSubscriptions.add(topic, options, for: connection)
+        subscriptions.waiting.add(topic, options, for: connection)
     }
 
     /// Checks the connection's subscription limit, and fails the request if it is reached.
@@ -215,7 +186,7 @@ final class LineRequests {
         guard let session = sessions[connection] else { return false }
         let limit = shard.limits.clients.subscriptionsPerConnection
         guard
-            session.subscriptions.count + subscriptions.waitingSubscriptions.count(of: connection)
+            session.subscriptions.count + subscriptions.waiting.count(of: connection)
                 < limit
         else {
             let text = "A connection can subscribe to at most \(limit) topics. UNSUB one first."
@@ -227,10 +198,11 @@ final class LineRequests {
 
     private func handleUnsubscribe(_ topic: UnsafeRawBufferPointer, _ connection: ConnectionID) {
         let slot = slot(named: topic)
-        let wasHere = slot.map { subscriptions.unsubscribe(connection, $0) } ?? false
-        let wasElsewhere = slot.map { proxy.endRequests(of: connection, groups[$0].id) } ?? false
-        let wasWaiting = subscriptions.waitingSubscriptions.remove(Array(topic), of: connection)
-        guard wasHere || wasElsewhere || wasWaiting else {
+        let wasLocal = slot.map { subscriptions.unsubscribe(connection, $0) } ?? false
+        let wasProxied =
+            slot.map { proxy.cancelReads(of: connection, topic: groups[$0].id) } ?? false
+        let wasWaiting = subscriptions.waiting.remove(Array(topic), of: connection)
+        guard wasLocal || wasProxied || wasWaiting else {
             return sessions.reply(
                 connection,
                 error: .notSubscribed,
@@ -239,6 +211,8 @@ final class LineRequests {
         }
         sessions.reply(connection, Array("OK\r\n".utf8))
     }
+
+    // MARK: History and statistics
 
     private func handleHistory(
         _ topic: UnsafeRawBufferPointer,
@@ -266,10 +240,10 @@ final class LineRequests {
             if let limit { line += " \(limit)" }
             return proxy.forward(.request(line), slot, for: connection, at: ticket)
         }
-        history.beginHistory(
+        history.begin(
             HistoryJob(
                 connection: connection,
-                slot: ticket,
+                ticket: ticket,
                 group: groups[slot].id,
                 from: from,
                 limit: limit ?? 100
@@ -293,16 +267,32 @@ final class LineRequests {
         clients.complete(connection, ticket, Self.line(listing.topicJSON(name) ?? []))
     }
 
-    private func replyJSON(_ connection: ConnectionID, _ json: [UInt8]) {
-        sessions.reply(connection, Self.line(json))
+    // MARK: Finding topics
+
+    /// The slot of the topic with this name, or else of the topic that captures it as a subject.
+    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
+        if let slot = groups.slotOfName[Array(name)] { return slot }
+        return meta.state.group(capturing: text(name)).flatMap { groups.slotOfGroup[$0] }
     }
 
-    private static func line(_ json: [UInt8]) -> [UInt8] {
-        Array("OK ".utf8) + json + Array("\r\n".utf8)
-    }
-
-    private func text(_ bytes: UnsafeRawBufferPointer) -> String {
-        String(decoding: bytes, as: UTF8.self)
+    /// Checks that the topic list is current before it treats a topic as missing.
+    private func lookUp(
+        _ topic: UnsafeRawBufferPointer,
+        _ request: TopicRequest,
+        _ connection: ConnectionID
+    ) {
+        let ticket = clients.reserveReply(for: connection)
+        guard sessions[connection]?.isProxied != true else {
+            // Another node's read proxy tries the next replica instead of waiting for a lookup.
+            return clients.fail(connection, ticket, .noTopic, noTopicText(Array(topic)))
+        }
+        lookups.lookUp { [unowned self, name = Array(topic)] result in
+            switch result {
+            case .current: perform(request, topic: name, connection, at: ticket)
+            case .busy(let text): clients.fail(connection, ticket, .overloaded, text)
+            case .late(let text): clients.fail(connection, ticket, .noLeader, text)
+            }
+        }
     }
 
     /// Performs a request once the topic list is known to be current.
@@ -324,5 +314,28 @@ final class LineRequests {
             answerHistory(slot, from, limit, connection, at: ticket)
         case .stats: answerStats(slot, connection, at: ticket)
         }
+    }
+
+    private func noTopicText(_ topic: [UInt8]) -> String {
+        let name = String(decoding: topic, as: UTF8.self)
+        let canAutoCreate =
+            shard.configuration.autoCreateTopics && TopicConfiguration.isValidName(topic)
+        let how = canAutoCreate ? "PUB \(name) <text>" : "`wiber topic add`"
+        return "Topic '\(name)' does not exist. List the topics with TOPICS, or create it with"
+            + " \(how)."
+    }
+
+    // MARK: Formatting
+
+    private func replyJSON(_ connection: ConnectionID, _ json: [UInt8]) {
+        sessions.reply(connection, Self.line(json))
+    }
+
+    private static func line(_ json: [UInt8]) -> [UInt8] {
+        Array("OK ".utf8) + json + Array("\r\n".utf8)
+    }
+
+    private func text(_ bytes: UnsafeRawBufferPointer) -> String {
+        String(decoding: bytes, as: UTF8.self)
     }
 }

@@ -13,10 +13,25 @@ struct ProxiedRead {
         /// Its lines are forwarded, and `from` advances with each message.
         case subscription(SubscribeOptions)
     }
+
+    /// The progress of the connection to the replica.
+    enum Stage {
+        /// Waiting for INFO.
+        case dialed
+        /// `RELAYED` and the request were sent together.
+        ///
+        /// Waiting for the reply to `RELAYED`.
+        case handshakeSent
+        /// Waiting for the reply to the request, or for messages.
+        case established
+    }
+
+    /// The client's connection.
     let session: ConnectionID
     let group: GroupID
     let ticket: UInt64
     var purpose: Purpose
+
     /// The index of the replica to ask, modulo the replica count.
     ///
     /// It advances after each failure.
@@ -28,8 +43,10 @@ struct ProxiedRead {
     var failures = 0
     /// The earliest time at which the next replica may be dialed.
     var nextDial = Instant.zero
+
     var stage = Stage.dialed
     var inbox: [UInt8] = []
+    /// Whether the client has received the `OK` for its subscription.
     var isAnswered = false
     let since: Instant
     /// When the replica was dialed, or last sent data.
@@ -37,23 +54,11 @@ struct ProxiedRead {
     /// Whether a `PING` has been sent since ``lastHeard``.
     var isPinged = false
 
-    /// The progress of the connection to the replica.
-    enum Stage {
-        /// Waiting for INFO.
-        case dialed
-        /// `RELAYED` and the request were sent together.
-        ///
-        /// Waiting for the reply to `RELAYED`.
-        case greeted
-        /// Waiting for the reply to the request, or for messages.
-        case asked
-    }
-
     /// The line to send to the replica, without its line ending.
     ///
     /// A subscription without a start first asks for `STATS`. This fixes its start sequence, so
     /// that it can resume on another replica.
-    func question(_ topic: String) -> String {
+    func requestLine(_ topic: String) -> String {
         switch purpose {
         case .request(let request): return request
         case .subscription(let options):

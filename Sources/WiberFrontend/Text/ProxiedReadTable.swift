@@ -3,7 +3,7 @@ import WiberShard
 /// The proxied reads, by their connection to a replica, with an index by client.
 struct ProxiedReadTable {
     private(set) var all: [ConnectionID: ProxiedRead] = [:]
-    private var ofSession: [ConnectionID: Set<ConnectionID>] = [:]
+    private var bySession: [ConnectionID: Set<ConnectionID>] = [:]
     private var inboxBytes: [ConnectionID: Int] = [:]
 
     var count: Int { all.count }
@@ -19,21 +19,21 @@ struct ProxiedReadTable {
                 inboxBytes[session] = bytes == 0 ? nil : bytes
             }
             if let newValue {
-                if before == nil { ofSession[newValue.session, default: []].insert(connection) }
+                if before == nil { bySession[newValue.session, default: []].insert(connection) }
             } else if let before {
-                ofSession[before.session]?.remove(connection)
-                if ofSession[before.session]?.isEmpty == true { ofSession[before.session] = nil }
+                bySession[before.session]?.remove(connection)
+                if bySession[before.session]?.isEmpty == true { bySession[before.session] = nil }
             }
         }
     }
 
-    func count(of session: ConnectionID) -> Int { ofSession[session]?.count ?? 0 }
+    func count(of session: ConnectionID) -> Int { bySession[session]?.count ?? 0 }
 
     /// The bytes of incomplete lines that replicas have sent for a client.
     func inboxBytes(of session: ConnectionID) -> Int { inboxBytes[session] ?? 0 }
 
     /// The replica connections of a client's proxied reads, oldest first.
     func connections(of session: ConnectionID) -> [ConnectionID] {
-        (ofSession[session] ?? []).sorted { $0.rawValue < $1.rawValue }
+        (bySession[session] ?? []).sorted { $0.rawValue < $1.rawValue }
     }
 }

@@ -39,6 +39,8 @@ package final class ReadProxy {
         self.subscriptions = subscriptions
     }
 
+    // MARK: Starting and ending reads
+
     /// Forwards a client's request to a replica.
     ///
     /// The reply completes `ticket`. If that is `nil`, the reply follows those to all earlier
@@ -71,8 +73,8 @@ package final class ReadProxy {
             return clients.fail(session, ticket, .limit, text)
         }
         let group = groups[slot]
-        let leader = group.leader.flatMap { hint in
-            group.replicas.firstIndex { $0.node == hint }
+        let leader = group.leader.flatMap { leader in
+            group.replicas.firstIndex { $0.node == leader }
         }
         dial(
             ProxiedRead(
@@ -88,8 +90,8 @@ package final class ReadProxy {
     }
 
     /// Continues a subscription through another node, after this node has already confirmed it.
-    func follow(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
-        guard router.nats.clients[session] == nil else { return }
+    func resumeSubscription(_ slot: Int, _ options: SubscribeOptions, for session: ConnectionID) {
+        guard router.hub.clients[session] == nil else { return }
         guard sessions[session]?.isProxied != true, !groups[slot].isLost,
             sessions.count + reads.count < shard.limits.clients.connections
         else {
@@ -109,10 +111,30 @@ package final class ReadProxy {
         )
     }
 
+    /// Cancels a client's proxied reads of one topic, or of all topics if `group` is `nil`.
+    ///
+    /// - Returns: Whether there were any.
+    @discardableResult
+    func cancelReads(of session: ConnectionID, topic group: GroupID?) -> Bool {
+        func matches(_ read: ProxiedRead) -> Bool {
+            read.session == session && (group == nil || read.group == group)
+        }
+        let ended = reads.connections(of: session).filter { reads[$0].map(matches) ?? false }
+        for connection in ended {
+            reads[connection] = nil
+            shard.emit(
+                .close(connection, reason: "the client no longer needs the proxy connection")
+            )
+        }
+        let waiting = waitingReads.count
+        waitingReads.removeAll(where: matches)
+        return !ended.isEmpty || waiting > waitingReads.count
+    }
+
     /// Ends the proxied reads of a deleted topic.
     ///
     /// Unanswered requests fail with `text`.
-    func endRequests(of group: GroupID, named name: String, _ text: String) {
+    func topicDeleted(_ group: GroupID, named name: String, _ text: String) {
         let ended = reads.all.filter { $0.value.group == group }
             .sorted { $0.key.rawValue < $1.key.rawValue }
         for (connection, _) in ended {
@@ -130,6 +152,94 @@ package final class ReadProxy {
         }
     }
 
+    // MARK: Connections to replicas
+
+    /// Whether a connection leads to a replica on behalf of a client.
+    package func owns(_ connection: ConnectionID) -> Bool { reads[connection] != nil }
+
+    /// Pauses a new connection to a replica if its client is unwritable.
+    ///
+    /// The host reports writability only when it changes.
+    package func connected(_ connection: ConnectionID) {
+        guard let read = reads[connection], sessions[read.session]?.unwritableSince != nil else {
+            return
+        }
+        shard.emit(.setReading(connection, false))
+    }
+
+    /// Pauses or resumes reading from all replicas that serve a client.
+    func setReading(_ isReading: Bool, for client: ConnectionID) {
+        for connection in reads.connections(of: client) {
+            reads[connection]?.lastHeard = shard.now
+            shard.emit(.setReading(connection, isReading))
+        }
+    }
+
+    /// Handles the loss or failure of a connection to a replica.
+    ///
+    /// The read is retried on the next replica. It fails if it is still unanswered and out of
+    /// attempts or time.
+    package func connectionEnded(_ connection: ConnectionID) {
+        guard var read = reads[connection] else { return }
+        reads[connection] = nil
+        guard sessions[read.session] != nil else { return }
+        read.inbox = []
+        read.stage = .dialed
+        read.replica += 1
+        read.attempts += 1
+        read.failures += 1
+        if case .subscription = read.purpose, read.isAnswered {
+            read.attempts = 1
+            read.nextDial = shard.now + backoff(of: read)
+        } else if read.attempts > 6 || shard.now.since(read.since) > peers.leaderWait {
+            return clients.fail(
+                read.session,
+                read.ticket,
+                .noLeader,
+                "No replica of this topic is responding. Try again when more nodes are up."
+            )
+        }
+        waitingReads.append(read)
+    }
+
+    /// Whether a read waits for ``retry()``.
+    package var hasRetries: Bool { !waitingReads.isEmpty }
+
+    /// Dials a replica for each waiting read that is due.
+    package func retry() {
+        let waiting = waitingReads
+        waitingReads.removeAll()
+        for read in waiting where sessions[read.session] != nil {
+            // Unanswered requests are exempt from the connection limit, because they time out.
+            let isFull =
+                read.isAnswered
+                && sessions.count + reads.count >= shard.limits.clients.connections
+            let isDue = read.nextDial <= shard.now && !isFull
+            if isDue { dial(read) } else { waitingReads.append(read) }
+        }
+    }
+
+    /// Detects replicas that are silent although their connection is open, as when a process hangs.
+    func sweep() {
+        for connection in reads.all.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let read = reads[connection] else { continue }
+            guard sessions[read.session]?.unwritableSince == nil else {
+                reads[connection]?.lastHeard = shard.now  // This node has paused reading.
+                continue
+            }
+            let silence = shard.now.since(read.lastHeard)
+            // An archive may take long to answer a request.
+            let mayBeBusy = read.stage == .established && !read.isAnswered && peers.isUp(read.node)
+            if shard.now > read.lastHeard + peers.leaderWait + .seconds(1), !mayBeBusy {
+                shard.emit(.close(connection, reason: "the proxied request timed out"))
+                connectionEnded(connection)
+            } else if silence > .seconds(1), read.isAnswered, !read.isPinged {
+                reads[connection]?.isPinged = true
+                shard.emit(.write(connection, Array("PING\r\n".utf8)))
+            }
+        }
+    }
+
     private func dial(_ read: ProxiedRead) {
         guard let slot = groups.slotOfGroup[read.group], !groups[slot].replicas.isEmpty else {
             return fail(read, "The topic has no replica. Try again in a moment.")
@@ -139,12 +249,12 @@ package final class ReadProxy {
         let next = [read.replica, read.replica + 1].lazy.compactMap { replica in
             self.peers.index(of: replicas[replica % replicas.count])
         }
-        guard let place = next.first else { return stay(read, slot) }
+        guard let peerIndex = next.first else { return serveLocally(read, slot) }
         let connection = shard.newDialedConnection()
         reads[connection] = read
         reads[connection]?.lastHeard = shard.now
-        reads[connection]?.node = peers[place].id
-        let address = peers[place].address
+        reads[connection]?.node = peers[peerIndex].id
+        let address = peers[peerIndex].address
         shard.emit(.dial(connection, host: address.host, port: address.port))
     }
 
@@ -152,7 +262,7 @@ package final class ReadProxy {
     ///
     /// A subscription starts locally if the replica is usable. Otherwise the read waits for a
     /// retry, or times out.
-    private func stay(_ read: ProxiedRead, _ slot: Int) {
+    private func serveLocally(_ read: ProxiedRead, _ slot: Int) {
         if case .subscription(let options) = read.purpose, !groups[slot].proxiesReads {
             if !read.isAnswered {
                 subscriptions.confirmSubscription(
@@ -169,15 +279,26 @@ package final class ReadProxy {
         waitingReads.append(read)
     }
 
+    /// The backoff of a confirmed subscription, which retries forever.
+    ///
+    /// It is zero until every replica has failed once, and then doubles with each round up to 1 s.
+    private func backoff(of read: ProxiedRead) -> Instant.Span {
+        let replicas = groups.slotOfGroup[read.group].map { groups[$0].replicas.count } ?? 1
+        let rounds = UInt64(read.failures / max(1, replicas))
+        return rounds == 0 ? .milliseconds(0) : .milliseconds(min(1_000, 20 << min(rounds, 6)))
+    }
+
     private func fail(_ read: ProxiedRead, _ text: String) {
         guard !read.isAnswered else { return }
         clients.fail(read.session, read.ticket, .noLeader, text)
     }
 
+    // MARK: The exchange with a replica
+
     /// Handles bytes from a replica.
     ///
     /// - Returns: The client whose memory use may have changed, if the connection stays open.
-    func receive(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) -> Session? {
+    func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Session? {
         guard var read = reads[connection] else { return nil }
         read.lastHeard = shard.now
         read.isPinged = false
@@ -201,7 +322,7 @@ package final class ReadProxy {
             let line = Array(read.inbox[start...end])
             start = end + 1
             searched = start
-            take(line, &read, connection)
+            handleLine(line, &read, connection)
             if reads[connection] == nil { return nil }
         }
         read.inbox.removeFirst(start)
@@ -209,26 +330,27 @@ package final class ReadProxy {
         return sessions[read.session]
     }
 
-    private func take(_ line: [UInt8], _ read: inout ProxiedRead, _ connection: ConnectionID) {
+    private func handleLine(_ line: [UInt8], _ read: inout ProxiedRead, _ connection: ConnectionID)
+    {
         if line.starts(with: "INFO ".utf8) {
             // A later INFO reports that the topic was deleted. This node learns that from the meta
             // log.
             guard read.stage == .dialed else { return }
-            read.stage = .greeted
-            return ask(read, connection, first: "RELAYED\r\n")
+            read.stage = .handshakeSent
+            return sendRequest(read, connection, prefix: "RELAYED\r\n")
         }
-        if read.stage != .asked {
+        if read.stage != .established {
             // This is the reply to RELAYED, whose content does not matter.
-            read.stage = .asked
+            read.stage = .established
         } else if line.starts(with: "ERR ".utf8) {
             reads[connection] = read
-            refused(line, connection)
+            handleError(line, connection)
         } else if !line.starts(with: "PONG".utf8) {
-            takeAnswer(line, &read, connection)
+            handleReply(line, &read, connection)
         }
     }
 
-    private func takeAnswer(_ line: [UInt8], _ read: inout ProxiedRead, _ connection: ConnectionID)
+    private func handleReply(_ line: [UInt8], _ read: inout ProxiedRead, _ connection: ConnectionID)
     {
         read.failures = 0
         switch read.purpose {
@@ -239,20 +361,20 @@ package final class ReadProxy {
         case .subscription(var options):
             defer { read.purpose = .subscription(options) }
             if options.from == nil, options.order?.cursor == nil {
-                options.from = Self.end(line)
+                options.from = Self.nextSequence(inStats: line)
                 read.purpose = .subscription(options)
-                ask(read, connection)
+                sendRequest(read, connection)
             } else if line.starts(with: "MSG ".utf8) {
-                pass(line, to: read.session)
+                forwardLine(line, to: read.session)
                 sessions.counters.delivered += 1
-                options.from = Self.sequence(line)?.next ?? options.from
+                options.from = Self.sequence(inMessage: line)?.next ?? options.from
                 options.order?.cursor?.skip += 1
             } else if line.starts(with: "CURSOR ".utf8) {
                 let text = line.dropLast(2).split(separator: UInt8(ascii: " ")).last ?? []
                 options.order?.cursor = ReorderCursor(String(decoding: text, as: UTF8.self))
-                if options.order?.wantsCursors == true { pass(line, to: read.session) }
+                if options.order?.wantsCursors == true { forwardLine(line, to: read.session) }
             } else if line.starts(with: "LATE ".utf8) {
-                pass(line, to: read.session)
+                forwardLine(line, to: read.session)
             } else if !read.isAnswered {
                 read.isAnswered = true
                 clients.complete(read.session, read.ticket, line)
@@ -260,32 +382,18 @@ package final class ReadProxy {
         }
     }
 
-    private func pass(_ line: [UInt8], to session: ConnectionID) {
-        sessions.withOut(of: session) { out in
-            clients[session]?.replies.drain(into: &out)
-            out += line
-        }
-        clients.touch(session)
-    }
-
-    private func ask(_ read: ProxiedRead, _ connection: ConnectionID, first: String = "") {
-        guard let slot = groups.slotOfGroup[read.group] else { return }
-        let question = read.question(groups[slot].configuration.name)
-        shard.emit(.write(connection, Array((first + question + "\r\n").utf8)))
-    }
-
     /// Handles an `ERR` line from a replica.
     ///
     /// The client gets the error, unless its subscription is already confirmed, or the error is
     /// transient and there is time to try another replica.
-    private func refused(_ line: [UInt8], _ connection: ConnectionID) {
+    private func handleError(_ line: [UInt8], _ connection: ConnectionID) {
         shard.emit(.close(connection, reason: "the proxied request was refused"))
         // The replica may learn of a new topic later than this node.
-        let mayChange = [LineErrorCode.noLeader, .noTopic].contains { code in
+        let isTransient = [LineErrorCode.noLeader, .noTopic].contains { code in
             line.starts(with: "ERR \(code.rawValue) ".utf8)
         }
         guard let read = reads[connection], !read.isAnswered,
-            !mayChange || shard.now.since(read.since) > peers.leaderWait
+            !isTransient || shard.now.since(read.since) > peers.leaderWait
         else {
             reads[connection]?.attempts = 0  // The replica is up, so reset the attempt limit.
             return connectionEnded(connection)
@@ -298,15 +406,29 @@ package final class ReadProxy {
         clients.complete(read.session, read.ticket, line)
     }
 
+    private func sendRequest(_ read: ProxiedRead, _ connection: ConnectionID, prefix: String = "") {
+        guard let slot = groups.slotOfGroup[read.group] else { return }
+        let line = read.requestLine(groups[slot].configuration.name)
+        shard.emit(.write(connection, Array((prefix + line + "\r\n").utf8)))
+    }
+
+    private func forwardLine(_ line: [UInt8], to session: ConnectionID) {
+        sessions.withOutput(of: session) { out in
+            clients[session]?.replies.drain(into: &out)
+            out += line
+        }
+        clients.touch(session)
+    }
+
     /// Parses the sequence of a `MSG` line.
-    private static func sequence(_ line: [UInt8]) -> Sequence? {
-        let words = line.split(separator: UInt8(ascii: " "), maxSplits: 3)
-        guard words.count == 4 else { return nil }
-        return UInt64(String(decoding: words[2], as: UTF8.self)).map { Sequence($0) }
+    private static func sequence(inMessage line: [UInt8]) -> Sequence? {
+        let tokens = line.split(separator: UInt8(ascii: " "), maxSplits: 3)
+        guard tokens.count == 4 else { return nil }
+        return UInt64(String(decoding: tokens[2], as: UTF8.self)).map { Sequence($0) }
     }
 
     /// Parses a reply to `STATS`, and returns the sequence after the topic's last message.
-    private static func end(_ line: [UInt8]) -> Sequence {
+    private static func nextSequence(inStats line: [UInt8]) -> Sequence {
         let key = Array("\"last_sequence\":".utf8)
         let digits = line.firstRange(of: key).map {
             line[$0.upperBound...].prefix { $0 > 47 && $0 < 58 }
@@ -314,120 +436,7 @@ package final class ReadProxy {
         return Sequence(digits.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } ?? 0).next
     }
 
-    /// Handles the loss or failure of a connection to a replica.
-    ///
-    /// The read is retried on the next replica. It fails if it is still unanswered and out of
-    /// attempts or time.
-    package func connectionEnded(_ connection: ConnectionID) {
-        guard var read = reads[connection] else { return }
-        reads[connection] = nil
-        guard sessions[read.session] != nil else { return }
-        read.inbox = []
-        read.stage = .dialed
-        read.replica += 1
-        read.attempts += 1
-        read.failures += 1
-        if case .subscription = read.purpose, read.isAnswered {
-            read.attempts = 1
-            read.nextDial = shard.now + pause(of: read)
-        } else if read.attempts > 6 || shard.now.since(read.since) > peers.leaderWait {
-            return clients.fail(
-                read.session,
-                read.ticket,
-                .noLeader,
-                "No replica of this topic is responding. Try again when more nodes are up."
-            )
-        }
-        waitingReads.append(read)
-    }
-
-    /// The backoff of a confirmed subscription, which retries forever.
-    ///
-    /// It is zero until every replica has failed once, and then doubles with each round up to 1 s.
-    private func pause(of read: ProxiedRead) -> Instant.Span {
-        let replicas = groups.slotOfGroup[read.group].map { groups[$0].replicas.count } ?? 1
-        let rounds = UInt64(read.failures / max(1, replicas))
-        return rounds == 0 ? .milliseconds(0) : .milliseconds(min(1_000, 20 << min(rounds, 6)))
-    }
-
-    /// Detects replicas that are silent although their connection is open, as when a process hangs.
-    func sweep() {
-        for connection in reads.all.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
-            guard let read = reads[connection] else { continue }
-            guard sessions[read.session]?.unwritableSince == nil else {
-                reads[connection]?.lastHeard = shard.now  // This node has paused reading.
-                continue
-            }
-            let silence = shard.now.since(read.lastHeard)
-            // An archive may take long to answer a request.
-            let mayBeBusy = read.stage == .asked && !read.isAnswered && peers.isUp(read.node)
-            if shard.now > read.lastHeard + peers.leaderWait + .seconds(1), !mayBeBusy {
-                shard.emit(.close(connection, reason: "the proxied request timed out"))
-                connectionEnded(connection)
-            } else if silence > .seconds(1), read.isAnswered, !read.isPinged {
-                reads[connection]?.isPinged = true
-                shard.emit(.write(connection, Array("PING\r\n".utf8)))
-            }
-        }
-    }
-
-    /// Dials a replica for each waiting read that is due.
-    package func retry() {
-        let waiting = waitingReads
-        waitingReads.removeAll()
-        for read in waiting where sessions[read.session] != nil {
-            // Unanswered requests are exempt from the connection limit, because they time out.
-            let isFull =
-                read.isAnswered
-                && sessions.count + reads.count >= shard.limits.clients.connections
-            let isDue = read.nextDial <= shard.now && !isFull
-            if isDue { dial(read) } else { waitingReads.append(read) }
-        }
-    }
-
-    /// Cancels a client's proxied reads of one topic, or of all topics if `group` is `nil`.
-    ///
-    /// - Returns: Whether there were any.
-    @discardableResult
-    func endRequests(of session: ConnectionID, _ group: GroupID?) -> Bool {
-        func isMeant(_ read: ProxiedRead) -> Bool {
-            read.session == session && (group == nil || read.group == group)
-        }
-        let ended = reads.connections(of: session).filter { reads[$0].map(isMeant) ?? false }
-        for connection in ended {
-            reads[connection] = nil
-            shard.emit(
-                .close(connection, reason: "the client no longer needs the proxy connection")
-            )
-        }
-        let waiting = waitingReads.count
-        waitingReads.removeAll(where: isMeant)
-        return !ended.isEmpty || waiting > waitingReads.count
-    }
-
-    /// Whether a connection leads to a replica on behalf of a client.
-    package func owns(_ connection: ConnectionID) -> Bool { reads[connection] != nil }
-
-    /// Whether a read waits for ``retry()``.
-    package var hasRetries: Bool { !waitingReads.isEmpty }
-
-    /// Pauses a new connection to a replica if its client is unwritable.
-    ///
-    /// The host reports writability only when it changes.
-    package func connected(_ connection: ConnectionID) {
-        guard let read = reads[connection], sessions[read.session]?.unwritableSince != nil else {
-            return
-        }
-        shard.emit(.setReading(connection, false))
-    }
-
-    /// Pauses or resumes reading from all replicas that serve a client.
-    func setReading(_ isReading: Bool, for client: ConnectionID) {
-        for read in reads.connections(of: client) {
-            reads[read]?.lastHeard = shard.now
-            shard.emit(.setReading(read, isReading))
-        }
-    }
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

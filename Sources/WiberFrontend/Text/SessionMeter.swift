@@ -19,12 +19,12 @@ final class SessionMeter {
         self.proxy = proxy
     }
 
-    /// Measures a text-protocol client.
+    /// Updates a client's account, including its proxied reads and waiting subscriptions.
     func charge(_ session: Session) {
         session.charge(
             sessions.clientMemory,
             proxyBytes: proxy.reads.inboxBytes(of: session.connection),
-            waitingSubscriptions: subscriptions.waitingSubscriptions.count(of: session.connection),
+            waitingSubscriptions: subscriptions.waiting.count(of: session.connection),
             at: shard.now
         )
     }

@@ -21,7 +21,8 @@ package final class TopicSubscriptions {
     private let sessions: SessionTable
     private let router: NATSRouter
 
-    var waitingSubscriptions = WaitingSubscriptions()
+    /// Subscriptions to topics that do not exist yet.
+    var waiting = WaitingSubscriptions()
     /// The memory of all event-time subscriptions.
     private let reorderMemory = ReorderMemory()
     /// The state of each group, by slot.
@@ -41,6 +42,12 @@ package final class TopicSubscriptions {
         self.router = router
     }
 
+    // MARK: Subscribing
+
+    /// The connections on this node that are subscribed to a topic.
+    package func subscribers(_ slot: Int) -> [ConnectionID] { states[slot].subscribers }
+
+    /// Starts a subscription, and replaces the connection's earlier one to the same topic.
     func subscribe(_ connection: ConnectionID, _ slot: Int, _ options: SubscribeOptions) {
         // The client may have disconnected while the topic was being created.
         guard sessions[connection] != nil else { return }
@@ -53,7 +60,7 @@ package final class TopicSubscriptions {
             let cursor = order.cursor ?? ReorderCursor(start: start)
             return OrderedReader(order, at: cursor, memory: reorderMemory)
         }
-        sessions.withOut(of: connection) { out in
+        sessions.withOutput(of: connection) { out in
             reader?.update { $0.writeCursor(topic: group.nameBytes, unread: start, into: &out) }
         }
         let subscription = Session.Subscription(
@@ -71,25 +78,56 @@ package final class TopicSubscriptions {
         groups.markDirty(slot)
     }
 
+    /// Writes the `OK` for a subscription at once, so that no `MSG` line can overtake it.
+    func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at ticket: UInt64) {
+        clients.complete(connection, ticket, Array("OK subscribed to ".utf8) + topic + [13, 10])
+        sessions.withOutput(of: connection) { out in clients[connection]?.replies.drain(into: &out)
+        }
+    }
+
     /// Ends a connection's subscription to a topic.
     ///
     /// - Returns: Whether there was one.
     func unsubscribe(_ connection: ConnectionID, _ slot: Int) -> Bool {
         let id = groups[slot].id
-        let had = sessions[connection]?.subscriptions.contains { $0.group == id } ?? false
+        let wasSubscribed = sessions[connection]?.subscriptions.contains { $0.group == id } ?? false
         sessions[connection]?.subscriptions.removeAll { $0.group == id }
         states[slot].subscribers.removeAll { $0 == connection }
-        return had
+        return wasSubscribed
     }
+
+    /// Ends all subscriptions of a connection that has closed.
+    func removeAll(of session: Session) {
+        for subscription in session.subscriptions {
+            guard let slot = groups.slotOfGroup[subscription.group] else { continue }
+            states[slot].subscribers.removeAll { $0 == session.connection }
+        }
+        waiting.removeAll(of: session.connection)
+    }
+
+    /// Tells a text-protocol subscriber that its topic was deleted.
+    func announceEnd(of name: String, to connection: ConnectionID) {
+        guard router.hub.clients[connection] == nil else { return }
+        sessions.withOutput(of: connection) { out in
+            clients[connection]?.replies.drain(into: &out)
+            out += Array("INFO {\"topic_deleted\":\"\(name)\"}\r\n".utf8)
+        }
+        clients.touch(connection)
+    }
+
+    /// Forgets the state of a slot, which now holds another group or none.
+    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    // MARK: Delivery
 
     /// Sends newly committed messages to the subscribers of a topic.
     package func deliver(_ slot: Int) {
         guard !states[slot].subscribers.isEmpty else { return }
         let subscribers = states[slot].subscribers
-        for (place, connection) in subscribers.enumerated() {
-            guard place == 0 || !sessions.clientMemory.throttlesDelivery else {
+        for (index, connection) in subscribers.enumerated() {
+            guard index == 0 || !sessions.clientMemory.throttlesDelivery else {
                 // The remaining subscribers come first in the next turn.
-                states[slot].subscribers = Array(subscribers[place...] + subscribers[..<place])
+                states[slot].subscribers = Array(subscribers[index...] + subscribers[..<index])
                 return groups.markDirty(slot)
             }
             deliver(slot, to: connection)
@@ -99,9 +137,9 @@ package final class TopicSubscriptions {
     private func deliver(_ slot: Int, to connection: ConnectionID) {
         let id = groups[slot].id
         guard let session = sessions[connection], session.unwritableSince == nil,
-            let place = session.subscriptions.firstIndex(where: { $0.group == id })
+            let index = session.subscriptions.firstIndex(where: { $0.group == id })
         else { return }
-        let subscription = session.subscriptions[place]
+        let subscription = session.subscriptions[index]
         var next = subscription.next
         defer { if let reader = subscription.reader { endBatch(reader, next, slot, connection) } }
         guard subscription.readToken == nil, next < groups[slot].topic.appliedNextSequence else {
@@ -126,56 +164,16 @@ package final class TopicSubscriptions {
                     [unowned self, id = subscription.id] in
                     handle($0, for: id, of: connection)
                 }
-                sessions[connection]?.subscriptions[place].readToken = token
+                sessions[connection]?.subscriptions[index].readToken = token
                 sessions[connection]?.readToken = token
             case .gap(let sequence): next = max(sequence, next.next)
             case .end: budget = 0
             }
         }
-        sessions[connection]?.subscriptions[place].next = next
+        sessions[connection]?.subscriptions[index].next = next
         clients.touch(connection)
-        if next < end, !isWaiting, sessions[connection]?.subscriptions[place].readToken == nil {
+        if next < end, !isWaiting, sessions[connection]?.subscriptions[index].readToken == nil {
             groups.markDirty(slot)
-        }
-    }
-
-    /// Writes the held messages that log time has made due, and then the client's resume cursor.
-    private func endBatch(
-        _ reader: OrderedReader,
-        _ unread: Sequence,
-        _ slot: Int,
-        _ connection: ConnectionID
-    ) {
-        let end = groups[slot].topic.committed
-        sessions.withOut(of: connection) { out in
-            reader.update { delivery in
-                if unread >= end.nextSequence {
-                    delivery.advance(to: end.lastTime, unread: unread, into: &out)
-                }
-                delivery.writeCursor(topic: groups[slot].nameBytes, unread: unread, into: &out)
-            }
-        }
-        clients.touch(connection)
-    }
-
-    /// Serves a connection's subscriptions in order, until one of them starts the next disk read.
-    private func deliveryReadEnded(_ connection: ConnectionID) {
-        // Skip an unwritable connection. All its subscriptions resume when it becomes writable.
-        guard let session = sessions[connection], session.unwritableSince == nil else { return }
-        let subscriptions = session.subscriptions
-        for subscription in subscriptions {
-            guard subscription.readToken == nil, let slot = groups.slotOfGroup[subscription.group],
-                subscription.next < groups[slot].topic.appliedNextSequence
-            else { continue }
-            deliver(slot, to: connection)
-            if let token = sessions[connection]?.readToken, diskReads.isRunning(token) { return }
-        }
-    }
-
-    /// Moves a subscription to the end of the list, so that disk reads are shared round-robin.
-    private func putBehindOthers(_ place: Int, of connection: ConnectionID) {
-        if let served = sessions[connection]?.subscriptions.remove(at: place) {
-            sessions[connection]?.subscriptions.append(served)
         }
     }
 
@@ -221,7 +219,7 @@ package final class TopicSubscriptions {
                 return true
             }
         }
-        sessions.withOut(of: connection) { out in
+        sessions.withOutput(of: connection) { out in
             let before = out.count
             if let reader {
                 reader.update { delivery in
@@ -247,6 +245,25 @@ package final class TopicSubscriptions {
         return max(chunk.bytes.count, written)  // Holding a message is work too.
     }
 
+    /// Writes the held messages that log time has made due, and then the client's resume cursor.
+    private func endBatch(
+        _ reader: OrderedReader,
+        _ unread: Sequence,
+        _ slot: Int,
+        _ connection: ConnectionID
+    ) {
+        let end = groups[slot].topic.committed
+        sessions.withOutput(of: connection) { out in
+            reader.update { delivery in
+                if unread >= end.nextSequence {
+                    delivery.advance(to: end.lastTime, unread: unread, into: &out)
+                }
+                delivery.writeCursor(topic: groups[slot].nameBytes, unread: unread, into: &out)
+            }
+        }
+        clients.touch(connection)
+    }
+
     private func dropOrderedSubscriber(_ connection: ConnectionID) {
         guard let session = sessions[connection], session.unwritableSince == nil else { return }
         session.unwritableSince = shard.now  // Nothing more is delivered until it is closed.
@@ -258,22 +275,40 @@ package final class TopicSubscriptions {
         shard.emit(.close(connection, reason: "event-time subscriptions hold too much memory"))
     }
 
-    /// The index of a subscription in its session; `nil` if it has ended or was replaced.
-    private func subscription(_ id: UInt64, of connection: ConnectionID) -> Int? {
-        sessions[connection]?.subscriptions.firstIndex { $0.id == id }
+    // MARK: Disk reads
+
+    /// Handles an event of a disk read for a subscription, which may have ended meanwhile.
+    private func handle(_ event: ReadEvent, for id: UInt64, of connection: ConnectionID) {
+        let index = subscriptionIndex(id, of: connection)
+        switch event {
+        case .done(let chunks, _): continueDelivery(connection, id, chunks)
+        case .failed:
+            guard index != nil else { return resumeAfterRead(connection) }
+            shard.emit(.close(connection, reason: "cannot read a message from disk"))
+        case .trimmed:
+            // Delivery continues at the topic's new first message.
+            if let index {
+                sessions[connection]?.subscriptions[index].readToken = nil
+                moveToBack(index, of: connection)
+            }
+            resumeAfterRead(connection)
+        case .waitingForRepair: resumeAfterRead(connection)
+        case .reissued(let token):
+            if let index { sessions[connection]?.subscriptions[index].readToken = token }
+        }
     }
 
     private func continueDelivery(
         _ connection: ConnectionID,
-        _ subscription: UInt64,
+        _ id: UInt64,
         _ chunks: [Chunk]
     ) {
-        guard let place = self.subscription(subscription, of: connection),
-            let current = sessions[connection]?.subscriptions[place],
+        guard let index = subscriptionIndex(id, of: connection),
+            let current = sessions[connection]?.subscriptions[index],
             let slot = groups.slotOfGroup[current.group]
-        else { return deliveryReadEnded(connection) }
+        else { return resumeAfterRead(connection) }
         var next = current.next
-        sessions[connection]?.subscriptions[place].readToken = nil
+        sessions[connection]?.subscriptions[index].readToken = nil
         let before = next
         for chunk in chunks where chunk.header.nextSequence > next {
             guard chunk.header.count > 0 else { continue }
@@ -282,64 +317,40 @@ package final class TopicSubscriptions {
         guard next > before else {
             return shard.emit(.close(connection, reason: "cannot read a message from disk"))
         }
-        sessions[connection]?.subscriptions[place].next = next
-        putBehindOthers(place, of: connection)
+        sessions[connection]?.subscriptions[index].next = next
+        moveToBack(index, of: connection)
         clients.touch(connection)
         groups.markDirty(slot)
-        deliveryReadEnded(connection)
+        resumeAfterRead(connection)
     }
 
-    /// Writes the `OK` for a subscription at once, so that no `MSG` line can overtake it.
-    func confirmSubscription(_ topic: [UInt8], _ connection: ConnectionID, at ticket: UInt64) {
-        clients.complete(connection, ticket, Array("OK subscribed to ".utf8) + topic + [13, 10])
-        sessions.withOut(of: connection) { out in clients[connection]?.replies.drain(into: &out) }
-    }
-
-    /// Tells a text-protocol subscriber that its topic was deleted.
-    func announceEnd(of name: String, to connection: ConnectionID) {
-        guard router.nats.clients[connection] == nil else { return }
-        sessions.withOut(of: connection) { out in
-            clients[connection]?.replies.drain(into: &out)
-            out += Array("INFO {\"topic_deleted\":\"\(name)\"}\r\n".utf8)
-        }
-        clients.touch(connection)
-    }
-
-    /// Forgets the state of a slot, which now holds another group or none.
-    package func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// Handles an event of a disk read for a subscription, which may have ended meanwhile.
-    private func handle(_ event: ReadEvent, for id: UInt64, of connection: ConnectionID) {
-        let place = subscription(id, of: connection)
-        switch event {
-        case .done(let chunks, _): continueDelivery(connection, id, chunks)
-        case .failed:
-            guard place != nil else { return deliveryReadEnded(connection) }
-            shard.emit(.close(connection, reason: "cannot read a message from disk"))
-        case .trimmed:
-            // Delivery continues at the topic's new first message.
-            if let place {
-                sessions[connection]?.subscriptions[place].readToken = nil
-                putBehindOthers(place, of: connection)
-            }
-            deliveryReadEnded(connection)
-        case .waitingForRepair: deliveryReadEnded(connection)
-        case .reissued(let token):
-            if let place { sessions[connection]?.subscriptions[place].readToken = token }
+    /// Serves a connection's subscriptions in order, until one of them starts the next disk read.
+    private func resumeAfterRead(_ connection: ConnectionID) {
+        // Skip an unwritable connection. All its subscriptions resume when it becomes writable.
+        guard let session = sessions[connection], session.unwritableSince == nil else { return }
+        let subscriptions = session.subscriptions
+        for subscription in subscriptions {
+            guard subscription.readToken == nil, let slot = groups.slotOfGroup[subscription.group],
+                subscription.next < groups[slot].topic.appliedNextSequence
+            else { continue }
+            deliver(slot, to: connection)
+            if let token = sessions[connection]?.readToken, diskReads.isRunning(token) { return }
         }
     }
 
-    /// The connections on this node that are subscribed to a topic.
-    package func subscribers(_ slot: Int) -> [ConnectionID] { states[slot].subscribers }
-
-    /// Ends all subscriptions of a connection that has closed.
-    func removeAll(of session: Session) {
-        for subscription in session.subscriptions {
-            guard let slot = groups.slotOfGroup[subscription.group] else { continue }
-            states[slot].subscribers.removeAll { $0 == session.connection }
+    /// Moves a subscription to the end of the list, so that disk reads are shared round-robin.
+    private func moveToBack(_ index: Int, of connection: ConnectionID) {
+        if let served = sessions[connection]?.subscriptions.remove(at: index) {
+            sessions[connection]?.subscriptions.append(served)
         }
-        waitingSubscriptions.removeAll(of: session.connection)
     }
+
+    /// The index of a subscription in its session; `nil` if it has ended or was replaced.
+    private func subscriptionIndex(_ id: UInt64, of connection: ConnectionID) -> Int? {
+        sessions[connection]?.subscriptions.firstIndex { $0.id == id }
+    }
+
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

@@ -1,0 +1,22 @@
+/// A subject, and the queue group if there is one.
+struct Interest: Hashable, Comparable {
+    let subject: [UInt8]
+    let queue: [UInt8]?
+
+    /// An estimate of the memory that a client's subscription uses, in bytes.
+    ///
+    /// A subject with a wildcard also takes a node of the trie for each of its tokens.
+    func memoryBytes(sid: [UInt8]) -> Int {
+        let hasWildcard = subject.contains { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: ">") }
+        let tokens = hasWildcard ? subject.count { $0 == UInt8(ascii: ".") } : 0
+        return 352 + 2 * subject.count + (queue.map { 128 + 2 * $0.count } ?? 0) + sid.count
+            + 128 * tokens
+    }
+
+    static func < (one: Interest, other: Interest) -> Bool {
+        if one.subject != other.subject {
+            return one.subject.lexicographicallyPrecedes(other.subject)
+        }
+        return (one.queue ?? []).lexicographicallyPrecedes(other.queue ?? [])
+    }
+}

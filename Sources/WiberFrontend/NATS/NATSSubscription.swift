@@ -1,0 +1,36 @@
+import WiberBase
+
+/// An entry of the subject table: the interest of a client, of another node or of a topic.
+///
+/// It is a class so that a delivery does not copy it.
+final class NATSSubscription {
+    /// The receiver of the matching messages.
+    enum Target {
+        /// A client of this node, and the `sid` that it chose.
+        case client(NATSClient, sid: [UInt8])
+        /// Another node, by its peer index.
+        case node(Int)
+        /// A topic that captures the subject.
+        case topic(GroupID)
+    }
+
+    let target: Target
+    /// Whether the subscription belongs to a client of this node.
+    var isOfClient: Bool {
+        if case .client = target { true } else { false }
+    }
+    let interest: Interest
+    /// For another node, its epoch when it subscribed.
+    ///
+    /// A later epoch makes the subscription stale.
+    let epoch: UInt32
+    /// The number of deliveries after which the subscription ends; 0 means no limit.
+    var max: UInt64 = 0
+    var delivered: UInt64 = 0
+
+    init(target: Target, interest: Interest, epoch: UInt32) {
+        self.target = target
+        self.interest = interest
+        self.epoch = epoch
+    }
+}

@@ -108,7 +108,7 @@ struct NATSTests {
         var most = 0
         #expect(
             harness.run {
-                most = max(most, harness.machines[0].core?.frontend.router.nats.pendingBytes ?? 0)
+                most = max(most, harness.machines[0].core?.frontend.router.hub.pendingBytes ?? 0)
                 return readers.allSatisfy { count($0) == 2 * 30 * 50 }
             }
         )
@@ -127,7 +127,7 @@ struct NATSTests {
         var most = 0
         #expect(
             harness.run {
-                most = max(most, harness.machines[0].core?.frontend.router.nats.pendingBytes ?? 0)
+                most = max(most, harness.machines[0].core?.frontend.router.hub.pendingBytes ?? 0)
                 return count(reader) == 30 * 1_000
             }
         )
@@ -144,7 +144,7 @@ struct NATSTests {
             return client
         }
         func listeners(_ place: Int) -> Int {
-            harness.machines[place].core?.frontend.router.nats.listenerCount ?? 0
+            harness.machines[place].core?.frontend.router.hub.subscriberCount ?? 0
         }
         let before = listeners(0)
         let client = subscribe(1)

@@ -53,7 +53,7 @@ struct ReadProxyTests {
         let (harness, place) = try harness()
         let client = harness.connect(to: place)
         harness.ask(client, "HISTORY news")
-        #expect(harness.run { current(harness, place)?.stage == .greeted })
+        #expect(harness.run { current(harness, place)?.stage == .handshakeSent })
         harness.isolate(place)
         #expect(harness.answers(client).first?.hasPrefix("ERR NO_LEADER") == true)
         harness.heal()

@@ -44,7 +44,7 @@ struct RoutingTests {
     }
 
     private var stalledCount: Int {
-        harness.machines[0].core?.frontend.router.nats.stalled.count ?? -1
+        harness.machines[0].core?.frontend.router.hub.stalled.count ?? -1
     }
 
     @Test(arguments: 0...2)
@@ -74,7 +74,7 @@ struct RoutingTests {
             harness.run(for: harness.microseconds(50...150))
         }
         harness.run(for: .seconds(1))
-        #expect(harness.machines[2].core?.frontend.router.nats.listenerCount == 1_006)
+        #expect(harness.machines[2].core?.frontend.router.hub.subscriberCount == 1_006)
         expectEqualShares(all, from: 2)
     }
 

@@ -73,7 +73,7 @@ final class NATSClient {
 
     /// Whether so much output is waiting that the client must be disconnected.
     ///
-    /// A client that reads is not to blame for a burst of one turn that exceeds a low `max_pending`.
+    /// A client that still reads may exceed a low `max_pending` with the burst of one turn.
     func isSlow(_ limits: ClientLimits) -> Bool {
         output.count > limits.pendingBytes && (unwritableSince != nil || output.count > 64 << 20)
     }

@@ -23,7 +23,7 @@ package final class ClientMemory {
     private var sharedBytes = 0
     private var hostSharedBytes = 0
     private var shedCount: UInt64 = 0
-    /// The highest use since memory was last released, and since ``shouldRelease()`` was last called.
+    /// The highest use since the last release, and since the last call of ``shouldRelease()``.
     private var peak = 0
     private var recentPeak = 0
     private var releasesLeft = 0
@@ -53,8 +53,8 @@ package final class ClientMemory {
 
     /// Whether the publisher of a message must pause for a subscriber whose socket is full.
     ///
-    /// It must if half of the budget is used and the subscriber still reads. Otherwise a burst would
-    /// disconnect subscribers that are only slower than the publisher.
+    /// It must if half of the budget is used and the subscriber still reads. Otherwise a burst
+    /// would disconnect subscribers that are only slower than the publisher.
     func beginsPause(for subscriber: ClientAccount, at now: Instant) -> Bool {
         guard used > limit / 2, subscriber.isReading(at: now) else { return false }
         pauseEnd = now + .milliseconds(100)

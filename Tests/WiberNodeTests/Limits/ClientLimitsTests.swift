@@ -109,7 +109,7 @@ struct ClientLimitsTests {
         harness.handle(0, .backlog(connection(reader), WriteBacklog(own: 60_000)))
         harness.send(publisher, Array("PUB feed 1\r\nx\r\n".utf8))
         harness.run(for: .milliseconds(50))
-        let client = harness.machines[0].core?.frontend.router.nats.clients[connection(publisher)]
+        let client = harness.machines[0].core?.frontend.router.hub.clients[connection(publisher)]
         #expect(client?.isStalled == true)
         #expect(harness.run(within: .seconds(1)) { client?.isStalled == false })
     }

@@ -287,6 +287,30 @@ let package = Package(
         tests("WiberFuzzTests", ["WiberFuzz"], exclude: ["nats.corpus", "nats.dict"]),
         tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
         tests(
+            "WiberShardTests",
+            [
+                "WiberBase", "WiberShard", "WiberWire",
+            ]
+        ),
+        tests(
+            "WiberReplicaTests",
+            [
+                "WiberBase", "WiberReplica", "WiberShard",
+            ]
+        ),
+        tests(
+            "WiberRepairTests",
+            [
+                "WiberBase", "WiberRepair",
+            ]
+        ),
+        tests(
+            "WiberFrontendTests",
+            [
+                "WiberBase", "WiberFrontend",
+            ]
+        ),
+        tests(
             "WiberNodeTests",
             [
                 "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",

@@ -1,58 +1,59 @@
 import Testing
 import WiberBase
 
-/// What was published on which connection, and a check of the logs against the replies.
+/// Records the publishes of each connection, and checks the logs against the replies.
 final class ClientHistory {
     private struct Publish {
         let text: String
-        /// Its place among the requests of its connection.
-        let place: Int
+        /// Its position among the requests of its connection.
+        let position: Int
     }
 
-    private var published: [(client: LabClient, publishes: [Publish])] = []
+    private var published: [(client: TestClient, publishes: [Publish])] = []
     private var count = 0
 
-    /// Publishes with an answer that says they are stored.
+    /// The number of acknowledged publishes.
     var acknowledged: Int {
         published.reduce(0) { sum, entry in
             sum + entry.publishes.count { outcome(entry.client, $0)?.sequence != nil }
         }
     }
 
-    func publish(_ harness: NodeHarness, _ client: LabClient, _ topic: String, count added: Int) {
+    func publish(_ harness: NodeHarness, _ client: TestClient, _ topic: String, count added: Int) {
         if !published.contains(where: { $0.client === client }) { published.append((client, [])) }
         guard let entry = published.firstIndex(where: { $0.client === client }) else { return }
         var requests: [String] = []
         for _ in 0..<added {
             count += 1
             let text = "\(client.name)-\(count)"
-            let place = client.requests.count + requests.count
-            published[entry].publishes.append(Publish(text: text, place: place))
+            let position = client.requests.count + requests.count
+            published[entry].publishes.append(Publish(text: text, position: position))
             requests.append("PUB \(topic) \(text)")
         }
         harness.ask(client, requests)
     }
 
-    private func outcome(_ client: LabClient, _ publish: Publish) -> Reply? {
-        publish.place < client.replies.count ? Reply(client.replies[publish.place]) : nil
+    private func outcome(_ client: TestClient, _ publish: Publish) -> Reply? {
+        publish.position < client.replies.count ? Reply(client.replies[publish.position]) : nil
     }
 
     /// Compares the logs with the replies.
     ///
-    /// Everything acknowledged is there once, at its sequence, in the order of its connection;
-    /// what was refused is nowhere; the rest at most once. All replicas are alike in every byte.
+    /// An acknowledged message is stored once, at its sequence and in the order of its connection.
+    /// A refused message is not stored. Any other message is stored at most once. All replicas have
+    /// identical chunks.
     func check(_ harness: NodeHarness, _ topic: String) {
         let living = harness.replicas(topic)
         guard let first = living.first else { return }
         let log = harness.messages(topic, first)
-        var places: [String: [UInt64]] = [:]
-        for message in log { places[message.text, default: []].append(message.sequence) }
+        var sequencesOfText: [String: [UInt64]] = [:]
+        for message in log { sequencesOfText[message.text, default: []].append(message.sequence) }
         let sequences = log.map(\.sequence)
         #expect(sequences == sequences.sorted() && Set(sequences).count == sequences.count)
         for (client, publishes) in published {
             var last: UInt64 = 0
             for publish in publishes {
-                let stored = places[publish.text] ?? []
+                let stored = sequencesOfText[publish.text] ?? []
                 switch outcome(client, publish) {
                 case .stored(let sequence), .duplicate(let sequence):
                     #expect(stored == [sequence], "\(publish.text) was acknowledged")

@@ -1,6 +1,8 @@
 import WiberBase
 
-/// What is to happen, by time; what is due at the same time happens in the order it was added.
+/// Actions ordered by time.
+///
+/// Actions with the same time keep their insertion order.
 struct EventQueue<Action> {
     private struct Item {
         let at: Instant
@@ -13,16 +15,16 @@ struct EventQueue<Action> {
     private var heap: [Item] = []
     private var added: UInt64 = 0
 
-    /// When the first action is due.
+    /// The time at which the first action is due.
     var nextTime: Instant? { heap.first?.at }
 
     mutating func add(_ action: Action, at time: Instant) {
         heap.append(Item(at: time, order: added, action: action))
         added += 1
-        var place = heap.count - 1
-        while place > 0, heap[place].isBefore(heap[(place - 1) / 2]) {
-            heap.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
+        var index = heap.count - 1
+        while index > 0, heap[index].isBefore(heap[(index - 1) / 2]) {
+            heap.swapAt(index, (index - 1) / 2)
+            index = (index - 1) / 2
         }
     }
 
@@ -31,16 +33,16 @@ struct EventQueue<Action> {
         let last = heap.removeLast()
         guard !heap.isEmpty else { return (first.at, first.action) }
         heap[0] = last
-        var place = 0
+        var index = 0
         while true {
-            var least = place
-            for child in [2 * place + 1, 2 * place + 2]
+            var least = index
+            for child in [2 * index + 1, 2 * index + 2]
             where child < heap.count && heap[child].isBefore(heap[least]) {
                 least = child
             }
-            guard least != place else { break }
-            heap.swapAt(place, least)
-            place = least
+            guard least != index else { break }
+            heap.swapAt(index, least)
+            index = least
         }
         return (first.at, first.action)
     }

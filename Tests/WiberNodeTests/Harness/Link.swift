@@ -3,20 +3,20 @@ import WiberNode
 
 @testable import WiberShard
 
-/// A connection of the lab: two ends, and what is under way between them, in order.
+/// A simulated connection: two ends, and the items in flight between them.
 final class Link {
-    /// What travels from one end to the other.
+    /// An event that travels from one end to the other.
     enum Item {
         case opened
         case bytes([UInt8])
         case end(wasReset: Bool)
     }
 
-    /// Who is at an end.
+    /// The owner of one end.
     enum End {
-        /// A process of a machine; a later one has another epoch.
+        /// One process of a machine, identified by its epoch.
         case node(Int, epoch: Int, ConnectionID)
-        case client(LabClient)
+        case client(TestClient)
 
         var node: Int? {
             if case .node(let node, _, _) = self { return node }
@@ -24,29 +24,31 @@ final class Link {
         }
     }
 
-    /// The one who dialled, then the one who accepted.
+    /// The dialer, then the acceptor.
     let ends: [End]
     /// The earliest time at which the next item may arrive, by the sender's side.
     var arrivals = [Instant.zero, .zero]
-    /// What arrived while the machines were cut off from each other, by the sender's side.
+    /// The items that a partition has delayed, by the sender's side.
     var held: [[Item]] = [[], []]
-    /// Ends that hear nothing any more.
+    /// Whether each end is closed and receives nothing more.
     var isClosed = [false, false]
 
     init(dialer: End, acceptor: End) { ends = [dialer, acceptor] }
 }
 
-/// A client that speaks the line protocol: bytes in, lines out.
-final class LabClient {
+/// A client that sends bytes and sorts the lines that it receives.
+final class TestClient {
     let name: String
     let node: Int
-    /// Every line but INFO and MSG: replies, in order.
+    /// All lines except INFO and MSG, in order.
     private(set) var replies: [String] = []
-    /// The lines of subscriptions.
+    /// MSG lines.
     private(set) var messages: [String] = []
     /// INFO lines.
     private(set) var notices: [String] = []
-    /// What was asked, one a reply.
+    /// The requests that were sent.
+    ///
+    /// Each gets one reply.
     var requests: [String] = []
     var isClosed = false
     var link: Link?
@@ -57,7 +59,7 @@ final class LabClient {
         self.node = node
     }
 
-    /// Requests without an answer.
+    /// The number of unanswered requests.
     var waiting: Int { requests.count - replies.count }
 
     func receive(_ bytes: [UInt8]) {

@@ -5,13 +5,13 @@ import WiberTopic
 @testable import WiberNode
 @testable import WiberShard
 
-/// An archive for the lab.
+/// An archive store in memory.
 ///
-/// SAFETY: the lab runs in one thread.
+/// SAFETY: the harness runs on one thread.
 final class MemoryArchive: ArchiveStore, @unchecked Sendable {
     var objects: [String: [String: [UInt8]]] = [:]
     var isFailing = false
-    /// It answers nobody.
+    /// Whether jobs are blocked.
     var isHung = false
     /// Called before each put.
     var willPut: () -> Void = {}
@@ -35,12 +35,12 @@ final class MemoryArchive: ArchiveStore, @unchecked Sendable {
     }
 
     private func check() throws(ArchiveError) {
-        if isFailing { throw .failed(what: "work", reason: "the lab says so") }
+        if isFailing { throw .failed(what: "work", reason: "injected failure") }
     }
 
     var names: [String] { objects.values.flatMap(\.keys).sorted() }
 
-    /// The sequences that it has, each once, by the objects that count.
+    /// The archived sequences, each once, from the objects that a reader would choose.
     func sequences(below end: UInt64) throws -> [UInt64] {
         let files = objects.values.first ?? [:]
         let group = objects.keys.first?.split(separator: "/").last?.prefix { $0 != "-" }
@@ -60,24 +60,24 @@ final class MemoryArchive: ArchiveStore, @unchecked Sendable {
 }
 
 extension NodeHarness {
-    func runArchive(_ place: Int, _ token: UInt64, _ job: ArchiveJob) {
-        onMachine(place, after: microseconds(500...5_000)) { harness, _ in
-            guard !harness.archive.isHung else { return harness.runArchive(place, token, job) }
+    func runArchive(_ nodeIndex: Int, _ token: UInt64, _ job: ArchiveJob) {
+        onMachine(nodeIndex, after: microseconds(500...5_000)) { harness, _ in
+            guard !harness.archive.isHung else { return harness.runArchive(nodeIndex, token, job) }
             if job.isWriting { harness.archive.willPut() }
             let result = Result { () throws(ArchiveError) in try job.run(on: harness.archive) }
-            harness.handle(place, .archiveCompleted(token: token, result))
+            harness.handle(nodeIndex, .archiveCompleted(token: token, result))
         }
     }
 
     /// The sequences of a reply to HISTORY.
-    func history(_ place: Int, from: UInt64, limit: UInt64 = 1_000) -> [UInt64] {
-        let reply = ask(node: place, "HISTORY news \(from) \(limit)").joined()
+    func history(_ nodeIndex: Int, from: UInt64, limit: UInt64 = 1_000) -> [UInt64] {
+        let reply = ask(node: nodeIndex, "HISTORY news \(from) \(limit)").joined()
         return reply.components(behind: "{\"sequence\":")
     }
 }
 
 extension String {
-    /// The numbers behind each `mark`.
+    /// The numbers that follow each occurrence of `mark`.
     fileprivate func components(behind mark: String) -> [UInt64] {
         var found: [UInt64] = []
         var rest = self[...]

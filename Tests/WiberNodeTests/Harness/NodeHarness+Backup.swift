@@ -6,63 +6,70 @@ import WiberTopic
 @testable import WiberNode
 @testable import WiberShard
 
-/// Backups and restores in the lab, as the command line does them.
+/// Backups and restores, as the CLI performs them.
 extension NodeHarness {
-    /// Begins a backup; returns its number and its first block.
-    func beginBackup(_ topic: String, at place: Int) -> (session: UInt64, block: [UInt8])? {
+    /// Begins a backup, and returns its session and its first block.
+    func beginBackup(_ topic: String, at nodeIndex: Int) -> (session: UInt64, block: [UInt8])? {
         guard
             case .block(let session, let block, _)? = administer(
-                at: place,
+                at: nodeIndex,
                 .beginBackup(topic: topic)
             )
         else { return nil }
         return (session, block)
     }
 
-    /// The blocks of a backup that was begun.
-    func readBackup(_ session: UInt64, at place: Int) -> [[UInt8]] {
+    /// The remaining blocks of a backup.
+    func readBackup(_ session: UInt64, at nodeIndex: Int) -> [[UInt8]] {
         var blocks: [[UInt8]] = []
-        while case .block(_, let block, let isLast)? = administer(at: place, .readBackup(session)) {
+        while case .block(_, let block, let isLast)? = administer(
+            at: nodeIndex,
+            .readBackup(session)
+        ) {
             blocks.append(block)
             if isLast { break }
         }
         return blocks
     }
 
-    /// All blocks of a topic, which were checked.
-    func backUp(_ topic: String, at place: Int) -> [[UInt8]] {
-        guard let (session, first) = beginBackup(topic, at: place) else { return [] }
-        let blocks = [first] + readBackup(session, at: place)
+    /// Backs up a topic, verifies the blocks and returns them.
+    func backUp(_ topic: String, at nodeIndex: Int) -> [[UInt8]] {
+        guard let (session, first) = beginBackup(topic, at: nodeIndex) else { return [] }
+        let blocks = [first] + readBackup(session, at: nodeIndex)
         #expect(throws: Never.self) { try Self.check(blocks) }
         return blocks
     }
 
-    /// Checks that blocks are a whole topic.
+    /// Checks that the blocks form one complete topic.
     static func check(_ blocks: [[UInt8]]) throws {
         var check = BackupCheck()
         for block in blocks { _ = try check.take(try Block.decode(block[...])) }
         guard check.topics.count == 1 else { throw BackupError.incomplete }
     }
 
-    /// What the backup says the topic was.
+    /// The topic description in a backup's first block.
     static func topic(_ blocks: [[UInt8]]) throws -> TopicBlock {
         try TopicBlock(try Block.decode((blocks.first ?? [])[...]))
     }
 
     /// Begins to restore a topic, under another name.
     @discardableResult
-    func beginRestore(_ blocks: [[UInt8]], as name: String, at place: Int) throws -> AdminOutcome? {
+    func beginRestore(
+        _ blocks: [[UInt8]],
+        as name: String,
+        at nodeIndex: Int
+    ) throws -> AdminOutcome? {
         var topic = try Self.topic(blocks).restored(as: name)
         topic.subjects = []
-        return administer(at: place, .createTopic(topic))
+        return administer(at: nodeIndex, .createTopic(topic))
     }
 
-    /// Gives a block to a topic, again and again until it is there.
+    /// Imports a block into a topic, and retries after timeouts.
     @discardableResult
-    func give(_ block: [UInt8], to name: String, at place: Int) -> AdminOutcome? {
+    func importBlock(_ block: [UInt8], to name: String, at nodeIndex: Int) -> AdminOutcome? {
         var outcome: AdminOutcome?
         for _ in 0..<100 {
-            outcome = administer(at: place, .importBlock(topic: name, block))
+            outcome = administer(at: nodeIndex, .importBlock(topic: name, block))
             guard case .late? = outcome else { return outcome }
             run(for: .milliseconds(100))
         }
@@ -70,21 +77,23 @@ extension NodeHarness {
     }
 
     /// Restores a topic under another name.
-    func restore(_ blocks: [[UInt8]], as name: String, at place: Int) throws {
-        #expect(try beginRestore(blocks, as: name, at: place) == .done)
-        for block in blocks.dropFirst() { #expect(give(block, to: name, at: place) == .done) }
-        #expect(administer(at: place, .finishRestore(topic: name)) == .done)
+    func restore(_ blocks: [[UInt8]], as name: String, at nodeIndex: Int) throws {
+        #expect(try beginRestore(blocks, as: name, at: nodeIndex) == .done)
+        for block in blocks.dropFirst() {
+            #expect(importBlock(block, to: name, at: nodeIndex) == .done)
+        }
+        #expect(administer(at: nodeIndex, .finishRestore(topic: name)) == .done)
     }
 
-    /// Messages of a HISTORY without the topic's name.
-    func messages(of topic: String, at place: Int, from: UInt64 = 1) -> String {
-        let reply = ask(node: place, "HISTORY \(topic) \(from) 1000").joined()
+    /// The messages of a HISTORY reply, without the topic's name.
+    func messages(of topic: String, at nodeIndex: Int, from: UInt64 = 1) -> String {
+        let reply = ask(node: nodeIndex, "HISTORY \(topic) \(from) 1000").joined()
         return String(reply.drop { $0 != "[" })
     }
 
-    /// The statistics that a restore keeps.
-    func figures(of topic: String, at place: Int) -> [String] {
-        let json = String(decoding: machines[place].core?.topicJSON(topic) ?? [], as: UTF8.self)
+    /// The topic statistics that a restore preserves.
+    func topicStatistics(of topic: String, at nodeIndex: Int) -> [String] {
+        let json = String(decoding: machines[nodeIndex].core?.topicJSON(topic) ?? [], as: UTF8.self)
         let keys = [
             "first_sequence", "last_sequence", "messages", "bytes", "removed", "last_time",
             "retention", "dedup",

@@ -4,31 +4,33 @@ import WiberBase
 @testable import WiberLog
 @testable import WiberNode
 
-/// Disks that lie, and what nodes did about it.
+/// Injection of disk corruption, and inspection of its repair.
 extension NodeHarness {
     /// The segment files of a topic on one node, oldest first.
-    func segments(_ topic: String, _ place: Int) -> [String] {
-        machines[place].disk.paths.filter { $0.hasPrefix("topics/") && $0.contains("-\(topic)/") }
+    func segments(_ topic: String, _ nodeIndex: Int) -> [String] {
+        machines[nodeIndex].disk.paths.filter {
+            $0.hasPrefix("topics/") && $0.contains("-\(topic)/")
+        }
     }
 
     /// Flips one bit of a file.
-    func flip(_ path: String, bit: Int, on place: Int) {
-        var bytes = machines[place].disk.bytes(path)
+    func flip(_ path: String, bit: Int, on nodeIndex: Int) {
+        var bytes = machines[nodeIndex].disk.bytes(path)
         guard bit / 8 < bytes.count else { return }
         bytes[bit / 8] ^= 1 << UInt8(bit % 8)
-        machines[place].disk.set(path, bytes)
+        machines[nodeIndex].disk.set(path, bytes)
     }
 
-    /// Zeros a part of a file, as a lost write leaves it.
-    func erase(_ path: String, _ range: Range<Int>, on place: Int) {
-        var bytes = machines[place].disk.bytes(path)
+    /// Fills a range of a file with zeros, like a lost write.
+    func erase(_ path: String, _ range: Range<Int>, on nodeIndex: Int) {
+        var bytes = machines[nodeIndex].disk.bytes(path)
         for byte in range.clamped(to: bytes.indices) { bytes[byte] = 0 }
-        machines[place].disk.set(path, bytes)
+        machines[nodeIndex].disk.set(path, bytes)
     }
 
     /// The metric `wiber_<name>_total` of a node, or 0 if the node is down.
-    func counter(_ name: String, _ place: Int) -> UInt64 {
-        machines[place].core?.metric("wiber_\(name)_total") ?? 0
+    func counter(_ name: String, _ nodeIndex: Int) -> UInt64 {
+        machines[nodeIndex].core?.metric("wiber_\(name)_total") ?? 0
     }
 
     /// Publishes until the oldest messages are on disk only, in chunks of about 1,300 bytes.
@@ -43,9 +45,9 @@ extension NodeHarness {
         _ = run { self.isSettled(topic) }
     }
 
-    /// All messages as a client gets them from one node.
-    func history(_ topic: String, _ place: Int) -> String {
-        ask(node: place, "HISTORY \(topic) 1 1000").joined()
+    /// The reply of one node to a HISTORY request for the first 1,000 messages.
+    func history(_ topic: String, _ nodeIndex: Int) -> String {
+        ask(node: nodeIndex, "HISTORY \(topic) 1 1000").joined()
     }
 
     /// A batch of a node's write-ahead log.
@@ -55,7 +57,7 @@ extension NodeHarness {
         var header: BatchHeader
         var rows: [RecordHeader]
 
-        /// Where the bytes of a row begin in the file.
+        /// The file offset of a row's payload.
         func payload(of row: Int) -> Int {
             offset + BatchHeader.size + header.tableLength
                 + rows[..<row].reduce(0) { $0 + $1.payloadLength }
@@ -63,8 +65,8 @@ extension NodeHarness {
     }
 
     /// The batches that a node needs at its next start, in order.
-    func batches(_ place: Int) throws -> [LoggedBatch] {
-        let disk = machines[place].disk
+    func batches(_ nodeIndex: Int) throws -> [LoggedBatch] {
+        let disk = machines[nodeIndex].disk
         var slots = SlotRecovery(disk)
         guard let superblock = try slots.superblock() else { return [] }
         var scan = WALScan(disk, salt: superblock.salt, fileCount: superblock.walFileCount)
@@ -83,14 +85,19 @@ extension NodeHarness {
         }
     }
 
-    /// Rots an entry of a topic in a node's write-ahead log; returns whether it was there.
-    func rot(_ topic: String, at index: LogIndex, on place: Int, group: GroupID) throws -> Bool {
-        for batch in try batches(place).reversed() {
+    /// Corrupts an entry in a node's write-ahead log, and returns whether the entry was found.
+    func corruptEntry(
+        _ topic: String,
+        at index: LogIndex,
+        on nodeIndex: Int,
+        group: GroupID
+    ) throws -> Bool {
+        for batch in try batches(nodeIndex).reversed() {
             let row = batch.rows.firstIndex {
                 $0.kind == .entry && $0.group == group && $0.index == index
             }
             guard let row else { continue }
-            flip(batch.path, bit: (batch.payload(of: row) + 100) * 8, on: place)
+            flip(batch.path, bit: (batch.payload(of: row) + 100) * 8, on: nodeIndex)
             return true
         }
         return false

@@ -3,14 +3,16 @@ import WiberNode
 
 @testable import WiberShard
 
-/// The lab's network: FIFO connections with delays, cuts that hold bytes back, resets.
+/// The simulated network: FIFO connections with delays, partitions and resets.
 extension NodeHarness {
-    // MARK: What tests do
+    // MARK: Operations for tests
 
-    /// Connects a client to a node; a node that is down closes at once.
-    func connect(to place: Int) -> LabClient {
-        let client = LabClient(name: "c\(nextClient())", node: place)
-        let machine = machines[place]
+    /// Connects a client to a node.
+    ///
+    /// If the node is down, the client is closed immediately.
+    func connect(to nodeIndex: Int) -> TestClient {
+        let client = TestClient(name: "c\(nextClient())", node: nodeIndex)
+        let machine = machines[nodeIndex]
         guard machine.core != nil else {
             client.isClosed = true
             return client
@@ -18,45 +20,47 @@ extension NodeHarness {
         let connection = accept(machine)
         let link = Link(
             dialer: .client(client),
-            acceptor: .node(place, epoch: machine.epoch, connection)
+            acceptor: .node(nodeIndex, epoch: machine.epoch, connection)
         )
         client.link = link
         add(link)
-        handle(place, .clientOpened(connection, address: client.name))
+        handle(nodeIndex, .clientOpened(connection, address: client.name))
         return client
     }
 
-    /// Sends requests, one a line.
-    func ask(_ client: LabClient, _ requests: String...) { ask(client, requests) }
+    /// Sends requests, one per line.
+    func ask(_ client: TestClient, _ requests: String...) { ask(client, requests) }
 
-    func ask(_ client: LabClient, _ requests: [String]) {
+    func ask(_ client: TestClient, _ requests: [String]) {
         client.requests += requests
         send(client, Array(requests.map { $0 + "\r\n" }.joined().utf8))
     }
 
-    func send(_ client: LabClient, _ bytes: [UInt8]) {
+    func send(_ client: TestClient, _ bytes: [UInt8]) {
         guard let link = client.link, !client.isClosed else { return }
         send(.bytes(bytes), on: link, from: 0)
     }
 
-    func disconnect(_ client: LabClient) {
+    func disconnect(_ client: TestClient) {
         guard let link = client.link, !client.isClosed else { return }
         client.isClosed = true
         link.isClosed[0] = true
         send(.end(wasReset: false), on: link, from: 0)
     }
 
-    /// Lets nothing pass between two machines; their connections stay, and hold what is sent.
+    /// Partitions two machines.
+    ///
+    /// Their connections stay open and buffer the bytes that are sent.
     func cut(_ one: Int, _ other: Int) {
         setCuts(cuts.union([[min(one, other), max(one, other)]]))
     }
 
-    /// Cuts a machine off from all others.
-    func isolate(_ place: Int) {
-        for other in machines.indices where other != place { cut(place, other) }
+    /// Partitions a machine from all others.
+    func isolate(_ nodeIndex: Int) {
+        for other in machines.indices where other != nodeIndex { cut(nodeIndex, other) }
     }
 
-    /// Lets everything pass again, first what was held back.
+    /// Ends all partitions and delivers the buffered bytes.
     func heal() {
         setCuts([])
         for link in links {
@@ -74,7 +78,7 @@ extension NodeHarness {
         removeClosedLinks()
     }
 
-    /// Resets what one machine opened towards another.
+    /// Resets the connections that one machine dialed to another.
     func resetLinks(from one: Int, to other: Int) {
         for link in links where link.ends.map(\.node) == [one, other] { reset(link) }
     }
@@ -95,22 +99,25 @@ extension NodeHarness {
         return nodes.count == 2 && isCut(nodes[0], nodes[1])
     }
 
-    func dial(_ place: Int, _ connection: ConnectionID, _ port: Int) {
+    func dial(_ nodeIndex: Int, _ connection: ConnectionID, _ port: Int) {
         let target = port % 1_000
-        onMachine(place, after: microseconds(50...500)) { harness, machine in
+        onMachine(nodeIndex, after: microseconds(50...500)) { harness, machine in
             let other = harness.machines[target]
-            guard other.core != nil, !harness.isCut(place, target) else {
-                let isSilent = other.isSilent || harness.isCut(place, target)
-                return harness.onMachine(place, after: isSilent ? .seconds(1) : .milliseconds(1)) {
+            guard other.core != nil, !harness.isCut(nodeIndex, target) else {
+                let isSilent = other.isSilent || harness.isCut(nodeIndex, target)
+                return harness.onMachine(
+                    nodeIndex,
+                    after: isSilent ? .seconds(1) : .milliseconds(1)
+                ) {
                     harness,
                     _ in
                     let reason = isSilent ? "timed out" : "refused"
-                    harness.handle(place, .dialFailed(connection, reason: reason))
+                    harness.handle(nodeIndex, .dialFailed(connection, reason: reason))
                 }
             }
             let accepted = harness.accept(other)
             let link = Link(
-                dialer: .node(place, epoch: machine.epoch, connection),
+                dialer: .node(nodeIndex, epoch: machine.epoch, connection),
                 acceptor: .node(target, epoch: other.epoch, accepted)
             )
             harness.add(link)
@@ -124,27 +131,29 @@ extension NodeHarness {
         }
     }
 
-    private func find(_ place: Int, _ connection: ConnectionID) -> (link: Link, side: Int)? {
-        let epoch = machines[place].epoch
+    private func find(_ nodeIndex: Int, _ connection: ConnectionID) -> (link: Link, side: Int)? {
+        let epoch = machines[nodeIndex].epoch
         for link in links {
             for side in 0...1 {
-                if case .node(place, epoch, connection) = link.ends[side] { return (link, side) }
+                if case .node(nodeIndex, epoch, connection) = link.ends[side] {
+                    return (link, side)
+                }
             }
         }
         return nil
     }
 
-    func write(_ place: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
-        guard let (link, side) = find(place, connection), !link.isClosed[side] else { return }
+    func write(_ nodeIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
+        guard let (link, side) = find(nodeIndex, connection), !link.isClosed[side] else { return }
         send(.bytes(bytes), on: link, from: side)
     }
 
-    func close(_ place: Int, _ connection: ConnectionID) {
-        guard let (link, side) = find(place, connection), !link.isClosed[side] else { return }
+    func close(_ nodeIndex: Int, _ connection: ConnectionID) {
+        guard let (link, side) = find(nodeIndex, connection), !link.isClosed[side] else { return }
         link.isClosed[side] = true
         send(.end(wasReset: false), on: link, from: side)
-        onMachine(place, after: microseconds(10...100)) { harness, _ in
-            harness.handle(place, .closed(connection, wasReset: false))
+        onMachine(nodeIndex, after: microseconds(10...100)) { harness, _ in
+            harness.handle(nodeIndex, .closed(connection, wasReset: false))
         }
     }
 
@@ -168,25 +177,29 @@ extension NodeHarness {
                 client.isClosed = true
                 link.isClosed[other] = true
             }
-        case .node(let place, let epoch, let connection):
-            guard machines[place].epoch == epoch, machines[place].core != nil else { return }
+        case .node(let nodeIndex, let epoch, let connection):
+            guard machines[nodeIndex].epoch == epoch, machines[nodeIndex].core != nil else {
+                return
+            }
             switch item {
-            case .opened: handle(place, .dialed(connection))
-            case .bytes(let bytes): receive(place, connection, bytes)
+            case .opened: handle(nodeIndex, .dialed(connection))
+            case .bytes(let bytes): receive(nodeIndex, connection, bytes)
             case .end(let wasReset):
                 link.isClosed[other] = true
-                handle(place, .closed(connection, wasReset: wasReset))
+                handle(nodeIndex, .closed(connection, wasReset: wasReset))
             }
         }
         if link.isClosed[0], link.isClosed[1] { removeClosedLinks() }
     }
 
-    /// The process at one end is gone: the other end hears of it, unless the line is cut.
-    func resetLinks(of place: Int) {
-        let epoch = machines[place].epoch
+    /// Resets the connections of a machine's earlier processes.
+    ///
+    /// A partition delays the reset.
+    func resetLinks(of nodeIndex: Int) {
+        let epoch = machines[nodeIndex].epoch
         for link in links {
             for side in 0...1 {
-                guard case .node(place, let old, _) = link.ends[side], old != epoch,
+                guard case .node(nodeIndex, let old, _) = link.ends[side], old != epoch,
                     !link.isClosed[side]
                 else { continue }
                 link.isClosed[side] = true
@@ -194,7 +207,8 @@ extension NodeHarness {
             }
         }
         removeClosedLinks()
-        machines[place].isSilent = machines[place].core == nil && machines[place].isSilent
+        machines[nodeIndex].isSilent =
+            machines[nodeIndex].core == nil && machines[nodeIndex].isSilent
     }
 
     private func reset(_ link: Link) {

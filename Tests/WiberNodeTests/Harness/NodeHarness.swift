@@ -7,32 +7,34 @@ import WiberTopic
 @testable import WiberNode
 @testable import WiberShard
 
-/// A cluster in one process, on simulated time: everything that happens follows from the seed.
+/// A cluster in one process, on simulated time.
+///
+/// The seed determines everything that happens.
 final class NodeHarness {
     typealias Action = (NodeHarness) -> Void
 
     struct Options {
         var nodes = 3
-        /// Whether a node that is alone has a port for others.
+        /// Whether the node of a one-node cluster has a peer port.
         var hasPeerPorts = true
         var seed: UInt64 = 1
         var topics: [TopicConfiguration] = []
         var autoCreateTopics = true
         var limits = NodeLimits()
         var log = NodeHarness.smallLog
-        /// The tags of the first machines.
+        /// The tags of the initial machines, by node index.
         var tags: [[String]] = []
         var diskQuota: UInt64?
         var memory = MemoryLimits()
         /// Whether the nodes have an archive.
         var hasArchive = false
-        /// What the first nodes run at first.
+        /// The release that the initial nodes start with.
         var release = Release.current
-        /// Milliseconds that a job of the log thread takes at most.
+        /// The maximum duration of a log job, in milliseconds.
         var slowestJob: UInt64 = 3
     }
 
-    /// Files so small that a few hundred messages reach segments and leave the memory.
+    /// Log options with files so small that a few hundred messages reach segments and leave memory.
     static var smallLog: LogOptions {
         var options = LogOptions()
         options.hasReplicas = true
@@ -53,19 +55,19 @@ final class NodeHarness {
     var random: RandomSource
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var machines: [Machine] = []
-    /// A digest of everything that the nodes did.
+    /// A hash of everything that the nodes did.
     private(set) var trace: UInt64 = 0xcbf2_9ce4_8422_2325
-    /// The last lines of the nodes' logs, for the message of a failed test.
-    private(set) var story: [String] = []
+    /// The latest log lines and effects of all nodes.
+    private(set) var logLines: [String] = []
     private(set) var links: [Link] = []
-    /// Pairs of machines between which nothing passes, smaller number first.
+    /// Pairs of machines that are partitioned from each other, smaller index first.
     private(set) var cuts: Set<[Int]> = []
     private(set) var turns = 0
-    /// The range of milliseconds that every write takes; `nil` for fast disks.
+    /// The range of the duration of each write, in milliseconds; `nil` for fast disks.
     var slowWrites: ClosedRange<UInt64>?
-    /// The extra time that everything between two nodes takes.
+    /// The additional latency between any two nodes.
     var linkDelay = Instant.Span.seconds(0)
-    /// The time that a read from disk takes; `nil` for fast disks.
+    /// The duration of each disk read; `nil` for fast disks.
     var slowReads: Instant.Span?
     private var events = EventQueue<Action>()
     private var clients = 0
@@ -73,12 +75,12 @@ final class NodeHarness {
     init(_ options: Options = Options()) {
         self.options = options
         random = RandomSource(seed: options.seed)
-        for place in 0..<options.nodes {
-            machines.append(Machine(place: place))
-            machines[place].release = options.release
+        for nodeIndex in 0..<options.nodes {
+            machines.append(Machine(nodeIndex: nodeIndex))
+            machines[nodeIndex].release = options.release
         }
-        for (place, tags) in options.tags.enumerated() { machines[place].tags = tags }
-        for place in machines.indices { start(place) }
+        for (nodeIndex, tags) in options.tags.enumerated() { machines[nodeIndex].tags = tags }
+        for nodeIndex in machines.indices { start(nodeIndex) }
     }
 
     convenience init(nodes: Int, seed: UInt64 = 1) {
@@ -88,10 +90,11 @@ final class NodeHarness {
         self.init(options)
     }
 
-    /// Adds a machine with an empty disk, which is not started; its configuration has the first nodes
-    /// and itself.
+    /// Adds a machine with an empty disk, without starting it, and returns its index.
+    ///
+    /// Its configuration lists the initial nodes and itself.
     func addMachine(_ name: String) -> Int {
-        machines.append(Machine(place: machines.count, name: name))
+        machines.append(Machine(nodeIndex: machines.count, name: name))
         return machines.count - 1
     }
 
@@ -101,7 +104,7 @@ final class NodeHarness {
         events.add(action, at: now + span)
     }
 
-    /// Microseconds at random.
+    /// A random duration, from a range in microseconds.
     func microseconds(_ range: ClosedRange<UInt64>) -> Instant.Span {
         Instant.Span(nanoseconds: UInt64.random(in: range, using: &random) * 1_000)
     }
@@ -112,7 +115,7 @@ final class NodeHarness {
         now = end
     }
 
-    /// Runs until something holds; returns whether it did within a time.
+    /// Runs until `condition` holds, for at most `span`, and returns whether it holds.
     func run(within span: Instant.Span = .seconds(20), until condition: () -> Bool) -> Bool {
         let end = now + span
         while !condition() {
@@ -131,23 +134,23 @@ final class NodeHarness {
         action(self)
     }
 
-    func time(_ place: Int) -> ShardTime {
-        let wall = 1_767_225_600_000_000_000 + now.nanoseconds + machines[place].clockAhead
+    func time(_ nodeIndex: Int) -> ShardTime {
+        let wall = 1_767_225_600_000_000_000 + now.nanoseconds + machines[nodeIndex].clockAhead
         return ShardTime(now: now, wall: Timestamp(wall))
     }
 
     // MARK: Machines
 
-    /// Starts a machine's process on what its disk holds.
-    func start(_ place: Int) {
-        let machine = machines[place]
+    /// Starts a machine's process from the data on its disk.
+    func start(_ nodeIndex: Int) {
+        let machine = machines[nodeIndex]
         guard machine.core == nil else { return }
         machine.epoch += 1
         machine.nextConnection = 2
         machine.failure = nil
         let disk = machine.disk
         var identity = LogIdentity(
-            nodeID: configuration(place).nodeID,
+            nodeID: configuration(nodeIndex).nodeID,
             nodeName: machine.name,
             newStoreID: UniqueID(high: random.next(), low: random.next() | 1),
             bootID: machine.bootID
@@ -162,39 +165,39 @@ final class NodeHarness {
                 identity: identity
             )
             machine.core = ShardCore(
-                configuration: configuration(place),
+                configuration: configuration(nodeIndex),
                 limits: options.limits,
                 store: store,
                 recovery: recovery,
                 reader: { (plan) throws(LogError) in try plan.run(on: disk) },
                 digester: Self.digester,
                 seed: random.next(),
-                time: time(place)
+                time: time(nodeIndex)
             )
         } catch {
             machine.failure = "\(error)"
             return
         }
-        resetLinks(of: place)
-        scheduleTurn(place)
+        resetLinks(of: nodeIndex)
+        scheduleTurn(nodeIndex)
     }
 
-    /// Where a machine is.
-    func address(_ place: Int) -> NodeAddress {
-        let machine = machines[place]
+    /// The name, host and ports of a machine.
+    func address(_ nodeIndex: Int) -> NodeAddress {
+        let machine = machines[nodeIndex]
         return NodeAddress(
             name: machine.name,
             host: machine.host ?? machine.name,
-            port: 4_000 + place,
-            rpcPort: options.nodes > 1 || options.hasPeerPorts ? 5_000 + place : nil,
-            httpPort: 8_000 + place,
+            port: 4_000 + nodeIndex,
+            rpcPort: options.nodes > 1 || options.hasPeerPorts ? 5_000 + nodeIndex : nil,
+            httpPort: 8_000 + nodeIndex,
             listen: "127.0.0.1"
         )
     }
 
-    private func configuration(_ place: Int) -> NodeConfiguration {
-        let own = address(place)
-        let others = (0..<(machines[place].listed ?? options.nodes)).map { address($0) }
+    private func configuration(_ nodeIndex: Int) -> NodeConfiguration {
+        let own = address(nodeIndex)
+        let others = (0..<(machines[nodeIndex].listed ?? options.nodes)).map { address($0) }
             .filter { $0.name != own.name }
         var configuration = NodeConfiguration(
             cluster: "lab",
@@ -202,16 +205,16 @@ final class NodeHarness {
             nodes: (others + [own]).sorted { $0.name < $1.name },
             topics: options.topics,
             autoCreateTopics: options.autoCreateTopics,
-            version: machines[place].release.name
+            version: machines[nodeIndex].release.name
         )
-        configuration.forcesBootstrap = machines[place].forcesBootstrap
-        configuration.tags = machines[place].tags
+        configuration.forcesBootstrap = machines[nodeIndex].forcesBootstrap
+        configuration.tags = machines[nodeIndex].tags
         configuration.diskQuota = options.diskQuota
         configuration.memory = options.memory
         configuration.hasArchive = options.hasArchive
-        configuration.levels = machines[place].release.levels
-        configuration.releaseLevels = machines[place].release.levels
-        configuration.wire = machines[place].release.wire
+        configuration.levels = machines[nodeIndex].release.levels
+        configuration.releaseLevels = machines[nodeIndex].release.levels
+        configuration.wire = machines[nodeIndex].release.wire
         return configuration
     }
 
@@ -225,132 +228,137 @@ final class NodeHarness {
         return Digest128(high: high, low: low)
     }
 
-    /// Kills a machine's process: what it wrote is in the page cache, its connections are reset.
-    func kill(_ place: Int) {
-        guard machines[place].core != nil else { return }
-        interruptJob(place)
-        machines[place].disk = machines[place].disk.afterProcessCrash()
-        ended(place)
-        resetLinks(of: place)
+    /// Kills a machine's process.
+    ///
+    /// Its writes survive in the page cache, and its connections are reset.
+    func kill(_ nodeIndex: Int) {
+        guard machines[nodeIndex].core != nil else { return }
+        interruptJob(nodeIndex)
+        machines[nodeIndex].disk = machines[nodeIndex].disk.afterProcessCrash()
+        ended(nodeIndex)
+        resetLinks(of: nodeIndex)
     }
 
-    /// Cuts a machine's power: what was not synced may be lost, and nobody is told.
-    func cutPower(_ place: Int) {
-        guard machines[place].core != nil else { return }
-        interruptJob(place)
-        machines[place].disk = machines[place].disk.afterPowerCut(seed: random.next())
-        machines[place].bootID = UniqueID(high: random.next(), low: 1)
-        machines[place].isSilent = true
-        ended(place)
+    /// Cuts a machine's power.
+    ///
+    /// Unsynced writes may be lost, and its peers see no reset.
+    func cutPower(_ nodeIndex: Int) {
+        guard machines[nodeIndex].core != nil else { return }
+        interruptJob(nodeIndex)
+        machines[nodeIndex].disk = machines[nodeIndex].disk.afterPowerCut(seed: random.next())
+        machines[nodeIndex].bootID = UniqueID(high: random.next(), low: 1)
+        machines[nodeIndex].isSilent = true
+        ended(nodeIndex)
     }
 
-    /// Takes a machine's data away.
-    func wipe(_ place: Int) {
-        kill(place)
-        machines[place].disk = MemoryDisk()
+    /// Kills a machine's process and replaces its disk with an empty one.
+    func wipe(_ nodeIndex: Int) {
+        kill(nodeIndex)
+        machines[nodeIndex].disk = MemoryDisk()
     }
 
-    private func ended(_ place: Int) {
-        machines[place].core = nil
-        machines[place].logJob = nil
-        machines[place].epoch += 1
-        machines[place].timer = nil
-        machines[place].isTurnScheduled = false
+    private func ended(_ nodeIndex: Int) {
+        machines[nodeIndex].core = nil
+        machines[nodeIndex].logJob = nil
+        machines[nodeIndex].epoch += 1
+        machines[nodeIndex].timer = nil
+        machines[nodeIndex].isTurnScheduled = false
     }
 
-    /// Lets the job that is under way stop anywhere.
-    private func interruptJob(_ place: Int) {
-        guard let job = machines[place].logJob else { return }
-        let disk = machines[place].disk
+    /// Runs the pending log job up to a crash at a random disk operation.
+    private func interruptJob(_ nodeIndex: Int) {
+        guard let job = machines[nodeIndex].logJob else { return }
+        let disk = machines[nodeIndex].disk
         let operation = disk.operations + Int.random(in: 1...6, using: &random)
         disk.fail(at: operation, .crash, seed: random.next())
-        try? job.run(on: disk)  // It throws where the crash is; the process is gone anyway.
+        try? job.run(on: disk)  // The job throws at the injected crash.
     }
 
     // MARK: Turns
 
-    func handle(_ place: Int, _ event: ShardEvent) {
-        machines[place].core?.handle(event, at: time(place))
-        scheduleTurn(place)
+    func handle(_ nodeIndex: Int, _ event: ShardEvent) {
+        machines[nodeIndex].core?.handle(event, at: time(nodeIndex))
+        scheduleTurn(nodeIndex)
     }
 
-    func receive(_ place: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
-        let time = time(place)
-        bytes.withUnsafeBytes { machines[place].core?.receive(connection, $0, at: time) }
-        if machines[place].core?.awaitsTurn == true { scheduleTurn(place) }
+    func receive(_ nodeIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
+        let time = time(nodeIndex)
+        bytes.withUnsafeBytes { machines[nodeIndex].core?.receive(connection, $0, at: time) }
+        if machines[nodeIndex].core?.awaitsTurn == true { scheduleTurn(nodeIndex) }
     }
 
-    private func scheduleTurn(_ place: Int) {
-        guard machines[place].core != nil, !machines[place].isTurnScheduled else { return }
-        machines[place].isTurnScheduled = true
-        onMachine(place, after: microseconds(1...20)) { harness, _ in harness.endTurn(place) }
+    private func scheduleTurn(_ nodeIndex: Int) {
+        guard machines[nodeIndex].core != nil, !machines[nodeIndex].isTurnScheduled else { return }
+        machines[nodeIndex].isTurnScheduled = true
+        onMachine(nodeIndex, after: microseconds(1...20)) { harness, _ in harness.endTurn(nodeIndex)
+        }
     }
 
-    /// Lets something happen later, unless the process has ended by then.
+    /// Schedules an action, which is skipped if the machine's process has ended by then.
     func onMachine(
-        _ place: Int,
+        _ nodeIndex: Int,
         after span: Instant.Span,
         _ action: @escaping (NodeHarness, Machine) -> Void
     ) {
-        let epoch = machines[place].epoch
+        let epoch = machines[nodeIndex].epoch
         after(span) { harness in
-            let machine = harness.machines[place]
+            let machine = harness.machines[nodeIndex]
             guard machine.epoch == epoch, machine.core != nil else { return }
             action(harness, machine)
         }
     }
 
-    private func endTurn(_ place: Int) {
-        let machine = machines[place]
+    private func endTurn(_ nodeIndex: Int) {
+        let machine = machines[nodeIndex]
         machine.isTurnScheduled = false
         turns += 1
         var effects: [ShardEffect] = []
-        machine.core?.endTurn(at: time(place), effects: &effects)
-        for effect in effects where machine.core != nil { perform(effect, place) }
-        armTimer(place)
+        machine.core?.endTurn(at: time(nodeIndex), effects: &effects)
+        for effect in effects where machine.core != nil { perform(effect, nodeIndex) }
+        armTimer(nodeIndex)
     }
 
-    private func armTimer(_ place: Int) {
-        let machine = machines[place]
+    private func armTimer(_ nodeIndex: Int) {
+        let machine = machines[nodeIndex]
         guard let deadline = machine.core?.nextDeadline else { return }
         if let timer = machine.timer, timer <= deadline { return }
         machine.timer = deadline
-        onMachine(place, after: max(deadline.since(now), .init(nanoseconds: 1_000))) {
+        onMachine(nodeIndex, after: max(deadline.since(now), .init(nanoseconds: 1_000))) {
             harness,
             machine in
             guard machine.timer == deadline else { return }
             machine.timer = nil
-            harness.handle(place, .tick)
+            harness.handle(nodeIndex, .tick)
         }
     }
 
-    private func perform(_ effect: ShardEffect, _ place: Int) {
-        let machine = machines[place]
+    private func perform(_ effect: ShardEffect, _ nodeIndex: Int) {
+        let machine = machines[nodeIndex]
         switch effect {
         case .write(let connection, let bytes):
-            note(place, "write \(connection) \(bytes.count)", digest: bytes)
-            write(place, connection, bytes)
+            note(nodeIndex, "write \(connection) \(bytes.count)", digest: bytes)
+            write(nodeIndex, connection, bytes)
         case .writeShared(let connection, let payload):
-            note(place, "write \(connection) \(payload.bytes.count)", digest: payload.bytes)
-            write(place, connection, payload.bytes)
+            note(nodeIndex, "write \(connection) \(payload.bytes.count)", digest: payload.bytes)
+            write(nodeIndex, connection, payload.bytes)
         case .close(let connection, let reason):
-            note(place, "close \(connection) \(reason)")
-            close(place, connection)
-        case .abort(let connection): note(place, "abort \(connection)")
-        case .dial(let connection, _, let port): dial(place, connection, port)
+            note(nodeIndex, "close \(connection) \(reason)")
+            close(nodeIndex, connection)
+        case .abort(let connection): note(nodeIndex, "abort \(connection)")
+        case .dial(let connection, _, let port): dial(nodeIndex, connection, port)
         case .adminDone(_, let outcome): machine.outcomes.append(outcome)
         case .setReading(let connection, let isReading):
-            note(place, "reading \(connection) \(isReading)")
+            note(nodeIndex, "reading \(connection) \(isReading)")
         case .runLog(let job):
             machine.logJob = job
-            run(place, .log, within: options.slowestJob) { machine throws(DiskError) in
+            run(nodeIndex, .log, within: options.slowestJob) { machine throws(DiskError) in
                 machine.logJob = nil
                 try job.run(on: machine.disk)
                 return .logCompleted(job)
             }
         case .runFlush(let job):
             var job = job
-            run(place, .flush, within: 2 * options.slowestJob) { machine throws(DiskError) in
+            run(nodeIndex, .flush, within: 2 * options.slowestJob) { machine throws(DiskError) in
                 do throws(DiskError) {
                     try job.run(on: machine.disk)
                 } catch {
@@ -360,68 +368,68 @@ final class NodeHarness {
                 return .flushCompleted(job)
             }
         case .runMark(let job):
-            run(place, .log, within: options.slowestJob) { machine throws(DiskError) in
+            run(nodeIndex, .log, within: options.slowestJob) { machine throws(DiskError) in
                 try job.run(on: machine.disk)
                 return .markCompleted
             }
         case .runRead(let token, let plan):
-            onMachine(place, after: slowReads ?? microseconds(50...2_000)) { harness, machine in
+            onMachine(nodeIndex, after: slowReads ?? microseconds(50...2_000)) { harness, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                harness.handle(place, .readCompleted(token: token, result))
+                harness.handle(nodeIndex, .readCompleted(token: token, result))
             }
         case .runRecovery(let token, let plan):
-            onMachine(place, after: microseconds(50...2_000)) { harness, machine in
+            onMachine(nodeIndex, after: microseconds(50...2_000)) { harness, machine in
                 let disk = machine.disk
                 let result = Result { () throws(LogError) in try plan.run(on: disk) }
-                harness.handle(place, .recoveryCompleted(token: token, result))
+                harness.handle(nodeIndex, .recoveryCompleted(token: token, result))
             }
-        case .runArchive(let token, let job): runArchive(place, token, job)
+        case .runArchive(let token, let job): runArchive(nodeIndex, token, job)
         case .trace(let event):
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
-            note(place, "\(event.message) \(facts)")
+            note(nodeIndex, "\(event.message) \(facts)")
         case .stopListening: break
-        case .fatal(let reason): failed(place, reason)
+        case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
-            note(place, "stopped")
-            ended(place)
-            resetLinks(of: place)
+            note(nodeIndex, "stopped")
+            ended(nodeIndex)
+            resetLinks(of: nodeIndex)
         }
     }
 
-    /// Runs a job that writes, again and again while the disk is full.
+    /// Runs a job that writes, and retries it while the disk is full or hung.
     private func run(
-        _ place: Int,
+        _ nodeIndex: Int,
         _ kind: DiskJob,
         within milliseconds: UInt64,
         _ job: @escaping (Machine) throws(DiskError) -> ShardEvent
     ) {
         let slow = slowWrites.map { $0.lowerBound * 1_000...$0.upperBound * 1_000 }
-        onMachine(place, after: microseconds(slow ?? 100...milliseconds * 1_000)) {
+        onMachine(nodeIndex, after: microseconds(slow ?? 100...milliseconds * 1_000)) {
             harness,
             machine in
-            guard !machine.isDiskHung else { return harness.run(place, kind, within: 20, job) }
-            do throws(DiskError) { harness.handle(place, try job(machine)) } catch {
-                guard error.isNoSpace else { return harness.failed(place, "\(error)") }
-                harness.handle(place, .diskFull(kind, path: error.path))
-                harness.run(place, kind, within: 200, job)
+            guard !machine.isDiskHung else { return harness.run(nodeIndex, kind, within: 20, job) }
+            do throws(DiskError) { harness.handle(nodeIndex, try job(machine)) } catch {
+                guard error.isNoSpace else { return harness.failed(nodeIndex, "\(error)") }
+                harness.handle(nodeIndex, .diskFull(kind, path: error.path))
+                harness.run(nodeIndex, kind, within: 200, job)
             }
         }
     }
 
-    private func failed(_ place: Int, _ reason: String) {
-        note(place, "fatal: \(reason)")
-        machines[place].failure = reason
-        kill(place)
+    private func failed(_ nodeIndex: Int, _ reason: String) {
+        note(nodeIndex, "fatal: \(reason)")
+        machines[nodeIndex].failure = reason
+        kill(nodeIndex)
     }
 
-    private func note(_ place: Int, _ text: String, digest bytes: [UInt8] = []) {
+    private func note(_ nodeIndex: Int, _ text: String, digest bytes: [UInt8] = []) {
         for byte in text.utf8 { trace = (trace ^ UInt64(byte)) &* 0x100_0000_01b3 }
-        trace = (trace ^ now.nanoseconds ^ UInt64(place) << 60) &* 0x100_0000_01b3
+        trace = (trace ^ now.nanoseconds ^ UInt64(nodeIndex) << 60) &* 0x100_0000_01b3
         trace = (trace ^ UInt64(CRC32C.checksum(bytes))) &* 0x100_0000_01b3
         guard bytes.isEmpty else { return }
-        story.append("\(now) \(machines[place].name): \(text)")
-        if story.count > 4_000 { story.removeFirst(2_000) }
+        logLines.append("\(now) \(machines[nodeIndex].name): \(text)")
+        if logLines.count > 4_000 { logLines.removeFirst(2_000) }
     }
 
     // MARK: Links
@@ -438,7 +446,7 @@ final class NodeHarness {
     }
 }
 
-/// What a machine runs.
+/// A software version, with the feature levels and peer protocol versions that it supports.
 struct Release: Equatable {
     var name: String
     var levels: LevelRange
@@ -449,40 +457,40 @@ struct Release: Equatable {
     static let current = Release(name: "0.2", levels: .supported)
 }
 
-/// A machine of the lab: a disk that stays, and at times a process.
+/// A simulated machine: a persistent disk, and a process while the node is up.
 final class Machine {
-    let place: Int
+    let nodeIndex: Int
     let name: String
-    /// What its configuration says that others dial, if that is not its name.
+    /// The host name in its configuration; `nil` means the machine's name.
     var host: String?
-    /// How many of the first machines its configuration has, if not those of the lab's options.
+    /// The number of machines that its configuration lists; `nil` means the initial nodes.
     var listed: Int?
-    /// What its configuration says that it has.
+    /// The tags in its configuration.
     var tags: [String] = []
     var forcesBootstrap = false
     var release = Release.current
     var disk = MemoryDisk()
     var core: ShardCore?
-    /// Grows with each start and end of the process.
+    /// Increases each time the process starts or ends.
     var epoch = 0
     var bootID: UniqueID
     var clockAhead: UInt64 = 0
-    /// What became of commands.
+    /// The outcomes of admin commands, in order of completion.
     var outcomes: [AdminOutcome] = []
-    /// What the process said when it gave up.
+    /// The reason why the process failed to start or exited.
     var failure: String?
-    /// The power is off: connections to it do not even fail fast.
+    /// Whether the power is off, so that connection attempts time out and are not refused.
     var isSilent = false
-    /// Whether what is written waits.
+    /// Whether writes are blocked.
     var isDiskHung = false
     var logJob: LogJob?
     var timer: Instant?
     var isTurnScheduled = false
     var nextConnection: UInt64 = 2
 
-    init(place: Int, name: String? = nil) {
-        self.place = place
-        self.name = name ?? "n\(place + 1)"
-        bootID = UniqueID(high: 7, low: UInt64(place + 1))
+    init(nodeIndex: Int, name: String? = nil) {
+        self.nodeIndex = nodeIndex
+        self.name = name ?? "n\(nodeIndex + 1)"
+        bootID = UniqueID(high: 7, low: UInt64(nodeIndex + 1))
     }
 }

@@ -39,8 +39,8 @@ struct LostWriteTests {
     enum Loss: CaseIterable {
         case zeros, oldContents, zerosWithoutMark
 
-        func apply(_ harness: NodeHarness, _ place: Int, old: [String: [UInt8]]) {
-            let disk = harness.machines[place].disk
+        func apply(_ harness: NodeHarness, _ nodeIndex: Int, old: [String: [UInt8]]) {
+            let disk = harness.machines[nodeIndex].disk
             for (path, bytes) in old where path.hasPrefix("wal/") {
                 let now = disk.bytes(path)
                 guard let first = now.indices.first(where: { now[$0] != bytes[$0] }) else {
@@ -49,7 +49,7 @@ struct LostWriteTests {
                 if self == .oldContents {
                     disk.set(path, bytes)
                 } else {
-                    harness.erase(path, first..<now.count, on: place)
+                    harness.erase(path, first..<now.count, on: nodeIndex)
                 }
             }
             if self == .zerosWithoutMark { disk.set(DurableMark.path, []) }
@@ -67,8 +67,8 @@ struct LostWriteTests {
         return harness
     }
 
-    private static func files(_ harness: NodeHarness, _ place: Int) -> [String: [UInt8]] {
-        let disk = harness.machines[place].disk
+    private static func files(_ harness: NodeHarness, _ nodeIndex: Int) -> [String: [UInt8]] {
+        let disk = harness.machines[nodeIndex].disk
         return Dictionary(uniqueKeysWithValues: disk.paths.map { ($0, disk.bytes($0)) })
     }
 
@@ -125,7 +125,7 @@ struct LostWriteTests {
     }
 
     @Test(arguments: 0..<3)
-    func `one damaged copy of the mark does no harm`(page: Int) throws {
+    func `one damaged copy of the mark is tolerated`(page: Int) throws {
         let harness = Self.harness(nodes: 1)
         harness.kill(0)
         harness.flip(DurableMark.path, bit: (page * 4_096 + 8) * 8, on: 0)

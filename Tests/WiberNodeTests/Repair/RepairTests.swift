@@ -4,19 +4,19 @@ import WiberBase
 
 @testable import WiberNode
 
-@Suite("Damage that a read finds is repaired from another replica")
+@Suite("Repair of damage that a read finds")
 struct RepairTests {
-    /// A topic whose oldest segments are on disk only, and what HISTORY says of it.
-    private func coldLab(
+    /// A topic whose oldest segments are on disk only, and its HISTORY reply.
+    private func coldHarness(
         nodes: Int = 3,
         seed: UInt64 = 1
     ) throws -> (harness: NodeHarness, history: String) {
         let harness = NodeHarness(nodes: nodes, seed: seed)
         #expect(harness.publish(node: 0, "news", "first") == 1)
         harness.fill("news")
-        for place in harness.machines.indices {
-            #expect(harness.isCold("news", place))
-            #expect(harness.segments("news", place).count > 2)
+        for nodeIndex in harness.machines.indices {
+            #expect(harness.isCold("news", nodeIndex))
+            #expect(harness.segments("news", nodeIndex).count > 2)
         }
         let history = harness.history("news", 0)
         #expect(history.contains("\"count\":901"))
@@ -27,58 +27,60 @@ struct RepairTests {
     private func isSame<Value: Equatable>(_ one: Value, _ other: Value) -> Bool { one == other }
 
     @Test(arguments: 0..<3, [65, 90, 200, 300, 1_000, 20_000])
-    func `a flipped bit anywhere in a chunk is repaired and served`(place: Int, byte: Int) throws {
-        let (harness, history) = try coldLab()
-        let path = harness.segments("news", place)[0]
-        let before = harness.machines[place].disk.bytes(path)
-        for bit in [0, 3, 7] { harness.flip(path, bit: byte * 8 + bit, on: place) }
-        #expect(isSame(harness.history("news", place), history))
-        #expect(harness.counter("repairs", place) == 1)
-        #expect(isSame(harness.machines[place].disk.bytes(path), before))
-        let kept = harness.machines[place].disk.paths.filter { $0.hasPrefix("quarantine/") }
+    func `a flipped bit anywhere in a chunk is repaired and served`(
+        nodeIndex: Int,
+        byte: Int
+    ) throws {
+        let (harness, history) = try coldHarness()
+        let path = harness.segments("news", nodeIndex)[0]
+        let before = harness.machines[nodeIndex].disk.bytes(path)
+        for bit in [0, 3, 7] { harness.flip(path, bit: byte * 8 + bit, on: nodeIndex) }
+        #expect(isSame(harness.history("news", nodeIndex), history))
+        #expect(harness.counter("repairs", nodeIndex) == 1)
+        #expect(isSame(harness.machines[nodeIndex].disk.bytes(path), before))
+        let kept = harness.machines[nodeIndex].disk.paths.filter { $0.hasPrefix("quarantine/") }
         #expect(kept.count == 1)
         let text = String(
-            decoding: harness.machines[place].disk.bytes(kept[0]).prefix(80),
+            decoding: harness.machines[nodeIndex].disk.bytes(kept[0]).prefix(80),
             as: UTF8.self
         )
         #expect(text.hasPrefix(path))
-        #expect(isSame(harness.history("news", place), history))
-        #expect(harness.counter("repairs", place) == 1, "it is damaged no more")
+        #expect(isSame(harness.history("news", nodeIndex), history))
+        #expect(harness.counter("repairs", nodeIndex) == 1, "no second repair is needed")
     }
 
-    @Test func `pages of zeros, a lost end and damaged tables are repaired, in one history`() throws
-    {
-        let (harness, history) = try coldLab()
+    @Test func `one read repairs zeroed pages, truncation and damaged tables`() throws {
+        let (harness, history) = try coldHarness()
         let paths = harness.segments("news", 1)
         let before = paths.map { harness.machines[1].disk.bytes($0) }
         harness.erase(paths[0], 4_096..<16_384, on: 1)
         harness.machines[1].disk.set(paths[1], Array(before[1].prefix(9_000)))
-        // Of a segment that is closed for sure, whatever the last one is.
+        // Damage the tables of the first segment, which is certainly closed.
         harness.erase(paths[0], before[0].count - 300..<before[0].count - 128, on: 1)
         #expect(isSame(harness.history("news", 1), history))
-        // The trailer of the second follows at the next start: memory knows what it says.
+        // The second segment's trailer is checked at the next start. Until then, it is cached.
         #expect(isSame(harness.machines[1].disk.bytes(paths[0]), before[0]))
         #expect(isSame(harness.machines[1].disk.bytes(paths[1]), before[1]))
         #expect(harness.counter("repairs_failed", 1) == 0)
     }
 
-    @Test func `each replica damaged elsewhere: all are repaired from each other`() throws {
-        let (harness, history) = try coldLab()
+    @Test func `replicas with different damage repair each other`() throws {
+        let (harness, history) = try coldHarness()
         let path = harness.segments("news", 0)[0]
         let before = harness.machines[0].disk.bytes(path)
-        for (turn, byte) in stride(from: 100, to: before.count - 1_000, by: 1_500).enumerated() {
-            harness.flip(path, bit: byte * 8, on: turn % 3)
+        for (step, byte) in stride(from: 100, to: before.count - 1_000, by: 1_500).enumerated() {
+            harness.flip(path, bit: byte * 8, on: step % 3)
         }
         let clients = (0..<3).map { harness.connect(to: $0) }
         for client in clients { harness.ask(client, "HISTORY news 1 1000") }
         for client in clients { #expect(isSame(harness.answers(client).joined(), history)) }
-        for place in 0..<3 {
-            #expect(isSame(harness.machines[place].disk.bytes(path), before))
-            #expect(harness.counter("repairs", place) > 3)
+        for nodeIndex in 0..<3 {
+            #expect(isSame(harness.machines[nodeIndex].disk.bytes(path), before))
+            #expect(harness.counter("repairs", nodeIndex) > 3)
         }
     }
 
-    @Test func `a subscription and a follower far behind go over damage, too`() throws {
+    @Test func `reads for a subscription and a lagging follower trigger a repair`() throws {
         let harness = NodeHarness(nodes: 3)
         #expect(harness.publish(node: 0, "news", "first") == 1)
         #expect(harness.run { harness.isSettled("news") })
@@ -92,16 +94,16 @@ struct RepairTests {
         harness.start(behind)
         #expect(harness.run { reader.messages.count == 901 && harness.isSettled("news") })
         #expect(harness.counter("repairs", leader) == 1)
-        for (place, line) in reader.messages.enumerated() {
-            #expect(line.hasPrefix("MSG news \(place + 1) "))
+        for (position, line) in reader.messages.enumerated() {
+            #expect(line.hasPrefix("MSG news \(position + 1) "))
         }
         #expect(harness.digests("news", behind) == harness.digests("news", leader))
     }
 
-    @Test func `what nobody has fails after a while, and says so`() throws {
-        let (harness, _) = try coldLab()
-        for place in 0..<3 {
-            harness.flip(harness.segments("news", place)[0], bit: 8 * 500, on: place)
+    @Test func `a read fails if every replica is damaged`() throws {
+        let (harness, _) = try coldHarness()
+        for nodeIndex in 0..<3 {
+            harness.flip(harness.segments("news", nodeIndex)[0], bit: 8 * 500, on: nodeIndex)
         }
         let reply = harness.history("news", 2)
         #expect(reply.hasPrefix("ERR STORAGE"), "\(reply)")
@@ -109,26 +111,26 @@ struct RepairTests {
         #expect(harness.publish(node: 2, "news", "still") == 902)
     }
 
-    @Test func `a node without peers says that it cannot read its disk`() throws {
-        let (harness, _) = try coldLab(nodes: 1)
+    @Test func `a node without peers reports a storage error`() throws {
+        let (harness, _) = try coldHarness(nodes: 1)
         harness.flip(harness.segments("news", 0)[0], bit: 8 * 500, on: 0)
         #expect(harness.history("news", 0).hasPrefix("ERR STORAGE"))
     }
 
     @Test(arguments: 1...6)
-    func `repairs go on while publishing goes on and nodes die`(seed: UInt64) throws {
-        let (harness, _) = try coldLab(seed: seed)
-        let ledger = ClientHistory()
+    func `repairs continue during publishes and crashes`(seed: UInt64) throws {
+        let (harness, _) = try coldHarness(seed: seed)
+        let clientHistory = ClientHistory()
         let clients = (0..<3).map { harness.connect(to: $0) }
         let path = harness.segments("news", 0)[0]
         for round in 0..<30 {
             for client in clients where !client.isClosed {
-                ledger.publish(harness, client, "news", count: 3)
+                clientHistory.publish(harness, client, "news", count: 3)
             }
-            let place = round % 3
-            harness.flip(path, bit: (700 + round * 900) * 8, on: place)
-            if harness.machines[place].core != nil {
-                let reader = harness.connect(to: place)
+            let nodeIndex = round % 3
+            harness.flip(path, bit: (700 + round * 900) * 8, on: nodeIndex)
+            if harness.machines[nodeIndex].core != nil {
+                let reader = harness.connect(to: nodeIndex)
                 harness.ask(reader, "SUB news 1")
             }
             harness.run(for: .milliseconds(20))
@@ -137,8 +139,8 @@ struct RepairTests {
         }
         #expect(harness.machines[1].failure == nil)
         #expect(harness.run { harness.isSettled("news") })
-        for place in 0..<3 { #expect(!harness.history("news", place).hasPrefix("ERR")) }
-        ledger.check(harness, "news")
-        #expect(ledger.acknowledged > 100)
+        for nodeIndex in 0..<3 { #expect(!harness.history("news", nodeIndex).hasPrefix("ERR")) }
+        clientHistory.check(harness, "news")
+        #expect(clientHistory.acknowledged > 100)
     }
 }

@@ -5,7 +5,7 @@ import WiberBase
 @testable import WiberNode
 @testable import WiberShard
 
-@Suite("What nobody reads is verified, too")
+@Suite("Scrubbing")
 struct ScrubTests {
     private func harness() -> NodeHarness {
         var options = NodeHarness.Options()
@@ -17,7 +17,7 @@ struct ScrubTests {
         return harness
     }
 
-    @Test func `passes follow one another and read all that is in segments`() {
+    @Test func `passes repeat and read all segments`() {
         let harness = harness()
         harness.run(for: .seconds(6))
         let passes = harness.counter("scrub_passes", 1)
@@ -45,10 +45,10 @@ struct ScrubTests {
         #expect(harness.counter("repairs_failed", 2) == 0)
     }
 
-    @Test func `what nobody can repair does not hold up the rest`() {
+    @Test func `unrepairable damage does not block other repairs`() {
         let harness = harness()
-        for place in 0..<3 {
-            harness.flip(harness.segments("news", place)[0], bit: 3_000 * 8, on: place)
+        for nodeIndex in 0..<3 {
+            harness.flip(harness.segments("news", nodeIndex)[0], bit: 3_000 * 8, on: nodeIndex)
         }
         let path = harness.segments("news", 2)[1]
         let before = harness.machines[2].disk.bytes(path)

@@ -8,17 +8,17 @@ import WiberTopic
 @testable import WiberReplica
 @testable import WiberShard
 
-@Suite("A log that was trimmed and has lost its start gets it from another replica")
+@Suite("Repair of the start of a trimmed log")
 struct StartRepairTests {
-    enum Harm: String, CaseIterable {
+    enum Damage: String, CaseIterable {
         case header, firstPage, empty, missing, allMissing
 
-        func apply(_ harness: NodeHarness, _ place: Int) throws {
-            let paths = harness.segments("news", place)
-            let disk = harness.machines[place].disk
+        func apply(_ harness: NodeHarness, _ nodeIndex: Int) throws {
+            let paths = harness.segments("news", nodeIndex)
+            let disk = harness.machines[nodeIndex].disk
             switch self {
-            case .header: harness.flip(paths[0], bit: 44 * 8, on: place)
-            case .firstPage: harness.erase(paths[0], 0..<4_096, on: place)
+            case .header: harness.flip(paths[0], bit: 44 * 8, on: nodeIndex)
+            case .firstPage: harness.erase(paths[0], 0..<4_096, on: nodeIndex)
             case .empty: disk.set(paths[0], [])
             case .missing: try disk.remove(paths[0])
             case .allMissing: for path in paths { try disk.remove(path) }
@@ -26,8 +26,8 @@ struct StartRepairTests {
         }
     }
 
-    /// A topic whose oldest segments are gone on all nodes, and of which some are left.
-    private func trimmedLab(
+    /// A topic whose oldest segments were trimmed on all nodes, with several segments left.
+    private func trimmedHarness(
         _ compression: TopicConfiguration.Compression = .none
     ) throws -> NodeHarness {
         var topic = TopicConfiguration(name: "news", replicas: 3)
@@ -51,71 +51,71 @@ struct StartRepairTests {
         return harness
     }
 
-    private func firstIndex(_ harness: NodeHarness, _ place: Int) -> LogIndex {
-        guard let core = harness.machines[place].core,
+    private func firstIndex(_ harness: NodeHarness, _ nodeIndex: Int) -> LogIndex {
+        guard let core = harness.machines[nodeIndex].core,
             let slot = core.slotOfName[Array("news".utf8)]
         else { return .zero }
         return core.store.firstIndex(core.groups[slot].id) ?? .zero
     }
 
-    private func expectIntact(_ harness: NodeHarness, from first: LogIndex, _ what: String) {
-        #expect(harness.machines.compactMap(\.failure) == [], "\(what)")
-        #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") }, "\(what)")
-        for place in 0..<3 {
-            #expect(firstIndex(harness, place) == first, "\(what)")
-            #expect(harness.history("news", place) == harness.history("news", 0), "\(what)")
-            #expect(harness.counter("snapshots_installed", place) == 0, "\(what)")
-            #expect(harness.machines[place].core?.store.impairedGroups == [], "\(what)")
+    private func expectIntact(_ harness: NodeHarness, from first: LogIndex, _ context: String) {
+        #expect(harness.machines.compactMap(\.failure) == [], "\(context)")
+        #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") }, "\(context)")
+        for nodeIndex in 0..<3 {
+            #expect(firstIndex(harness, nodeIndex) == first, "\(context)")
+            #expect(harness.history("news", nodeIndex) == harness.history("news", 0), "\(context)")
+            #expect(harness.counter("snapshots_installed", nodeIndex) == 0, "\(context)")
+            #expect(harness.machines[nodeIndex].core?.store.impairedGroups == [], "\(context)")
         }
     }
 
-    @Test(arguments: Harm.allCases, [TopicConfiguration.Compression.none, .zstd])
-    func `whatever happens to the first file of one node is repaired`(
-        harm: Harm,
+    @Test(arguments: Damage.allCases, [TopicConfiguration.Compression.none, .zstd])
+    func `any damage to one node's first segment is repaired`(
+        damage: Damage,
         compression: TopicConfiguration.Compression
     ) throws {
-        let harness = try trimmedLab(compression)
+        let harness = try trimmedHarness(compression)
         let first = firstIndex(harness, 2)
         harness.kill(2)
-        try harm.apply(harness, 2)
+        try damage.apply(harness, 2)
         harness.start(2)
-        expectIntact(harness, from: first, "\(harm)")
+        expectIntact(harness, from: first, "\(damage)")
         harness.cutPower(2)
         harness.start(2)
-        expectIntact(harness, from: first, "\(harm), after a power cut")
-        // Where all files are lost, nothing says where they ended.
-        guard compression == .none, harm != .allMissing else { return }
+        expectIntact(harness, from: first, "\(damage), after a power cut")
+        // If all files are lost, so are the segment boundaries.
+        guard compression == .none, damage != .allMissing else { return }
         let closed = harness.segments("news", 0).dropLast()
         for path in closed where harness.segments("news", 2).contains(path) {
             #expect(harness.machines[2].disk.bytes(path) == harness.machines[0].disk.bytes(path))
         }
-        #expect(harness.publish(node: 2, "news", "more") != nil, "\(harm)")
+        #expect(harness.publish(node: 2, "news", "more") != nil, "\(damage)")
     }
 
-    @Test(arguments: Harm.allCases)
-    func `one replica is enough, and the others come back one after the other`(harm: Harm) throws {
-        let harness = try trimmedLab()
+    @Test(arguments: Damage.allCases)
+    func `one intact replica repairs the other two`(damage: Damage) throws {
+        let harness = try trimmedHarness()
         let first = firstIndex(harness, 0)
-        for place in 0..<3 { harness.kill(place) }
-        try harm.apply(harness, 1)
-        try harm.apply(harness, 2)
+        for nodeIndex in 0..<3 { harness.kill(nodeIndex) }
+        try damage.apply(harness, 1)
+        try damage.apply(harness, 2)
         harness.start(1)
         harness.start(2)
         harness.run(for: .seconds(5))
         #expect(harness.machines.compactMap(\.failure) == [])
         #expect(harness.leader("news") == nil)
         harness.start(0)
-        expectIntact(harness, from: first, "\(harm)")
-        #expect(harness.publish(node: 1, "news", "more") != nil, "\(harm)")
+        expectIntact(harness, from: first, "\(damage)")
+        #expect(harness.publish(node: 1, "news", "more") != nil, "\(damage)")
     }
 
-    /// Not where all files are missing: what was in them is on the node that is down only.
-    @Test(arguments: Harm.allCases.dropLast())
-    func `whose log begins earlier answers, and sends no snapshot`(harm: Harm) throws {
-        let harness = try trimmedLab()
+    /// Skips `allMissing`, where only the stopped node would still have the lost entries.
+    @Test(arguments: Damage.allCases.dropLast())
+    func `a replica with an older log start repairs without a snapshot`(damage: Damage) throws {
+        let harness = try trimmedHarness()
         let early = firstIndex(harness, 1)
         harness.kill(1)
-        harness.run(for: .seconds(15))  // Nothing is kept for it any more.
+        harness.run(for: .seconds(15))  // The others stop retaining entries for this node.
         let isTrimmed = (0..<20).contains { _ in
             harness.fill("news", rounds: 20)
             harness.run(for: .seconds(3))
@@ -124,20 +124,22 @@ struct StartRepairTests {
         #expect(isTrimmed)
         harness.kill(0)
         harness.kill(2)
-        try harm.apply(harness, 2)
+        try damage.apply(harness, 2)
         harness.start(1)
         harness.start(2)
-        #expect(harness.run(within: .seconds(60)) { harness.leader("news") != nil }, "\(harm)")
+        #expect(harness.run(within: .seconds(60)) { harness.leader("news") != nil }, "\(damage)")
         #expect(harness.counter("snapshots_sent", 1) == 0)
         #expect(harness.counter("snapshots_installed", 2) == 0)
         harness.start(0)
-        #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") }, "\(harm)")
-        #expect(harness.machines.compactMap(\.failure) == [], "\(harm)")
-        for place in 1..<3 { #expect(harness.history("news", place) == harness.history("news", 0)) }
+        #expect(harness.run(within: .seconds(60)) { harness.isSettled("news") }, "\(damage)")
+        #expect(harness.machines.compactMap(\.failure) == [], "\(damage)")
+        for nodeIndex in 1..<3 {
+            #expect(harness.history("news", nodeIndex) == harness.history("news", 0))
+        }
     }
 
     @Test func `a closed segment's header is repaired while the node runs`() throws {
-        let harness = try trimmedLab()
+        let harness = try trimmedHarness()
         let path = harness.segments("news", 2)[1]
         let bytes = harness.machines[2].disk.bytes(path)
         harness.flip(path, bit: 30 * 8, on: 2)

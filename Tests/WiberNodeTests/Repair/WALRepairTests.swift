@@ -6,7 +6,7 @@ import WiberBase
 @testable import WiberNode
 @testable import WiberReplica
 
-@Suite("A node whose write-ahead log is damaged starts, and is whole before it counts")
+@Suite("Starting with a damaged write-ahead log")
 struct WALRepairTests {
     /// A topic whose log is in the write-ahead log only, and its group.
     private func harness(seed: UInt64 = 1) throws -> (harness: NodeHarness, group: GroupID) {
@@ -31,28 +31,31 @@ struct WALRepairTests {
     private func expectIntact(
         _ harness: NodeHarness,
         _ log: [NodeHarness.Stored],
-        _ what: String = ""
+        _ context: String = ""
     ) {
-        #expect(harness.machines.compactMap(\.failure) == [], "\(what)")
+        #expect(harness.machines.compactMap(\.failure) == [], "\(context)")
         let isSettled = harness.run(within: .seconds(60)) {
             harness.isSettled("news")
                 && harness.machines.allSatisfy { machine in
                     machine.core?.store.impairedGroups.isEmpty == true
                 }
         }
-        #expect(isSettled, "\(what)")
-        for place in 0..<3 {
-            #expect(Array(harness.messages("news", place).prefix(log.count)) == log, "\(what)")
+        #expect(isSettled, "\(context)")
+        for nodeIndex in 0..<3 {
+            #expect(
+                Array(harness.messages("news", nodeIndex).prefix(log.count)) == log,
+                "\(context)"
+            )
         }
-        #expect(harness.publish(node: 1, "news", "more") != nil, "\(what)")
+        #expect(harness.publish(node: 1, "news", "more") != nil, "\(context)")
     }
 
     @Test(arguments: [3, 10, 18] as [UInt64])
-    func `a rotten entry is put back as it was`(index: UInt64) throws {
+    func `a corrupt entry is restored exactly`(index: UInt64) throws {
         let (harness, group) = try harness()
         let log = harness.messages("news", 0)
         harness.kill(2)
-        #expect(try harness.rot("news", at: LogIndex(index), on: 2, group: group))
+        #expect(try harness.corruptEntry("news", at: LogIndex(index), on: 2, group: group))
         harness.start(2)
         #expect(
             harness.machines[2].core?.store.lostEntries(group, max: 9).map(\.index.rawValue) == [
@@ -63,12 +66,12 @@ struct WALRepairTests {
         #expect(harness.counter("groups_repaired", 2) == 1)
     }
 
-    @Test func `a check of the directory names what waits for other replicas, also after a start`()
+    @Test func `a directory check reports a pending repair after a restart`()
         throws
     {
         let (harness, group) = try harness()
         harness.kill(2)
-        #expect(try harness.rot("news", at: LogIndex(5), on: 2, group: group))
+        #expect(try harness.corruptEntry("news", at: LogIndex(5), on: 2, group: group))
         #expect(try LogCheck.run(harness.machines[2].disk).isSound == false)
         harness.isolate(2)
         harness.start(2)
@@ -79,11 +82,11 @@ struct WALRepairTests {
         #expect(report.damages.first?.what == "group \(group) has lost an entry")
     }
 
-    @Test func `only what follows a suspect log is taken in, whatever a node sends`() throws {
+    @Test func `a suspect log accepts only entries that extend it in order`() throws {
         let (harness, group) = try harness()
         let chunks = harness.chunks("news", 0)
         harness.kill(2)
-        try Harm.table.apply(harness, 2)
+        try Damage.table.apply(harness, 2)
         harness.isolate(2)
         harness.start(2)
         let core = try #require(harness.machines[2].core)
@@ -105,88 +108,88 @@ struct WALRepairTests {
     }
 
     @Test(arguments: 1...6)
-    func `replicas that are damaged in different places heal each other`(seed: UInt64) throws {
+    func `replicas with different damage repair each other`(seed: UInt64) throws {
         let (harness, group) = try harness(seed: seed)
         let log = harness.messages("news", 0)
-        for place in 0..<3 { harness.kill(place) }
-        for (place, indices) in [[4, 9], [5, 12], [7, 15]].enumerated() {
+        for nodeIndex in 0..<3 { harness.kill(nodeIndex) }
+        for (nodeIndex, indices) in [[4, 9], [5, 12], [7, 15]].enumerated() {
             for index in indices {
                 let entry = LogIndex(UInt64(index))
-                #expect(try harness.rot("news", at: entry, on: place, group: group))
+                #expect(try harness.corruptEntry("news", at: entry, on: nodeIndex, group: group))
             }
         }
-        for place in 0..<3 { harness.start(place) }
+        for nodeIndex in 0..<3 { harness.start(nodeIndex) }
         expectIntact(harness, log)
     }
 
-    /// What can happen to the log so that nothing says which entries are lost.
-    enum Harm: String, CaseIterable {
+    /// Kinds of damage after which the node cannot tell which entries it has lost.
+    enum Damage: String, CaseIterable {
         case table, header, firstBatch, fileHeader, allFiles
 
-        func apply(_ harness: NodeHarness, _ place: Int) throws {
-            let batches = try harness.batches(place)
+        func apply(_ harness: NodeHarness, _ nodeIndex: Int) throws {
+            let batches = try harness.batches(nodeIndex)
             let middle = batches[batches.count / 2]
             switch self {
-            case .table: harness.flip(middle.path, bit: (middle.offset + 70) * 8, on: place)
-            case .header: harness.flip(middle.path, bit: (middle.offset + 20) * 8, on: place)
+            case .table: harness.flip(middle.path, bit: (middle.offset + 70) * 8, on: nodeIndex)
+            case .header: harness.flip(middle.path, bit: (middle.offset + 20) * 8, on: nodeIndex)
             case .firstBatch:
-                harness.flip(batches[0].path, bit: (batches[0].offset + 9) * 8, on: place)
-            case .fileHeader: harness.flip(batches[0].path, bit: 10 * 8, on: place)
+                harness.flip(batches[0].path, bit: (batches[0].offset + 9) * 8, on: nodeIndex)
+            case .fileHeader: harness.flip(batches[0].path, bit: 10 * 8, on: nodeIndex)
             case .allFiles:
-                for path in harness.machines[place].disk.paths where path.hasPrefix("wal/") {
-                    try harness.machines[place].disk.remove(path)
+                for path in harness.machines[nodeIndex].disk.paths where path.hasPrefix("wal/") {
+                    try harness.machines[nodeIndex].disk.remove(path)
                 }
             }
         }
     }
 
-    @Test(arguments: Harm.allCases, 1...3)
-    func `a log that does not know what it lost is fetched anew`(harm: Harm, seed: UInt64) throws {
+    @Test(arguments: Damage.allCases, 1...3)
+    func `a log with unknown losses is fetched again`(damage: Damage, seed: UInt64) throws {
         let (harness, _) = try harness(seed: seed)
         let log = harness.messages("news", 0)
         harness.kill(2)
-        try harm.apply(harness, 2)
+        try damage.apply(harness, 2)
         harness.start(2)
-        #expect(harness.machines[2].core?.store.impairedGroups.isEmpty == false, "\(harm)")
-        expectIntact(harness, log, "\(harm)")
-        // What was fetched is on its own disk: it starts without help.
+        #expect(harness.machines[2].core?.store.impairedGroups.isEmpty == false, "\(damage)")
+        expectIntact(harness, log, "\(damage)")
+        // The fetched entries are durable, so the node starts without its peers.
         harness.kill(2)
         harness.isolate(2)
         harness.start(2)
-        #expect(harness.machines[2].core?.store.impairedGroups == [], "\(harm)")
+        #expect(harness.machines[2].core?.store.impairedGroups == [], "\(damage)")
     }
 
     @Test(arguments: 0...4)
-    func `that it was whole again does not cover a batch that is damaged later`(
+    func `an earlier repair does not hide later damage to a batch`(
         back: Int
     ) throws {
         let (harness, group) = try harness()
         harness.kill(2)
-        try Harm.table.apply(harness, 2)
+        try Damage.table.apply(harness, 2)
         harness.start(2)
         expectIntact(harness, harness.messages("news", 0))
         harness.kill(2)
         let log = harness.messages("news", 0)
         let batches = try harness.batches(2)
-        let word = try #require(
+        let trusted = try #require(
             batches.firstIndex { batch in
                 batch.rows.contains { $0.group == group && $0.kind == .trusted }
             }
         )
-        let place = try #require(batches.indices.contains(word - back) ? word - back : nil)
-        harness.flip(batches[place].path, bit: (batches[place].offset + 20) * 8, on: 2)
+        let damaged = try #require(batches.indices.contains(trusted - back) ? trusted - back : nil)
+        harness.flip(batches[damaged].path, bit: (batches[damaged].offset + 20) * 8, on: 2)
         harness.start(2)
-        // What was lost before the group had been given up does not matter.
-        let isGivenUp = batches[(place + 1)...].contains { batch in
+        // Damage does not matter if it precedes the record that marks the group as suspect.
+        let isMarkedSuspect = batches[(damaged + 1)...].contains { batch in
             batch.rows.contains { $0.group == group && $0.kind == .suspect }
         }
         let isSound = harness.machines[2].core?.store.impairedGroups.contains(group) == false
-        #expect(isSound == isGivenUp)
+        #expect(isSound == isMarkedSuspect)
         expectIntact(harness, log, "\(back)")
     }
 
-    @Test(arguments: Harm.allCases)
-    func `a suspect replica helps nobody, also after another start`(harm: Harm) throws {
+    @Test(arguments: Damage.allCases)
+    func `a suspect replica does not vote, even after a restart`(damage: Damage) throws {
         let (harness, _) = try harness()
         harness.isolate(1)
         #expect(harness.run { harness.publish(node: 0, "news", "on two nodes") != nil })
@@ -195,20 +198,20 @@ struct WALRepairTests {
         let log = harness.messages("news", 0)
         harness.kill(0)
         harness.kill(2)
-        try harm.apply(harness, 2)
+        try damage.apply(harness, 2)
         harness.heal()
         for _ in 0..<2 {
             harness.start(2)
             harness.run(for: .seconds(5))
-            #expect(harness.leader("news") == nil, "\(harm)")
+            #expect(harness.leader("news") == nil, "\(damage)")
             harness.kill(2)
         }
         harness.start(2)
         harness.start(0)
-        expectIntact(harness, log, "\(harm)")
+        expectIntact(harness, log, "\(damage)")
     }
 
-    @Test func `a single node with a damaged log is refused, as nobody can help`() throws {
+    @Test func `a single node with a damaged log refuses to start`() throws {
         var options = NodeHarness.Options()
         options.nodes = 1
         options.hasPeerPorts = false
@@ -217,7 +220,7 @@ struct WALRepairTests {
         for _ in 0..<8 { #expect(harness.run { harness.publish(node: 0, "news", "text") != nil }) }
         harness.run(for: .milliseconds(200))
         harness.kill(0)
-        try Harm.table.apply(harness, 0)
+        try Damage.table.apply(harness, 0)
         harness.start(0)
         #expect(harness.machines[0].failure?.contains("is damaged") == true)
     }

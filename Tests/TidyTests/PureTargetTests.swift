@@ -14,10 +14,8 @@ struct PureTarget: CustomTestStringConvertible {
 
 @Suite("Tidy: pure targets")
 struct PureTargetTests {
-    /// The layers of ARCHITECTURE.md.
-    ///
-    /// A target imports only targets that are listed before it.
-    static let targets = [
+    /// The pure targets of ARCHITECTURE.md that are not layers of a shard.
+    static let otherTargets = [
         PureTarget("WiberBase", ["CWiber"]),
         PureTarget("WiberTime", ["WiberBase"]),
         PureTarget("WiberRaft", ["WiberBase"]),
@@ -28,22 +26,29 @@ struct PureTargetTests {
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         PureTarget("WiberWire", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberFuzz", ["WiberBase", "WiberSubject", "WiberWire"]),
-        PureTarget(
-            "WiberNode",
-            [
-                "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
-                "WiberMeta", "WiberBackup", "WiberWire",
-            ]
-        ),
-        PureTarget(
-            "WiberSim",
-            [
-                "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
-                "WiberMeta", "WiberBackup", "WiberWire", "WiberNode",
-            ]
-        ),
+        PureTarget("WiberSim", foundations.union(["WiberShard", "WiberReplica", "WiberNode"])),
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
-    ].filter { Project.exists("Sources/\($0.name)") }
+    ]
+
+    /// The targets below the shard, which every layer of the shard may import.
+    static let foundations: Set<String> = [
+        "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
+        "WiberMeta", "WiberBackup", "WiberWire",
+    ]
+
+    /// The layers of a shard, from the bottom up.
+    ///
+    /// Each may import the layers before it.
+    static let shardLayers = [
+        "WiberShard", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
+        "WiberCluster", "WiberBroker", "WiberFrontend", "WiberNode",
+    ]
+
+    static let targets =
+        otherTargets
+        + shardLayers.enumerated().map { index, name in
+            PureTarget(name, foundations.union(shardLayers[..<index]))
+        }
 
     /// Identifiers that introduce threads, clocks, randomness or output, with their replacements.
     static let banned = [
@@ -63,6 +68,7 @@ struct PureTargetTests {
 
     @Test(arguments: targets)
     func `a pure target imports only the modules in its row`(target: PureTarget) throws {
+        try #require(Project.exists("Sources/\(target.name)"))
         for file in try Project.swiftFiles(under: "Sources/\(target.name)") {
             for (line, module) in Self.imports(in: file.text)
             where !target.imports.contains(module) {

@@ -22,13 +22,11 @@ struct ReferencePageTests {
     }
 
     @Test func `every metric is documented`() throws {
-        let files = try Project.swiftFiles(under: "Sources").filter { $0.text.contains("Metric(") }
+        let markers = ["Metric(", "[Metric]", ".counter(", ".gauge("]
+        let files = try Project.swiftFiles(under: "Sources")
+            .filter { file in markers.contains { file.text.contains($0) } }
         let names = Self.captures(of: #/"((?:wiber|process)_[a-z_]*[a-z])"/#, in: files)
-        // The archive's metrics are listed without their common prefix.
-        let archiveFiles = files.filter { $0.text.contains("\"wiber_archive_\"") }
-        let suffixes = Self.captures(of: #/\(\s*"([a-z_]+)",/#, in: archiveFiles)
-        let all = names + suffixes.map { "wiber_archive_" + $0 }
-        try Self.expect(all.map { "`\($0)`" }, on: "docs/reference/metrics.md")
+        try Self.expect(names.map { "`\($0)`" }, on: "docs/reference/metrics.md")
     }
 
     @Test func `every invariant that a comment cites exists`() throws {

@@ -354,11 +354,17 @@ let package = Package(
         ),
         tests(
             "WiberServerTests",
-            ["WiberAdminClient", "WiberBase", "WiberNIO", "WiberNode", "WiberServer"]
+            [
+                "WiberAdminClient", "WiberBase", "WiberNIO", "WiberNode", "WiberServer",
+                "WiberShard",
+            ]
         ),
         tests(
             "WiberCLITests",
-            ["WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode"]
+            [
+                "WiberAdminClient", "WiberBase", "WiberCLI", "WiberConfig", "WiberNode",
+                "WiberShard",
+            ]
         ),
         tests(
             "WiberWireTests",

@@ -3,6 +3,7 @@ import Testing
 import WiberAdminClient
 import WiberConfig
 import WiberNode
+import WiberShard
 
 @testable import WiberCLI
 

@@ -2,6 +2,7 @@ import Testing
 import WiberAdminClient
 import WiberNIO
 import WiberNode
+import WiberShard
 
 @testable import WiberServer
 

@@ -83,8 +83,7 @@ package final class Archiver {
         }
         // Serve the topics in order, so that a busy one cannot starve the others.
         if !queue.contains(id) { queue.append(id) }
-        guard queue.first == id, current == nil, retryAt <= shard.now
-        else { return }
+        guard queue.first == id, current == nil, retryAt <= shard.now else { return }
         queue.removeFirst()
         beginExport(slot, run)
     }

@@ -208,7 +208,7 @@ final class Admission {
         return parsed
     }
 
-    /// Sets a message's event time, and moves the logical clocks past what its publisher has seen.
+    /// Sets a message's event time, and advances the logical clocks past its publisher's values.
     private func applyTimeHeaders(
         _ body: inout MessageBody,
         _ slot: Int

@@ -1,6 +1,5 @@
 import WiberBase
 import WiberCluster
-import WiberRepair
 import WiberTopic
 
 /// A command that deletes messages, and its progress.

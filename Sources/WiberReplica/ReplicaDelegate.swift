@@ -17,7 +17,8 @@ package protocol ReplicaDelegate: AnyObject {
     func isAwaited(_ slot: Int) -> Bool
     /// Called after each step of a group that this node does not lead, before the step's effects.
     ///
-    /// Requests that wait for a commit must fail here, because a new leader may replace their entries.
+    /// Requests that wait for a commit must fail here, because a new leader may replace their
+    /// entries.
     func isNotLeading(_ slot: Int)
     /// This node's role, the term or the leader has changed.
     func roleChanged(_ change: RoleChange, in slot: Int)
@@ -49,9 +50,9 @@ package protocol ReplicaDelegate: AnyObject {
 
     /// Whether the applied metadata names this node's data directory.
     var isStoreRegistered: Bool { get }
-    /// Whether the topic list has been confirmed since the start. Until then limits delete nothing.
+    /// Whether the topic list has been confirmed since startup. Retention is paused until then.
     var areTopicsKnown: Bool { get }
-    /// The longest deduplication window in the meta log at the start, in nanoseconds, or 0.
+    /// The longest deduplication window in the meta log at startup, in nanoseconds, or 0.
     func dedupWindowAtStart(of group: GroupID) -> UInt64
     /// The voters of the meta group before its log has a configuration entry.
     func firstMetaConfiguration(_ log: [Chunk]) -> Configuration

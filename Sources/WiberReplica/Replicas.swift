@@ -19,7 +19,9 @@ package final class Replicas {
         readIndex = ReadIndex(lower, groups, consensus)
     }
 
-    /// Sets the receiver of events. Call this once, before any other method.
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
     package func connect(to delegate: any ReplicaDelegate) {
         consensus.delegate = delegate
         lifecycle.delegate = delegate

@@ -202,7 +202,7 @@ package final class SegmentRepair {
             start.header.index > groups[slot].skippedTo,  // Else it did not help the last time.
             isHeld(start)
         else { return false }
-        groups[slot].skippedTo = start.header.index
+        lifecycle.skipEntries(before: start.header.index, in: slot)
         repairs[id] = nil
         nextRecovery = shard.now
         shard.trace(

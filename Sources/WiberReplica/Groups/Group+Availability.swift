@@ -1,12 +1,12 @@
 package import WiberBase
 import WiberLog
 
-/// Why a topic is unavailable, in the words that clients receive.
+// The reasons why a topic is unavailable, as clients receive them.
 extension Group {
     /// Whether the topic had no replica on the node from which this cluster was recovered.
     package var isLost: Bool { replicas.isEmpty && id != .meta && !isVacant }
 
-    /// Whether a node that has had a replica from the start cannot use it yet.
+    /// Whether `node` has had a replica since the group was created, but cannot use it yet.
     package func awaitsActivation(on node: NodeID) -> Bool {
         raft == nil && (id == .meta || replicas.contains { $0.node == node && $0.since == .zero })
     }
@@ -31,14 +31,14 @@ extension Group {
                 + " \(RecoveryAdvice.page)."
         }
         let names = down.joined(separator: ", ")
-        let why =
+        let reason =
             switch down.count {
             case 0: "an election is in progress"
             case 1: "replica \(names) is down"
             case _: "replicas \(names) are down"
             }
         let hasMajority = (down.count + (isDamaged ? 1 : 0)) * 2 < members.count
-        return "\(start): \(why).\(outcome) Try again when more replicas are up."
+        return "\(start): \(reason).\(outcome) Try again when more replicas are up."
             + (hasMajority ? "" : " \(RecoveryAdvice.lostMajority)")
     }
 }

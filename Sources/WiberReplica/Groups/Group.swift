@@ -3,47 +3,63 @@ package import WiberRaft
 package import WiberTime
 package import WiberTopic
 
-/// A Raft group on this node: consensus, the topic's state, and who waits for what.
+/// A Raft group as this node sees it: its placement, its Raft state and its topic state.
 ///
-/// A reference that only its shard holds: as a value, a look at one field often copied all 2.5 KB.
+/// Every node has a group for each topic, whether or not it has a replica. Only the owning shard
+/// holds a reference. This is a class because reading one field of a struct often copied all 2.5 KB
+/// of it.
 package final class Group {
     package let id: GroupID
     package var configuration: TopicConfiguration
+    /// The topic's name in UTF-8.
+    ///
+    /// It is empty in a vacant slot.
     package let nameBytes: [UInt8]
-    /// The subject of messages without one.
-    package var ownSubject: [UInt8] { configuration.ownSubject.map { Array($0.utf8) } ?? nameBytes }
-    /// The members that hold it, or are to hold it, as meta says.
+    /// The members that the metadata assigns a replica to, including those still being added.
     package var replicas: [NodeID]
-    /// The meta entry that said so.
+    /// The meta entry that last changed ``replicas``.
     package var placedAt = LogIndex.zero
-    /// The nodes that may begin without being told who holds it.
+    /// The voters with which the group was created.
+    ///
+    /// Later replicas learn the voters from the log.
     let firstReplicas: [NodeID]
-    /// Whether its replica was taken into use here, or is being repaired for that.
+    /// Whether activation of the local replica has been attempted.
+    ///
+    /// It may still wait for a repair.
     package internal(set) var wasActivated = false
-    /// `nil` on a node that is not a replica.
+    /// The Raft state machine, or `nil` if this node has no active replica.
     package var raft: Raft?
+    /// The state derived from the log.
+    ///
+    /// It is empty if this node has no active replica.
     package var topic: TopicState
+    /// The last entry that ``topic`` has applied.
     package internal(set) var applied = LogIndex.zero
-    /// Another replica's log begins here: what is before it has left the topic, and a damaged entry
-    /// there is passed over.
-    package var skippedTo = LogIndex.zero
-    /// The time of the last committed message.
+    /// The first entry that activation reads, or zero to read the whole log.
+    ///
+    /// Another replica's log starts here, so retention has deleted all earlier entries and damage
+    /// in them does not matter.
+    package internal(set) var skippedTo = LogIndex.zero
+    /// The timestamp of the last committed message, or `nil` if there is none.
     package internal(set) var lastMessageTime: Timestamp?
-    /// Whether something is to be done at the end of the turn.
+    /// Whether the group has work to do before the event-loop turn ends.
     package var isDirty = false
-    /// How often consensus was stepped: what a checker has seen of it is old once this has grown.
+    /// A counter that grows whenever ``raft`` is stepped or replaced.
+    ///
+    /// The simulator's checkers use it to skip unchanged groups.
     package internal(set) var stepCount: UInt64 = 0
-    /// The bytes of all entries that this process has proposed for it.
+    /// The total size of the entries that this process has proposed, in bytes.
     package internal(set) var proposedBytes: UInt64 = 0
-    /// Since when no leader is known, for messages to clients.
+    /// The time at which the group lost its leader, for error messages.
     var leaderlessSince: Timestamp?
-    /// For a node without a replica: who led last.
+    /// The last known leader, on a node without an active replica.
     package var leaderHint: NodeID?
     /// When this node became the leader; `nil` if it does not lead.
     package internal(set) var electedAt: Instant?
+    /// The topic's time, which ``TopicClocks`` keeps up to date.
     package var clock = TopicClock()
 
-    /// A group whose replica on this node, if there is one, is not in use yet.
+    /// Creates a group without an active replica.
     init(
         id: GroupID,
         configuration: TopicConfiguration,
@@ -59,55 +75,7 @@ package final class Group {
         self.topic = topic
     }
 
-    /// The member of its group that this node is; `nil` without a replica here.
-    package var memberID: NodeID? { raft?.id }
-    /// The last entry of its log.
-    package var lastEntry: EntryID { raft?.lastEntry ?? .zero }
-    /// The members of its group, as its own log says; as meta says, without a replica here.
-    package var members: [NodeID] {
-        let members = raft?.configuration.members ?? []
-        return members.isEmpty ? replicas : members
-    }
-    /// Whether this node's replica may answer readers: one that only listens may be far behind.
-    var servesReads: Bool { raft.map { $0.configuration.isVoter($0.id) } ?? false }
-    /// Whether readers are sent to another node.
-    package var proxiesReads: Bool {
-        guard let raft else { return true }
-        return !servesReads && raft.leader != nil
-    }
-    /// Whether its topic is gone, and its place free for another one.
-    package var isVacant: Bool { nameBytes.isEmpty }
-    /// Whether others vote beside this node.
-    package var hasOtherVoters: Bool { raft.map { $0.configuration.voters.count > 1 } ?? false }
-    /// Whether this node leads the group.
-    package var isLeader: Bool { raft?.role == .leader }
-    /// Whether this node wants to lead the group.
-    var isCampaigning: Bool {
-        switch raft?.role {
-        case .preCandidate, .candidate: true
-        case .follower, .leader, nil: false
-        }
-    }
-    /// Whether this node leads the group, and an entry of its own term is committed.
-    package var isTermCommitted: Bool { raft?.isTermCommitted ?? false }
-    /// Steps its consensus; returns when that wants to be stepped again.
-    func step(
-        _ input: Input,
-        _ now: Instant,
-        _ liveness: Liveness,
-        _ effects: inout [Effect]
-    ) -> Instant {
-        raft?.step(input, now: now, liveness: liveness, effects: &effects)
-        return raft?.nextDeadline ?? .distantFuture
-    }
-    /// The node that leads, as far as this node knows.
-    package var leader: NodeID? { raft == nil ? leaderHint : raft?.leader?.node }
-    /// The member that a node is.
-    package func member(on node: NodeID) -> NodeID? { members.first { $0.node == node } }
-}
-
-extension Group {
-    /// The place of a topic that is gone.
+    /// A placeholder for the slot of a deleted topic.
     static func vacant(_ budget: DedupBudget) -> Group {
         let configuration = TopicConfiguration(name: "", replicas: 0)
         return Group(
@@ -117,5 +85,76 @@ extension Group {
             firstReplicas: [],
             topic: TopicState(configuration: configuration, budget: budget)
         )
+    }
+
+    // MARK: The topic
+
+    /// The subject of messages that were published without one.
+    package var ownSubject: [UInt8] { configuration.ownSubject.map { Array($0.utf8) } ?? nameBytes }
+
+    /// Whether this is the placeholder in the slot of a deleted topic.
+    package var isVacant: Bool { nameBytes.isEmpty }
+
+    /// The last entry of the local log, or zero without an active replica.
+    package var lastEntry: EntryID { raft?.lastEntry ?? .zero }
+
+    // MARK: Membership
+
+    /// This node's identity in the group, or `nil` without an active replica.
+    package var memberID: NodeID? { raft?.id }
+
+    /// The members according to the local log, or according to the metadata if the log names none.
+    package var members: [NodeID] {
+        let members = raft?.configuration.members ?? []
+        return members.isEmpty ? replicas : members
+    }
+
+    /// The group's member on `node`, or `nil` if it has none.
+    package func member(on node: NodeID) -> NodeID? { members.first { $0.node == node } }
+
+    /// Whether the group has more than one voter.
+    ///
+    /// It is `false` without an active replica.
+    package var hasOtherVoters: Bool { raft.map { $0.configuration.voters.count > 1 } ?? false }
+
+    /// Whether the local replica may serve reads.
+    ///
+    /// A learner may not, because it can be far behind.
+    var servesReads: Bool { raft.map { $0.configuration.isVoter($0.id) } ?? false }
+
+    /// Whether reads must be forwarded to another node.
+    package var proxiesReads: Bool {
+        guard let raft else { return true }
+        return !servesReads && raft.leader != nil
+    }
+
+    // MARK: Leadership
+
+    /// The leader's node, or `nil` if this node knows of none.
+    package var leader: NodeID? { raft == nil ? leaderHint : raft?.leader?.node }
+
+    /// Whether this node leads the group.
+    package var isLeader: Bool { raft?.role == .leader }
+
+    /// Whether this node is a candidate or a pre-candidate.
+    var isCampaigning: Bool {
+        switch raft?.role {
+        case .preCandidate, .candidate: true
+        case .follower, .leader, nil: false
+        }
+    }
+
+    /// Whether this node leads the group, and an entry of its own term is committed.
+    package var isTermCommitted: Bool { raft?.isTermCommitted ?? false }
+
+    /// Steps the Raft state machine, and returns its next deadline.
+    func step(
+        _ input: Input,
+        _ now: Instant,
+        _ liveness: Liveness,
+        _ effects: inout [Effect]
+    ) -> Instant {
+        raft?.step(input, now: now, liveness: liveness, effects: &effects)
+        return raft?.nextDeadline ?? .distantFuture
     }
 }

@@ -1,46 +1,51 @@
 package import WiberBase
-package import WiberLog
+import WiberLog
 package import WiberShard
 import WiberStorage
 package import WiberTopic
 import WiberTransport
 import WiberWire
 
-/// Where the message with a sequence is to be had.
-package enum SequenceLocation {
-    case chunk(Chunk)
-    case plan(ReadPlan)
-    /// Nothing has this sequence; the next that exists is this one.
-    case gap(next: Sequence)
-    case end
-}
-
 /// All Raft groups that this node knows, indexed by slot.
 ///
-/// Topics in which nothing happens cost next to nothing, however many there are: a sweep looks at those in
-/// which something happened within the last second, and at a tenth of the others.
+/// The slot of a deleted topic is reused, so work that outlives an event-loop turn must keep the
+/// group's ID instead.
+///
+/// Idle topics cost almost nothing. A sweep visits the groups that were active within the last
+/// second, and a tenth of the others (decision 19).
 package final class GroupTable {
     private let shard: ShardContext
     private let log: LogScheduler
     private let peers: PeerTable
 
+    /// How long a group stays active after ``markActive(_:)``.
+    private static let activeSpan = Instant.Span.seconds(1)
+    /// The slot of the meta group.
+    package static let metaSlot = 0
+
     private var groups: ContiguousArray<Group> = []
+    /// The slot of each group, including the meta group.
     package private(set) var slotOfGroup: [GroupID: Int] = [:]
+    /// The slot of each topic, by its name in UTF-8.
     package private(set) var slotOfName: [[UInt8]: Int] = [:]
-    /// Places of topics that are gone, for new ones.
+    /// The slots of deleted topics, available for reuse.
     private var freeSlots: [Int] = []
-    /// The memory for message ids, of all topics together.
+    /// The memory limit for message IDs, shared by all topics.
     let dedupBudget: DedupBudget
+    /// The memory limit for subject indexes, shared by all topics.
     package let subjectBudget: SubjectBudget
+    /// The memory limit for per-message TTLs, shared by all topics.
     let deadlineBudget: DeadlineBudget
-    /// How often topics were swept.
-    private var topicSweeps = 0
-    /// Until when each group is looked at in each sweep, by slot.
+    /// The number of sweeps so far, which selects the quiescent groups to visit.
+    private var sweepCount = 0
+    /// The time until which every sweep visits a group, by slot.
     private var activeUntil: ContiguousArray<Instant> = []
-    private var dirtyGroups: [Int] = []
-    /// Groups whose forwarded publishes were refused: tried again at the next sweep.
+    private var dirtySlots: [Int] = []
+    /// Groups whose forwarded publishes were refused.
+    ///
+    /// The next sweep retries them.
     private var retrySlots: Set<Int> = []
-    /// Grows when a name or subject may mean another topic.
+    /// A counter that grows whenever a name or a subject may resolve to a different topic.
     package private(set) var topicsVersion: UInt64 = 1
     private var counters = Counters()
 
@@ -58,83 +63,7 @@ package final class GroupTable {
         deadlineBudget = DeadlineBudget(limit: memory.timesToLive)
     }
 
-    /// Names a node that holds the topic, one that can be reached if there is one.
-    package func redirect(_ slot: Int) -> AdminOutcome? {
-        guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
-        let holders = [groups[slot].leader].compactMap { $0 } + groups[slot].members
-        let places = holders.compactMap { peers.index(of: $0) }
-        guard let place = places.first(where: { peers[$0].openLink != nil }) ?? places.first else {
-            return nil
-        }
-        let address = peers[place].address.forHTTPClients
-        return .elsewhere(host: address.host, httpPort: address.port)
-    }
-
-    /// Why a publish or a command finds no leader, for people.
-    package func noLeaderText(_ slot: Int) -> String {
-        leaderlessText(slot, outcome: " The request was not stored.")
-    }
-
-    /// Why a topic has no leader.
-    private func leaderlessText(_ slot: Int, outcome: String = "") -> String {
-        groups[slot].leaderlessText(
-            down: groups[slot].members.filter { !peers.isUp($0) }.map { peers.name(of: $0) },
-            isDamaged: groups[slot].raft == nil && log.store.isRegistered(groups[slot].id),
-            outcome: outcome
-        )
-    }
-
-    /// Finds a committed message; what is read from disk has `byteBudget` bytes at most, or one chunk.
-    package func locate(
-        of sequence: Sequence,
-        _ slot: Int,
-        byteBudget: Int = 1 << 20
-    ) -> SequenceLocation {
-        let id = groups[slot].id
-        switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
-        case .memory(let index):
-            guard index <= groups[slot].applied,
-                let chunk = log.withStore({ $0.chunk(id, at: index) })
-            else {
-                return .end
-            }
-            return .chunk(chunk)
-        case .segment(let plan): return .plan(plan)
-        case .belowStart(let first):
-            return .gap(next: Swift.max(first, groups[slot].topic.firstSequence))
-        case .beyondEnd: return .end
-        }
-    }
-
-    private static let activeSpan = Instant.Span.seconds(1)
-
-    /// Something happens in a topic, or goes on by time: each sweep looks at it for a second.
-    package func markActive(_ slot: Int) { activeUntil[slot] = shard.now + Self.activeSpan }
-
-    /// Something happens that may matter to any topic.
-    package func markAllActive() { for slot in groups.indices { markActive(slot) } }
-
-    package func isActive(_ slot: Int) -> Bool { activeUntil[slot] >= shard.now }
-
-    /// Why a read finds no leader, for people.
-    package func unreadableText(_ slot: Int) -> String { leaderlessText(slot) }
-
-    package static let metaSlot = 0
-
-    /// What sessions remember of the topic that they named last may be another one now.
-    package func invalidateNameCaches() { topicsVersion &+= 1 }
-
-    /// Asks a topic's state something where it is.
-    package func withTopic<Answer>(_ slot: Int, _ ask: (inout TopicState) -> Answer) -> Answer {
-        ask(&groups[slot].topic)
-    }
-
-    package func markDirty(_ slot: Int) {
-        markActive(slot)
-        guard !groups[slot].isDirty else { return }
-        groups[slot].isDirty = true
-        dirtyGroups.append(slot)
-    }
+    // MARK: Groups
 
     /// The meta group.
     package var meta: Group { groups[Self.metaSlot] }
@@ -165,18 +94,83 @@ package final class GroupTable {
         counters.topicsDeleted += 1
     }
 
-    /// Whether any group has work to do before the turn ends.
-    package var hasDirty: Bool { !dirtyGroups.isEmpty }
+    /// Invalidates the topic lookups that connections have cached, by changing ``topicsVersion``.
+    package func invalidateNameCaches() { topicsVersion &+= 1 }
 
-    /// Empties the list of groups with work to do. The caller resets ``Group/isDirty``.
-    package func takeDirty() -> [Int] {
-        let slots = dirtyGroups
-        dirtyGroups.removeAll(keepingCapacity: true)
-        return slots
+    /// Lends a topic's state to `body` without copying it.
+    ///
+    /// `body` must not call another component, because it holds exclusive access.
+    package func withTopic<Value>(_ slot: Int, _ body: (inout TopicState) -> Value) -> Value {
+        body(&groups[slot].topic)
+    }
+
+    /// Finds the committed message with a sequence.
+    ///
+    /// A read plan covers at most `byteBudget` bytes, but at least one chunk.
+    package func locate(
+        of sequence: Sequence,
+        _ slot: Int,
+        byteBudget: Int = 1 << 20
+    ) -> SequenceLocation {
+        let id = groups[slot].id
+        switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
+        case .memory(let index):
+            guard index <= groups[slot].applied,
+                let chunk = log.withStore({ $0.chunk(id, at: index) })
+            else {
+                return .end
+            }
+            return .chunk(chunk)
+        case .segment(let plan): return .plan(plan)
+        case .belowStart(let first):
+            return .gap(next: Swift.max(first, groups[slot].topic.firstSequence))
+        case .beyondEnd: return .end
+        }
+    }
+
+    // MARK: Activity
+
+    /// Makes every sweep visit a group for the next second.
+    package func markActive(_ slot: Int) { activeUntil[slot] = shard.now + Self.activeSpan }
+
+    /// Marks every group as active, after an event that may affect any topic.
+    package func markAllActive() { for slot in groups.indices { markActive(slot) } }
+
+    /// Whether a group was marked as active within the last second.
+    package func isActive(_ slot: Int) -> Bool { activeUntil[slot] >= shard.now }
+
+    /// Calls `body` for each active group, and for a tenth of the quiescent ones in rotation.
+    package func forEachDue(_ body: (_ slot: Int) -> Void) {
+        sweepCount &+= 1
+        for slot in groups.indices where isActive(slot) || (slot &+ sweepCount).isMultiple(of: 10) {
+            body(slot)
+        }
+    }
+
+    // MARK: Pending work
+
+    /// Marks a group as active, and as having work to do before the turn ends.
+    package func markDirty(_ slot: Int) {
+        markActive(slot)
+        guard !groups[slot].isDirty else { return }
+        groups[slot].isDirty = true
+        dirtySlots.append(slot)
     }
 
     /// Marks every group as having work to do before the turn ends.
     package func markAllDirty() { for slot in groups.indices { markDirty(slot) } }
+
+    /// Whether any group has work to do before the turn ends.
+    package var hasDirty: Bool { !dirtySlots.isEmpty }
+
+    /// Empties the list of groups with work to do.
+    ///
+    /// The caller resets ``Group/isDirty``.
+    package func takeDirty() -> [Int] {
+        let slots = dirtySlots
+        dirtySlots.removeAll(keepingCapacity: true)
+        return slots
+    }
 
     /// Marks a group as dirty at the next sweep.
     package func retryLater(_ slot: Int) { retrySlots.insert(slot) }
@@ -190,14 +184,42 @@ package final class GroupTable {
         retrySlots.removeAll(keepingCapacity: true)
     }
 
-    /// Calls `body` for each active group, and for a tenth of the quiescent ones in rotation.
-    package func forEachDue(_ body: (_ slot: Int) -> Void) {
-        topicSweeps &+= 1
-        for slot in groups.indices where isActive(slot) || (slot &+ topicSweeps).isMultiple(of: 10)
-        {
-            body(slot)
+    // MARK: Unavailable topics
+
+    /// Redirects a request to a node with a replica, preferring connected nodes and the leader.
+    ///
+    /// - Returns: A refusal if the topic is lost, or `nil` if no member's address is known.
+    package func redirect(_ slot: Int) -> AdminOutcome? {
+        guard !groups[slot].isLost else { return .refused(groups[slot].lostText) }
+        let nodes = [groups[slot].leader].compactMap { $0 } + groups[slot].members
+        let peerIndices = nodes.compactMap { peers.index(of: $0) }
+        guard
+            let peerIndex = peerIndices.first(where: { peers[$0].openLink != nil })
+                ?? peerIndices.first
+        else {
+            return nil
         }
+        let address = peers[peerIndex].address.forHTTPClients
+        return .elsewhere(host: address.host, httpPort: address.port)
     }
+
+    /// The error message for a publish or a command that finds no leader.
+    package func noLeaderText(_ slot: Int) -> String {
+        leaderlessText(slot, outcome: " The request was not stored.")
+    }
+
+    /// The error message for a read that finds no leader.
+    package func unreadableText(_ slot: Int) -> String { leaderlessText(slot) }
+
+    private func leaderlessText(_ slot: Int, outcome: String = "") -> String {
+        groups[slot].leaderlessText(
+            down: groups[slot].members.filter { !peers.isUp($0) }.map { peers.name(of: $0) },
+            isDamaged: groups[slot].raft == nil && log.store.isRegistered(groups[slot].id),
+            outcome: outcome
+        )
+    }
+
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

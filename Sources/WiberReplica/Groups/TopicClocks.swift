@@ -6,9 +6,9 @@ import WiberTopic
 import WiberTransport
 package import WiberWire
 
-/// Derives the time of each topic from cluster time and from its log.
+/// Derives the time of each topic from cluster time and from the topic's log.
 ///
-/// Connects ``NodeClock`` to the peers and the groups (docs/invariants.md, "Log time").
+/// It connects the node's clock to the peers and the groups (docs/invariants.md, "Log time").
 package final class TopicClocks {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -62,11 +62,12 @@ package final class TopicClocks {
         return agingTime(of: groups.withTopic(slot) { $0.headTime } ?? .zero, slot)
     }
 
+    /// The current time, for measuring the age of a message with the timestamp `stamp`.
     package func agingTime(of stamp: Timestamp, _ slot: Int) -> Timestamp {
         shard.clock.agingTime(of: stamp, in: topicClock(slot))
     }
 
-    /// Deletes the messages whose time to live is over, and returns their number.
+    /// Deletes the messages whose TTL has expired, and returns their number.
     package func expireMessages(_ slot: Int) -> Int {
         guard groups[slot].topic.deadlineCount > 0 else { return 0 }
         let topic = topicClock(slot)
@@ -92,6 +93,7 @@ package final class TopicClocks {
         topicClock(slot)
     }
 
+    /// The state of every node's clock, and the topics whose time is ahead of cluster time.
     package var timeStatus: TimeStatus {
         var status = shard.clock.status(
             own: shard.clock.status(of: shard.selfID, named: shard.configuration.nodeName),

@@ -8,7 +8,9 @@ import WiberTransport
 
 /// Creates, activates, retires and removes the replicas on this node.
 ///
-/// The start: what the disk holds becomes groups again.
+/// A replica is first registered in the log store. Activation rebuilds its topic state from the log
+/// and creates its Raft state machine. Retiring it discards both, for example before a snapshot is
+/// installed. Removal then deletes its files.
 package final class ReplicaLifecycle {
     let shard: ShardContext
     let log: LogScheduler
@@ -20,9 +22,11 @@ package final class ReplicaLifecycle {
     let consensus: RaftDriver
     unowned var delegate: (any ReplicaDelegate)?
 
-    /// What the disk says of groups that are not in use yet, and of those that were taken into use.
+    /// The state on disk from which each replica is activated.
+    ///
+    /// It is kept after the activation.
     package internal(set) var recoveredGroups: [GroupID: Recovery.Group] = [:]
-    /// Replicas that leave this node.
+    /// The removals in progress.
     var removals: [GroupID: ReplicaRemoval] = [:]
 
     init(
@@ -41,7 +45,11 @@ package final class ReplicaLifecycle {
         self.consensus = consensus
     }
 
-    /// Takes the groups that the disk holds. This is the first step of a start.
+    // MARK: Startup
+
+    /// Records the groups that were recovered from disk.
+    ///
+    /// This is the first step of startup.
     package func load(_ recovery: Recovery) {
         if !log.store.isRegistered(.meta) { log.store.register(.meta, name: "meta") }
         for group in recovery.groups { recoveredGroups[group.id] = group }
@@ -69,66 +77,12 @@ package final class ReplicaLifecycle {
         }
     }
 
-    /// Replaces the state on disk from which a group will be activated.
-    package func setRecovered(_ summary: Recovery.Group?, for group: GroupID) {
-        recoveredGroups[group] = summary
-    }
+    // MARK: Adding replicas
 
-    /// Activates the replica of a group, if this node knows the group.
-    package func activate(group: GroupID) {
-        if let slot = groups.slotOfGroup[group] { activate(slot) }
-    }
-
-    /// What the meta log has committed: everything that reached a segment.
+    /// Adds a group to the table, and returns its slot.
     ///
-    /// - Returns: `nil` if a chunk cannot be read; a repair of it is under way then.
-    private func committedMeta(through committed: LogIndex) -> [Chunk]? {
-        var found: [Chunk] = []
-        var index = log.store.firstIndex(.meta) ?? LogIndex(1)
-        while index <= committed {
-            guard let chunks = chunks(.meta, from: index, through: committed),
-                let last = chunks.last
-            else { return nil }
-            found += chunks
-            index = last.header.index.next
-        }
-        return found
-    }
-
-    /// What stands in the meta log behind what is committed, and so is in memory.
-    private func metaTail(after committed: LogIndex) -> [Chunk] {
-        var chunks: [Chunk] = []
-        var index = committed.next
-        while chunks.count < 1_024, let chunk = log.store.chunk(.meta, at: index) {
-            chunks.append(chunk)
-            index = index.next
-        }
-        return chunks
-    }
-
-    /// Reads entries at the start, where blocking is fine.
-    private func chunks(
-        _ id: GroupID,
-        from: LogIndex,
-        through: LogIndex,
-        bodiesFrom: LogIndex = .zero
-    ) -> [Chunk]? {
-        if let chunk = log.store.chunk(id, at: from) { return [chunk] }
-        guard var plan = log.store.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
-        plan.bodiesFrom = bodiesFrom
-        guard let chunks = try? log.readBlocking(plan) else {
-            // The same again where it does not block, and where damage is repaired.
-            diskReads.read(plan) { [unowned self] chunks in
-                if chunks == nil { delegate?.activationFailed(id) } else { activate(group: id) }
-            }
-            return nil
-        }
-        return chunks.filter { $0.header.index >= from && $0.header.index <= through }
-    }
-
-    /// Adds a group; returns its slot.
-    ///
-    /// `first` are the nodes that may begin without being told who holds it.
+    /// `first` are the voters with which the group was created. The meta group is activated at
+    /// once. A topic needs ``openReplica(_:)``.
     package func addGroup(
         _ id: GroupID,
         _ configuration: TopicConfiguration,
@@ -151,12 +105,63 @@ package final class ReplicaLifecycle {
         return slot
     }
 
-    /// Takes this node's replica into use: as soon as all that it needs can be read.
+    /// Registers and activates the replica that the metadata assigns to this node, if there is one.
     ///
-    /// Until then the node behaves as one without a replica: it neither votes nor acknowledges.
+    /// It does nothing until the metadata names this node's store. Otherwise a replacement disk
+    /// could forget the votes and acknowledgements of a lost one (docs/invariants.md, "Cluster
+    /// formation").
+    package func openReplica(_ slot: Int) {
+        let id = groups[slot].id
+        guard groups[slot].raft == nil, id != .meta,
+            let member = groups[slot].replicas.first(where: { $0.node == shard.selfID }),
+            delegate?.isStoreRegistered == true
+        else { return }
+        // Sweeps try again while an earlier replica of the group is being removed.
+        groups.markActive(slot)
+        guard removals[id] == nil else { return }
+        let isNew = !log.store.isRegistered(id)
+        if isNew, !register(slot, member) { return }
+        guard ownMember(of: id) == member, !groups[slot].wasActivated else { return }
+        groups[slot].wasActivated = true
+        if isNew, let summary = log.store.describe(id), member.since > .zero {
+            recoveredGroups[id] = summary
+        }
+        activate(slot)
+    }
+
+    /// This node's identity in a group, according to the placement recorded on disk.
+    ///
+    /// A replica that was added after the group's creation is a new member (decision 9).
+    package func ownMember(of id: GroupID) -> NodeID {
+        let since = log.store.placement(of: id)
+        return id == .meta || since.rawValue <= id.rawValue
+            ? shard.selfID : NodeID(shard.selfID, since: since)
+    }
+
+    private func register(_ slot: Int, _ member: NodeID) -> Bool {
+        let first = LogIndex(groups[slot].id.rawValue)
+        return log.store.register(
+            groups[slot].id,
+            name: groups[slot].configuration.name,
+            since: member.since > .zero ? member.since : first
+        )
+    }
+
+    // MARK: Activation
+
+    /// Activates the replica of a group, if this node knows the group.
+    package func activate(group: GroupID) {
+        if let slot = groups.slotOfGroup[group] { activate(slot) }
+    }
+
+    /// Rebuilds a replica's topic state from its log, and starts its Raft state machine.
+    ///
+    /// If an entry cannot be read, activation is repeated after the repair. Until then the node
+    /// behaves as if it had no replica: it neither votes nor acknowledges.
     package func activate(_ slot: Int) {
         let id = groups[slot].id
-        // One that leaves while it takes a snapshot is registered until that has ended.
+        // A replica that is removed during a snapshot installation stays registered until that
+        // ends.
         guard groups[slot].raft == nil, log.store.isRegistered(id), !log.store.isImpaired(id),
             removals[id] == nil
         else { return }
@@ -193,7 +198,7 @@ package final class ReplicaLifecycle {
         groups[slot].raft?.areTermsDivided = id == .meta && log.store.superblock.clusterID == .zero
         groups[slot].leaderHint = nil
         groups[slot].stepCount &+= 1
-        consensus.noteDeadline(slot, groups[slot].raft?.nextDeadline ?? .distantFuture)
+        consensus.setDeadline(slot, groups[slot].raft?.nextDeadline ?? .distantFuture)
         if id == .meta {
             delegate?.didLoadMetaLog(committed: commands, uncommitted: metaTail(after: committed))
         }
@@ -201,6 +206,16 @@ package final class ReplicaLifecycle {
             consensus.step(slot, .campaign)
         }
         groups.markDirty(slot)
+    }
+
+    /// Replaces the state on disk from which a group will be activated.
+    package func setRecovered(_ summary: Recovery.Group?, for group: GroupID) {
+        recoveredGroups[group] = summary
+    }
+
+    /// Makes the next activation ignore the entries before `index`, which retention has deleted.
+    package func skipEntries(before index: LogIndex, in slot: Int) {
+        groups[slot].skippedTo = index
     }
 
     private func raftLog(_ slot: Int, first: Configuration) -> RaftLog {
@@ -223,19 +238,98 @@ package final class ReplicaLifecycle {
         )
     }
 
-    /// Who votes before the log says so: nobody as far as a replica knows that came later; it gets
-    /// its configuration with its log (docs/invariants.md, "Replica identity").
+    /// The voters that apply before the first configuration entry in the log.
+    ///
+    /// A replica that was added later starts without voters, and learns them from the log
+    /// (docs/invariants.md, "Replica identity").
     private func firstConfiguration(_ slot: Int, _ committed: [Chunk]) -> Configuration {
         let group = groups[slot]
         if group.id == .meta {
             let entries = committed + metaTail(after: group.applied)
             return delegate?.firstMetaConfiguration(entries) ?? Configuration(voters: [])
         }
-        let isFirst = ownMember(of: group.id).since == .zero
-        return Configuration(voters: isFirst ? group.firstReplicas : [])
+        let isFounder = ownMember(of: group.id).since == .zero
+        return Configuration(voters: isFounder ? group.firstReplicas : [])
     }
 
-    /// The topic's state from the last committed header and what came after it.
+    /// Reads the meta log from its start through `committed`.
+    ///
+    /// - Returns: `nil` if a chunk cannot be read. Its repair has then been started.
+    private func committedMeta(through committed: LogIndex) -> [Chunk]? {
+        var found: [Chunk] = []
+        var index = log.store.firstIndex(.meta) ?? LogIndex(1)
+        while index <= committed {
+            guard let chunks = readChunks(.meta, from: index, through: committed),
+                let last = chunks.last
+            else { return nil }
+            found += chunks
+            index = last.header.index.next
+        }
+        return found
+    }
+
+    /// The meta entries after `committed`, which are in memory, up to 1,024 of them.
+    private func metaTail(after committed: LogIndex) -> [Chunk] {
+        var chunks: [Chunk] = []
+        var index = committed.next
+        while chunks.count < 1_024, let chunk = log.store.chunk(.meta, at: index) {
+            chunks.append(chunk)
+            index = index.next
+        }
+        return chunks
+    }
+
+    /// Reads the next entries for an activation, and blocks while it does.
+    ///
+    /// - Returns: `nil` if they cannot be read.
+    private func readChunks(
+        _ id: GroupID,
+        from: LogIndex,
+        through: LogIndex,
+        bodiesFrom: LogIndex = .zero
+    ) -> [Chunk]? {
+        if let chunk = log.store.chunk(id, at: from) { return [chunk] }
+        guard var plan = log.store.plan(id, from: from, byteBudget: 1 << 20) else { return nil }
+        plan.bodiesFrom = bodiesFrom
+        guard let chunks = try? log.readBlocking(plan) else {
+            // Repeat the read asynchronously, because only that path repairs damage.
+            diskReads.read(plan) { [unowned self] chunks in
+                if chunks == nil { delegate?.activationFailed(id) } else { activate(group: id) }
+            }
+            return nil
+        }
+        return chunks.filter { $0.header.index >= from && $0.header.index <= through }
+    }
+
+    // MARK: Topic state
+
+    /// Creates the state of a topic without messages.
+    func emptyTopic(_ id: GroupID, _ configuration: TopicConfiguration) -> TopicState {
+        var topic = TopicState(
+            configuration: withLongestWindow(configuration, id),
+            budget: groups.dedupBudget,
+            subjects: groups.subjectBudget,
+            deadlines: groups.deadlineBudget
+        )
+        topic.limitsWait = delegate?.areTopicsKnown != true
+        return topic
+    }
+
+    /// Extends a configuration's deduplication window to the longest one in the meta log at
+    /// startup.
+    ///
+    /// Message IDs are then not forgotten while the node replays older configurations.
+    package func withLongestWindow(
+        _ configuration: TopicConfiguration,
+        _ id: GroupID
+    ) -> TopicConfiguration {
+        var configuration = configuration
+        let window = delegate?.dedupWindowAtStart(of: id) ?? 0
+        configuration.dedupWindow = max(configuration.dedupWindow, window)
+        return configuration
+    }
+
+    /// Rebuilds a topic's state by replaying its log.
     ///
     /// - Returns: `false` if a chunk cannot be read.
     private func rebuildTopic(_ slot: Int) -> Bool {
@@ -245,13 +339,15 @@ package final class ReplicaLifecycle {
         }
         let committed = groups[slot].applied
         let newest = committed == .zero ? first : committed
-        // From here on every entry counts, and before only what removes messages.
-        let whole = min(newest, dedupStart(slot, first: first, last: last) ?? newest)
-        let bodiesFrom = groups[slot].configuration.dedupKey == .content ? whole : newest
+        // Every entry from here on is replayed. Earlier ones matter only if they delete messages.
+        let replayStart = min(newest, dedupStart(slot, first: first, last: last) ?? newest)
+        let bodiesFrom = groups[slot].configuration.dedupKey == .content ? replayStart : newest
         var index = max(first, groups[slot].skippedTo)
         while index <= last {
-            if index < whole { index = min(whole, firstRemovals(id, from: index) ?? whole) }
-            guard let chunks = chunks(id, from: index, through: last, bodiesFrom: bodiesFrom),
+            if index < replayStart {
+                index = min(replayStart, firstRemovals(id, from: index) ?? replayStart)
+            }
+            guard let chunks = readChunks(id, from: index, through: last, bodiesFrom: bodiesFrom),
                 let end = chunks.last
             else {
                 return false
@@ -270,42 +366,14 @@ package final class ReplicaLifecycle {
     }
 
     private func firstRemovals(_ id: GroupID, from index: LogIndex) -> LogIndex? {
-        Mutant.removalsForgotten.isOn ? nil : log.store.firstRemovals(id, from: index)
+        if Mutant.removalsForgotten.isOn { return nil }
+        return log.store.firstRemovals(id, from: index)
     }
 
-    /// The last message's time, which later entries without messages do not tell.
-    private func findLastMessageTime(_ slot: Int) {
-        let next = groups[slot].topic.appliedNextSequence
-        guard groups[slot].id != .meta, next > Sequence(1) else { return }
-        // After a restore there may be sequences at the end that no message has.
-        let newest = groups[slot].topic.start(ofNewest: 1)
-        groups[slot].lastMessageTime =
-            lastMessageTime(of: next.previous, slot) ?? lastMessageTime(of: newest, slot)
-    }
-
-    /// The time of the last message in the chunk that has a sequence; `nil` if none has it.
-    private func lastMessageTime(of sequence: Sequence, _ slot: Int) -> Timestamp? {
-        switch groups.locate(of: sequence, slot) {
-        case .chunk(let chunk): return noteLast(chunk, slot)
-        case .plan(let plan):
-            let chunk = (try? log.readBlocking(plan))?.first {
-                $0.header.nextSequence > sequence
-            }
-            return chunk.flatMap { noteLast($0, slot) }
-        case .gap, .end: return nil
-        }
-    }
-
-    /// The last message was found: its id is known, too.
-    private func noteLast(_ chunk: Chunk, _ slot: Int) -> Timestamp? {
-        groups[slot].topic.findLastID(in: chunk)
-        return RaftDriver.lastTime(chunk)
-    }
-
-    /// The first entry whose ids still matter.
+    /// The first entry whose message IDs may still be in the deduplication window.
     private func dedupStart(_ slot: Int, first: LogIndex, last: LogIndex) -> LogIndex? {
         let id = groups[slot].id
-        // From committed time: a truncated tail must not make the window end earlier.
+        // Measure from committed time, because the uncommitted tail may yet be truncated.
         let applied = groups[slot].applied
         guard applied > .zero,
             let end = log.store.header(id, at: applied) ?? log.store.lastHeader(id),
@@ -314,28 +382,36 @@ package final class ReplicaLifecycle {
         return max(first, log.store.firstIndex(id, since: start) ?? last)
     }
 
-    /// A topic without messages.
-    func emptyTopic(_ id: GroupID, _ configuration: TopicConfiguration) -> TopicState {
-        var topic = TopicState(
-            configuration: withLongestWindow(configuration, id),
-            budget: groups.dedupBudget,
-            subjects: groups.subjectBudget,
-            deadlines: groups.deadlineBudget
-        )
-        topic.limitsWait = delegate?.areTopicsKnown != true
-        return topic
+    /// Looks up the last message's timestamp, which later entries without messages do not record.
+    private func findLastMessageTime(_ slot: Int) {
+        let next = groups[slot].topic.appliedNextSequence
+        guard groups[slot].id != .meta, next > Sequence(1) else { return }
+        // After a restore, the last sequences may have no message.
+        let newest = groups[slot].topic.start(ofNewest: 1)
+        groups[slot].lastMessageTime =
+            lastMessageTime(of: next.previous, slot) ?? lastMessageTime(of: newest, slot)
     }
 
-    /// With the longest window that the topic may have by now, so that no id is forgotten too early.
-    package func withLongestWindow(
-        _ configuration: TopicConfiguration,
-        _ id: GroupID
-    ) -> TopicConfiguration {
-        var configuration = configuration
-        let window = delegate?.dedupWindowAtStart(of: id) ?? 0
-        configuration.dedupWindow = max(configuration.dedupWindow, window)
-        return configuration
+    /// The timestamp of the last message in the chunk that contains `sequence`, if there is one.
+    private func lastMessageTime(of sequence: Sequence, _ slot: Int) -> Timestamp? {
+        switch groups.locate(of: sequence, slot) {
+        case .chunk(let chunk): return recoverLastMessage(chunk, slot)
+        case .plan(let plan):
+            let chunk = (try? log.readBlocking(plan))?.first {
+                $0.header.nextSequence > sequence
+            }
+            return chunk.flatMap { recoverLastMessage($0, slot) }
+        case .gap, .end: return nil
+        }
     }
+
+    /// Restores the topic's last message ID from `chunk`, and returns that message's timestamp.
+    private func recoverLastMessage(_ chunk: Chunk, _ slot: Int) -> Timestamp? {
+        groups[slot].topic.findLastID(in: chunk)
+        return chunk.lastMessageTime
+    }
+
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

@@ -8,6 +8,7 @@ package struct CommitLatency {
         let time: Instant
     }
 
+    /// The latencies of all groups since startup.
     package internal(set) var histogram = LatencyHistogram()
     /// The uncommitted chunks of each group that this node leads, by the group's slot.
     private var appends: [RingBuffer<Append>] = []

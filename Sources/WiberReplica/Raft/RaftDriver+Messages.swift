@@ -5,24 +5,19 @@ import WiberShard
 import WiberStorage
 import WiberTransport
 
-/// What the core asked to be sent to a follower.
-package struct Replication {
-    package internal(set) var node: NodeID
-    package internal(set) var request: AppendRequest
-    package internal(set) var first: LogIndex
-    var last: LogIndex
-    var byteBudget: Int
-}
-
-/// A leader's entries on their way to its followers, from memory or from disk.
+// Receives Raft messages, and sends a leader's entries to its followers from memory or from disk.
 extension RaftDriver {
-    /// Takes in a group's message from another node.
+    // MARK: Receiving
+
+    /// Decodes and validates a Raft message from a peer, and steps its group.
+    ///
+    /// The message is dropped if it is corrupt, or if this node has no active replica.
     package func receive(_ group: GroupID, _ body: UnsafeRawBufferPointer, from node: NodeID) {
         guard let slot = groups.slotOfGroup[group], let member = groups[slot].memberID else {
             return
         }
-        guard let members = RaftMembers(body), members.sender.node == node,
-            var (message, chunks) = try? RaftMessageCodec.decode(members.message, group: group)
+        guard let envelope = RaftEnvelope(body), envelope.sender.node == node,
+            var (message, chunks) = try? RaftMessageCodec.decode(envelope.message, group: group)
         else {
             links.countBadFrame()
             return shard.trace(
@@ -31,8 +26,8 @@ extension RaftDriver {
                 [("node", peers.name(of: node))]
             )
         }
-        // What was for, or is of, a member that this node or the other one was before is void.
-        guard members.receiver == member else { return }
+        // Ignore messages for an earlier replica on this node (decision 9).
+        guard envelope.receiver == member else { return }
         groups.markActive(slot)
         switch message {
         case .voteRequest: guard delegate?.mayVote(for: node) == true else { return }
@@ -44,8 +39,8 @@ extension RaftDriver {
             diverges(group, request, chunks)
                 || log.store.isOverrun && group != .meta && log.store.hurry(group)
         {
-            // What it says of the leader still counts. Without an answer the entries come again, but not
-            // before the leader's next look.
+            // Drop the entries, but keep the append as a sign of life from the leader. The leader
+            // resends unacknowledged entries after its next timeout.
             request.entries = []
             request.previous = .zero
             request.isProbe = false
@@ -61,9 +56,28 @@ extension RaftDriver {
                 [("node", peers.name(of: node)), ("topic", groups[slot].configuration.name)]
             )
         }
-        step(slot, .received(message, from: members.sender), chunks: chunks)
+        step(slot, .received(message, from: envelope.sender), chunks: chunks)
     }
 
+    /// Whether the checksums of an append's chunks form a chain that continues the local log.
+    ///
+    /// This verifies in the contents what Raft infers from index and term (Raft §5.3). It returns
+    /// `true` if the previous entry is not in the log, because Raft then rejects the append itself.
+    package func continuesLog(_ slot: Int, _ message: RaftMessage, _ chunks: [Chunk]) -> Bool {
+        guard case .append(let request) = message, let first = chunks.first else { return true }
+        let id = groups[slot].id
+        for (before, after) in zip(chunks, chunks.dropFirst()) {
+            guard after.header.previousChecksum == before.header.checksum else { return false }
+        }
+        guard let local = log.withStore({ $0.header(id, at: request.previous.index) }),
+            local.id == request.previous
+        else { return true }
+        return first.header.previousChecksum == local.checksum
+    }
+
+    /// Whether an append would replace committed entries.
+    ///
+    /// Each divergence is logged once.
     private func diverges(_ group: GroupID, _ request: AppendRequest, _ chunks: [Chunk]) -> Bool {
         let found = log.store.checkAppend(
             group,
@@ -77,20 +91,16 @@ extension RaftDriver {
         return found != nil
     }
 
-    /// Whether each chunk names the one before it by its checksum, the first one's in this log
-    /// included: what Raft concludes from index and term, seen in the contents.
-    package func continuesLog(_ slot: Int, _ message: RaftMessage, _ chunks: [Chunk]) -> Bool {
-        guard case .append(let request) = message, let first = chunks.first else { return true }
-        let id = groups[slot].id
-        for (before, after) in zip(chunks, chunks.dropFirst()) {
-            guard after.header.previousChecksum == before.header.checksum else { return false }
+    // MARK: Sending
+
+    func send(_ message: RaftMessage, _ slot: Int, to node: NodeID) {
+        guard let peerIndex = peers.index(of: node), peers[peerIndex].openLink != nil else {
+            return
         }
-        guard let own = log.withStore({ $0.header(id, at: request.previous.index) }),
-            own.id == request.previous
-        else { return true }
-        return first.header.previousChecksum == own.checksum
+        links.sendRaft(groups[slot].id, encodeEnvelope(message, slot, to: node), [], to: peerIndex)
     }
 
+    /// Sends entries from memory, or starts reading them from a segment.
     func replicate(_ slot: Int, _ replication: Replication) {
         let id = groups[slot].id
         guard let chunk = log.withStore({ $0.chunk(id, at: replication.first) }) else {
@@ -110,13 +120,30 @@ extension RaftDriver {
         sendChunks(slot, replication, chunks)
     }
 
+    /// Sends the appends that were waiting for a peer's link to become writable.
+    package func resumeReplication(to peerIndex: Int) {
+        let held = heldReplications.removeValue(forKey: peerIndex) ?? [:]
+        for (group, replication) in held.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
+            guard let slot = groups.slotOfGroup[group] else { continue }
+            let isCurrent =
+                groups[slot].isLeader
+                && groups[slot].raft?.currentTerm == replication.request.term
+            if isCurrent { replicate(slot, replication) } else { reportNotSent(slot, replication) }
+        }
+    }
+
+    /// Drops the appends that wait for a link that has been reset.
+    ///
+    /// The caller must also report the reset to Raft.
+    package func dropHeldReplications(to peerIndex: Int) { heldReplications[peerIndex] = nil }
+
     private func readForReplication(_ slot: Int, _ replication: Replication) {
         if delegate?.offersSegments(for: replication, in: slot) == true {
-            return notSent(slot, replication)
+            return reportNotSent(slot, replication)
         }
         let budget = min(replication.byteBudget, 1 << 20)
         let plan = log.store.plan(groups[slot].id, from: replication.first, byteBudget: budget)
-        guard let plan else { return notSent(slot, replication) }
+        guard let plan else { return reportNotSent(slot, replication) }
         let id = groups[slot].id
         diskReads.read(plan) { [unowned self] chunks in
             finishReplicationRead(id, replication, chunks ?? [])
@@ -134,48 +161,24 @@ extension RaftDriver {
         }.prefix(RaftMessageCodec.entriesMax)
         guard wanted.first?.header.index == replication.first,
             groups[slot].raft?.currentTerm == replication.request.term, groups[slot].isLeader
-        else { return notSent(slot, replication) }
+        else { return reportNotSent(slot, replication) }
         sendChunks(slot, replication, Array(wanted))
     }
 
-    private func notSent(_ slot: Int, _ replication: Replication) {
-        step(
-            slot,
-            .sent(
-                to: replication.node,
-                through: replication.first.previous,
-                bytes: 0,
-                term: replication.request.term
-            )
-        )
-    }
-
-    /// A lane has room again, whatever filled it.
-    package func resumeReplication(to place: Int) {
-        let held = heldReplications.removeValue(forKey: place) ?? [:]
-        for (group, replication) in held.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            guard let slot = groups.slotOfGroup[group] else { continue }
-            let isCurrent =
-                groups[slot].isLeader
-                && groups[slot].raft?.currentTerm == replication.request.term
-            if isCurrent { replicate(slot, replication) } else { notSent(slot, replication) }
-        }
-    }
-
     private func sendChunks(_ slot: Int, _ replication: Replication, _ chunks: [Chunk]) {
-        guard let place = peers.index(of: replication.node), peers[place].openLink != nil,
+        guard let peerIndex = peers.index(of: replication.node), peers[peerIndex].openLink != nil,
             let last = chunks.last
-        else { return notSent(slot, replication) }
-        guard peers[place].isWritable else {
-            heldReplications[place, default: [:]][groups[slot].id] = replication
+        else { return reportNotSent(slot, replication) }
+        guard peers[peerIndex].isWritable else {
+            heldReplications[peerIndex, default: [:]][groups[slot].id] = replication
             return
         }
         var request = replication.request
         request.entries = chunks.map { chunk in
             AppendedEntry(term: chunk.header.term, kind: EntryKind(chunk))
         }
-        let message = letter(.append(request), slot, to: replication.node)
-        links.sendRaft(groups[slot].id, message, chunks, to: place)
+        let message = encodeEnvelope(.append(request), slot, to: replication.node)
+        links.sendRaft(groups[slot].id, message, chunks, to: peerIndex)
         let bytes = chunks.reduce(0) { $0 + $1.bytes.count }
         counters.appendsSent += 1
         step(
@@ -189,13 +192,21 @@ extension RaftDriver {
         )
     }
 
-    func send(_ message: RaftMessage, _ slot: Int, to node: NodeID) {
-        guard let place = peers.index(of: node), peers[place].openLink != nil else { return }
-        links.sendRaft(groups[slot].id, letter(message, slot, to: node), [], to: place)
+    /// Tells Raft that no entries were sent, so that it can try again.
+    private func reportNotSent(_ slot: Int, _ replication: Replication) {
+        step(
+            slot,
+            .sent(
+                to: replication.node,
+                through: replication.first.previous,
+                bytes: 0,
+                term: replication.request.term
+            )
+        )
     }
 
-    /// A message with its sender and its receiver, as members of the group.
-    private func letter(_ message: RaftMessage, _ slot: Int, to node: NodeID) -> [UInt8] {
+    /// Encodes a message in the format of ``RaftEnvelope``.
+    private func encodeEnvelope(_ message: RaftMessage, _ slot: Int, to node: NodeID) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(96)
         bytes.appendInteger(groups[slot].memberID?.rawValue ?? 0)
@@ -203,7 +214,4 @@ extension RaftDriver {
         RaftMessageCodec.encode(message, into: &bytes)
         return bytes
     }
-
-    /// Drops the appends that wait for a link that has been reset. Raft hears of the reset separately.
-    package func dropHeldReplications(to place: Int) { heldReplications[place] = nil }
 }

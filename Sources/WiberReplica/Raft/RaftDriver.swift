@@ -6,9 +6,11 @@ import WiberStorage
 import WiberTopic
 import WiberTransport
 
-/// Steps the Raft state machine of each group, and carries out its effects.
+/// Steps the Raft state machine of each group, and performs its effects.
 ///
-/// What drives the groups' consensus: inputs to the core, and what its effects ask for.
+/// The driver writes entries to the log, sends messages, applies committed entries to the topic,
+/// and keeps the deadlines of all groups. It performs effects in order, and reports them to the
+/// ``ReplicaDelegate``. Both may step a group again before the first step has returned.
 package final class RaftDriver {
     let shard: ShardContext
     let log: LogScheduler
@@ -19,18 +21,31 @@ package final class RaftDriver {
     private let clocks: TopicClocks
     unowned var delegate: (any ReplicaDelegate)?
 
-    /// Sees each step of each Raft core, before what follows from it is done; the simulator's.
+    /// The maximum number of campaigns that start in 10 ms.
+    ///
+    /// The same number again is allowed for groups with waiting clients. Without a limit, thousands
+    /// of groups that lose their leaders together would delay each other's elections.
+    private static let campaignsMax = 16
+    /// How long a node with an outlier clock delays its campaign: two more election timeouts.
+    private static let outlierPatience = Instant.Span.milliseconds(1_600)
+
+    /// Called after each step and before its effects.
+    ///
+    /// The simulator's checkers use it.
     package var watcher: ((RaftStep) -> Void)?
-    /// The first slot that may campaign next, while many want to.
-    private var nextCampaign: Int?
-    /// When consensus of each group wants to be stepped, by slot; ``Instant/distantFuture`` without one.
+    /// The slot at which ``runDeadlines()`` resumes, so that all groups get to campaign in turn.
+    private var nextCampaignSlot: Int?
+    /// The next Raft deadline of each group, by slot.
+    ///
+    /// It is the distant future if there is none.
     private var deadlines: ContiguousArray<Instant> = []
-    /// Not later than the earliest deadline of any group.
+    /// A lower bound for the time at which ``runDeadlines()`` next has work to do.
     package private(set) var nextDeadline = Instant.zero
     /// The appends that wait for a peer's link to become writable, by peer index and group.
     ///
     /// Raft has one outstanding per group and term, and the latest term wins.
     var heldReplications: [Int: [GroupID: Replication]] = [:]
+    /// The time that this node's proposals took to commit.
     package private(set) var commitLatency = CommitLatency()
     var counters = Counters()
 
@@ -55,48 +70,13 @@ package final class RaftDriver {
         self.clocks = clocks
     }
 
-    private func committed(_ slot: Int, _ through: LogIndex) {
-        let id = groups[slot].id
-        delegate?.willCommit(through: through, in: slot)
-        if groups[slot].isLeader {
-            commitLatency.committed(through: through, inGroupAt: slot, at: shard.now)
-        }
-        while groups[slot].applied < through {
-            let index = groups[slot].applied.next
-            guard let chunk = log.withStore({ $0.chunk(id, at: index) }) else {
-                invariant(false, "entry \(index) of group \(id) is committed and not in memory")
-                return
-            }
-            groups[slot].applied = index
-            groups[slot].topic.applied(chunk)
-            counters.chunksApplied += 1
-            counters.messagesApplied += UInt64(chunk.header.count)
-            if groups[slot].isLeader, groups[slot].topic.mayTrim {
-                groups[slot].topic.feedHead(chunk)
-            }
-            groups[slot].topic.countPublishes(UInt64(chunk.header.count), now: shard.now)
-            groups[slot].lastMessageTime = Self.lastTime(chunk) ?? groups[slot].lastMessageTime
-            delegate?.didApply(chunk, in: slot)
-        }
-        log.store.commit(id, through: through)
-        delegate?.didCommit(in: slot)
-        groups.markDirty(slot)
-    }
+    // MARK: Stepping
 
-    /// The time of a chunk's last message, from the last row of its table.
-    static func lastTime(_ chunk: Chunk) -> Timestamp? {
-        guard chunk.header.count > 0 else { return nil }
-        let row = ChunkHeader.size + (Int(chunk.header.count) - 1) * ChunkHeader.rowSize
-        let delta = chunk.bytes.withUnsafeBytes { bytes -> UInt32 in
-            var reader = ByteReader(bytes, at: row + 4)
-            return (try? reader.integer(UInt32.self)) ?? 0
-        }
-        return Timestamp(chunk.header.baseTime.rawValue &+ UInt64(delta))
-    }
-
-    /// Steps a group and does what follows.
+    /// Steps a group and performs the effects.
     ///
-    /// `chunks` came beside the append message in `input`.
+    /// It does nothing without an active replica.
+    ///
+    /// If `input` is an append from the leader, `chunks` are its entries.
     package func step(_ slot: Int, _ input: Input, chunks: [Chunk] = []) {
         guard groups[slot].raft != nil else { return }
         var effects: [Effect] = []
@@ -104,12 +84,44 @@ package final class RaftDriver {
         if let watcher {
             step(slot, input, &effects, watchedBy: watcher)
         } else {
-            noteDeadline(slot, groups[slot].step(input, shard.now, peers.liveness, &effects))
+            setDeadline(slot, groups[slot].step(input, shard.now, peers.liveness, &effects))
         }
-        // Before anything of another leader is taken in: what waits may be replaced by it.
+        // Waiters must fail first, because the effects may replace their entries.
         if !groups[slot].isLeader { delegate?.isNotLeading(slot) }
         for effect in effects { perform(effect, slot, chunks) }
         if !effects.isEmpty { groups.markDirty(slot) }
+    }
+
+    /// Steps every group that has an active replica on this node.
+    package func stepAll(_ input: Input) {
+        for slot in groups.indices { step(slot, input) }
+    }
+
+    /// Steps every group that this node leads.
+    package func stepLeaders(_ input: Input) {
+        for slot in groups.indices where groups[slot].isLeader { step(slot, input) }
+    }
+
+    /// Appends a chunk that this node created as the leader, and starts its replication.
+    package func propose(_ slot: Int, _ chunk: Chunk) {
+        if chunk.header.kind == .messages {
+            delegate?.didProposeMessages(at: chunk.header.index, in: slot)
+            commitLatency.appended(chunk.header.index, inGroupAt: slot, at: shard.now)
+        }
+        groups[slot].proposedBytes &+= UInt64(chunk.bytes.count)
+        append(slot, chunk)
+        step(slot, .proposed(kind: .normal, bytes: chunk.bytes.count))
+    }
+
+    /// Tells Raft that retention has deleted the start of the log.
+    ///
+    /// A follower that needs the deleted entries then gets a snapshot.
+    package func compact(_ slot: Int) {
+        let id = groups[slot].id
+        guard let first = log.withStore({ $0.firstIndex(id) }), let raft = groups[slot].raft,
+            first.previous > raft.log.base.index
+        else { return }
+        step(slot, .compacted(through: first.previous))
     }
 
     private func step(
@@ -120,7 +132,7 @@ package final class RaftDriver {
     ) {
         let group = groups[slot]
         let before = group.raft
-        noteDeadline(slot, group.step(input, shard.now, peers.liveness, &effects))
+        setDeadline(slot, group.step(input, shard.now, peers.liveness, &effects))
         guard let before, let after = group.raft else { return }
         watcher(
             RaftStep(
@@ -134,16 +146,78 @@ package final class RaftDriver {
         )
     }
 
-    /// Consensus of a group may want to be stepped at another time.
-    func noteDeadline(_ slot: Int, _ deadline: Instant) {
+    /// Steps a group, if this node knows it.
+    package func step(group: GroupID, _ input: Input) {
+        if let slot = groups.slotOfGroup[group] { step(slot, input) }
+    }
+
+    // MARK: Deadlines
+
+    /// Steps the groups whose deadlines have passed, and recomputes ``nextDeadline``.
+    ///
+    /// Campaigns that may not start yet are postponed by 10 ms.
+    package func runDeadlines() {
+        nextDeadline = .distantFuture
+        var campaigns = 0
+        var awaited = 0
+        // Each node starts at a different slot, so that nodes do not split each other's votes.
+        let first = min(
+            nextCampaignSlot ?? groups.count / max(1, peers.count) * ownPeerIndex,
+            groups.count
+        )
+        nextCampaignSlot = nil
+        for slots in [first..<groups.count, 0..<first] {
+            for slot in slots where deadlines[slot] != .distantFuture {
+                let deadline = deadlines[slot]
+                let mayStart =
+                    deadline <= shard.now && delegate?.mayCampaign == true && !abstains(slot)
+                if deadline <= shard.now, groups[slot].isLeader {
+                    step(slot, .deadline)
+                } else if mayStart, campaigns < Self.campaignsMax {
+                    step(slot, .deadline)
+                    guard groups[slot].isCampaigning else { continue }
+                    campaigns += 1
+                    nextCampaignSlot = slot + 1
+                } else if mayStart, awaited < Self.campaignsMax,
+                    delegate?.isAwaited(slot) == true
+                {
+                    step(slot, .deadline)
+                    awaited += 1
+                } else {
+                    nextDeadline = min(
+                        nextDeadline,
+                        max(deadline, shard.now + .milliseconds(10))
+                    )
+                }
+            }
+        }
+    }
+
+    /// Records the time at which a group must next be stepped.
+    func setDeadline(_ slot: Int, _ deadline: Instant) {
         deadlines[slot] = deadline
         nextDeadline = min(nextDeadline, deadline)
     }
 
-    /// Steps every group that has a replica here.
-    package func stepAll(_ input: Input) {
-        for slot in groups.indices { step(slot, input) }
+    /// Forgets the deadline of a slot, whose replica is new or no longer active.
+    func clearDeadline(_ slot: Int) { deadlines.store(.distantFuture, at: slot) }
+
+    /// This node's index in the peer table, estimated from its ID.
+    private var ownPeerIndex: Int { max(0, min(Int(shard.selfID.rawValue), peers.count) - 1) }
+
+    /// Whether this node leaves an election to the others because its clock is an outlier.
+    ///
+    /// Consensus must not depend on clocks. The node therefore waits only if a voter with a good
+    /// clock is up, and only before its first attempt.
+    private func abstains(_ slot: Int) -> Bool {
+        guard shard.clock.shuns(shard.selfID), !groups[slot].isCampaigning else { return false }
+        if let leader = groups[slot].leader, peers.isUp(leader) { return false }
+        let voters = groups[slot].raft?.configuration.voters ?? []
+        let hasBetterCandidate = voters.contains { peers.isUp($0) && !shard.clock.shuns($0.node) }
+        return hasBetterCandidate && shard.now < deadlines[slot] + Self.outlierPatience
     }
+
+    // MARK: Effects
 
     private func perform(_ effect: Effect, _ slot: Int, _ chunks: [Chunk]) {
         let id = groups[slot].id
@@ -167,7 +241,7 @@ package final class RaftDriver {
                     byteBudget: budget
                 )
             )
-        case .committed(let through): committed(slot, through)
+        case .committed(let through): applyCommitted(slot, through: through)
         case .role(let change): roleChanged(slot, change)
         case .readReady(let context, let index):
             delegate?.readIndexConfirmed(index, context: context, in: slot)
@@ -183,6 +257,34 @@ package final class RaftDriver {
         case .snapshotNeeded(let node):
             delegate?.needsSnapshot(node, in: slot)
         }
+    }
+
+    private func applyCommitted(_ slot: Int, through: LogIndex) {
+        let id = groups[slot].id
+        delegate?.willCommit(through: through, in: slot)
+        if groups[slot].isLeader {
+            commitLatency.committed(through: through, inGroupAt: slot, at: shard.now)
+        }
+        while groups[slot].applied < through {
+            let index = groups[slot].applied.next
+            guard let chunk = log.withStore({ $0.chunk(id, at: index) }) else {
+                invariant(false, "entry \(index) of group \(id) is committed and not in memory")
+                return
+            }
+            groups[slot].applied = index
+            groups[slot].topic.applied(chunk)
+            counters.chunksApplied += 1
+            counters.messagesApplied += UInt64(chunk.header.count)
+            if groups[slot].isLeader, groups[slot].topic.mayTrim {
+                groups[slot].topic.feedHead(chunk)
+            }
+            groups[slot].topic.countPublishes(UInt64(chunk.header.count), now: shard.now)
+            groups[slot].lastMessageTime = chunk.lastMessageTime ?? groups[slot].lastMessageTime
+            delegate?.didApply(chunk, in: slot)
+        }
+        log.store.commit(id, through: through)
+        delegate?.didCommit(in: slot)
+        groups.markDirty(slot)
     }
 
     private func appendControl(_ slot: Int, _ entry: EntryID, _ kind: EntryKind) {
@@ -204,7 +306,7 @@ package final class RaftDriver {
         append(slot, chunk)
     }
 
-    /// Appends a chunk that this node made as the leader; the core must be told separately.
+    /// Appends a chunk that this node created as the leader, without telling Raft.
     private func append(_ slot: Int, _ chunk: Chunk) {
         groups[slot].topic.appended(chunk, digester: shard.digester)
         clocks.mergeLogEnd(slot)
@@ -212,17 +314,7 @@ package final class RaftDriver {
         counters.chunksAppended += 1
     }
 
-    /// Appends a chunk that this node made as the leader, and starts its replication.
-    package func propose(_ slot: Int, _ chunk: Chunk) {
-        if chunk.header.kind == .messages {
-            delegate?.didProposeMessages(at: chunk.header.index, in: slot)
-            commitLatency.appended(chunk.header.index, inGroupAt: slot, at: shard.now)
-        }
-        groups[slot].proposedBytes &+= UInt64(chunk.bytes.count)
-        append(slot, chunk)
-        step(slot, .proposed(kind: .normal, bytes: chunk.bytes.count))
-    }
-
+    /// Appends a leader's entries to a follower's log, replacing any that conflict.
     private func accept(_ slot: Int, _ indices: ClosedRange<LogIndex>, _ chunks: [Chunk]) {
         let accepted = chunks.filter { indices.contains($0.header.index) }
         invariant(
@@ -246,8 +338,9 @@ package final class RaftDriver {
         counters.chunksAppended += UInt64(accepted.count)
     }
 
-    /// The chunk before an index: in memory, since a truncated tail never reaches a segment's end
-    /// but by one entry, whose chunk the log keeps.
+    /// The chunk before `index`, which becomes the last one after a truncation.
+    ///
+    /// It is normally in memory. The read blocks only if it is the last chunk in the segments.
     private func chunkBefore(_ slot: Int, _ index: LogIndex) -> Chunk? {
         let id = groups[slot].id
         guard index > LogIndex(1) else { return nil }
@@ -274,7 +367,7 @@ package final class RaftDriver {
         groups[slot].electedAt = change.role == .leader ? shard.now : nil
         if change.role == .leader {
             groups[slot].topic.beginLeading()
-            // It would ask them again and again.
+            // Report unreachable peers, or Raft would probe them repeatedly.
             for peer in peers.present where peer.id != shard.selfID && peer.openLink == nil {
                 step(slot, .linkEnded(peer.id))
             }
@@ -282,83 +375,5 @@ package final class RaftDriver {
         groups[slot].topic.forgetArchived()
         delegate?.roleChanged(change, in: slot)
         groups.markDirty(slot)
-    }
-
-    /// What files have gone is no part of the log any more: who needs it gets a snapshot.
-    package func compact(_ slot: Int) {
-        let id = groups[slot].id
-        guard let first = log.withStore({ $0.firstIndex(id) }), let raft = groups[slot].raft,
-            first.previous > raft.log.base.index
-        else { return }
-        step(slot, .compacted(through: first.previous))
-    }
-
-    /// The most campaigns that begin in 10 ms, and as many for topics in which somebody waits: thousands
-    /// that lose their leaders at once would otherwise keep each other from getting new ones.
-    private static let campaignsAtOnce = 16
-
-    package func runDeadlines() {
-        nextDeadline = .distantFuture
-        var campaigns = 0
-        var awaited = 0
-        // Each node begins at another topic, so that they do not run against each other.
-        let first = min(nextCampaign ?? groups.count / max(1, peers.count) * ownPlace, groups.count)
-        nextCampaign = nil
-        for slots in [first..<groups.count, 0..<first] {
-            for slot in slots where deadlines[slot] != .distantFuture {
-                let deadline = deadlines[slot]
-                let mayStart =
-                    deadline <= shard.now && delegate?.mayCampaign == true && !abstains(slot)
-                if deadline <= shard.now, groups[slot].isLeader {
-                    step(slot, .deadline)
-                } else if mayStart, campaigns < Self.campaignsAtOnce {
-                    step(slot, .deadline)
-                    guard groups[slot].isCampaigning else { continue }
-                    campaigns += 1
-                    nextCampaign = slot + 1
-                } else if mayStart, awaited < Self.campaignsAtOnce,
-                    delegate?.isAwaited(slot) == true
-                {
-                    step(slot, .deadline)
-                    awaited += 1
-                } else {
-                    nextDeadline = min(
-                        nextDeadline,
-                        max(deadline, shard.now + .milliseconds(10))
-                    )
-                }
-            }
-        }
-    }
-
-    /// This node's place in `peers`.
-    private var ownPlace: Int { max(0, min(Int(shard.selfID.rawValue), peers.count) - 1) }
-
-    /// How long an outlier lets the other replicas try before it campaigns: two more timeouts.
-    private static let outlierPatience = Instant.Span.milliseconds(1_600)
-
-    /// Whether this node leaves an election to the others because its clock is an outlier.
-    ///
-    /// Consensus must not depend on clocks. The node therefore waits only if a voter with a good
-    /// clock is up, and only before its first attempt.
-    private func abstains(_ slot: Int) -> Bool {
-        guard shard.clock.shuns(shard.selfID), !groups[slot].isCampaigning else { return false }
-        if let leader = groups[slot].leader, peers.isUp(leader) { return false }
-        let voters = groups[slot].raft?.configuration.voters ?? []
-        let hasBetter = voters.contains { peers.isUp($0) && !shard.clock.shuns($0.node) }
-        return hasBetter && shard.now < deadlines[slot] + Self.outlierPatience
-    }
-
-    /// Forgets the deadline of a slot, whose replica is new or no longer active.
-    func clearDeadline(_ slot: Int) { deadlines.store(.distantFuture, at: slot) }
-
-    /// Steps every group that this node leads.
-    package func stepLeaders(_ input: Input) {
-        for slot in groups.indices where groups[slot].isLeader { step(slot, input) }
-    }
-
-    /// Steps a group, if this node knows it.
-    package func step(group: GroupID, _ input: Input) {
-        if let slot = groups.slotOfGroup[group] { step(slot, input) }
     }
 }

@@ -6,7 +6,7 @@ package enum RaftFrame {
     /// The message in the body of a group's frame; `nil` if the body is not valid.
     package static func message(in body: [UInt8], group: GroupID) -> RaftMessage? {
         body.withUnsafeBytes { bytes in
-            RaftMembers(bytes).flatMap { try? RaftMessageCodec.decode($0.message, group: group).0 }
+            RaftEnvelope(bytes).flatMap { try? RaftMessageCodec.decode($0.message, group: group).0 }
         }
     }
 }

@@ -1,12 +1,12 @@
 import WiberBase
 import WiberRaft
 
-/// Raft messages on the wire, inside a frame whose CRC has been checked.
+/// The wire format of Raft messages, inside a frame whose checksum has been verified.
 ///
-/// Integers are little-endian; byte 0 says which message, bytes 1 ..< 9 are the term. Chunks follow
-/// an append, one after the other, each verified before the core hears of it.
+/// Integers are little-endian. Byte 0 is the message type, and bytes 1 ..< 9 are the term. An
+/// append is followed by its chunks, each of which is verified before Raft sees it.
 enum RaftMessageCodec {
-    /// The most entries in one append.
+    /// The maximum number of entries in one append.
     static let entriesMax = 1_024
 
     private enum Tag: UInt8 {
@@ -20,7 +20,10 @@ enum RaftMessageCodec {
         case confirmed = 8
     }
 
-    /// Appends a message; nobody could read one with too many entries.
+    /// Appends a message to `bytes`, without its chunks.
+    ///
+    /// - Precondition: An append has at most ``entriesMax`` entries. The receiver would reject
+    ///   more.
     static func encode(_ message: RaftMessage, into bytes: inout [UInt8]) {
         if case .append(let request) = message {
             invariant(request.entries.count <= entriesMax, "\(request.entries.count) entries")
@@ -75,9 +78,10 @@ enum RaftMessageCodec {
         return try? reader.identifier(Term.self)
     }
 
-    /// Reads a message and the chunks that follow it.
+    /// Decodes a message and the chunks that follow it.
     ///
-    /// - Throws: ``CodecError`` if anything is off: a field, a chunk, its place, or bytes left over.
+    /// - Throws: `CodecError` if a field is invalid, a chunk is corrupt or out of order, or bytes
+    ///   are left over.
     static func decode(
         _ bytes: UnsafeRawBufferPointer,
         group: GroupID

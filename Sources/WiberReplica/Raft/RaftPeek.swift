@@ -1,35 +1,36 @@
 package import WiberBase
 import WiberRaft
 
-/// What a message of Raft promises, read from its frame: the simulator holds it against the disk.
+/// The promise that a Raft frame makes, which the simulator checks against the sender's disk.
+///
+/// The state must be synced before the frame leaves (docs/invariants.md, "Durable before sent").
 package struct RaftPeek {
-    /// What the sender commits itself to.
+    /// The state that must be durable on the sender.
     package enum Promise {
-        /// Its vote for the receiver, in the message's term.
+        /// The sender voted for the receiver in the message's term.
         case vote
-        /// Its own vote for itself, in the message's term.
+        /// The sender voted for itself in the message's term.
         case candidacy
-        /// Its log up to here, on its disk.
+        /// The sender's log is durable through this index.
         case match(LogIndex)
-        /// Nothing but that it knows the term.
+        /// The sender knows the message's term.
         case term
-        /// Nothing: a pre-vote asks about a term that does not exist yet.
+        /// No state, because a pre-vote refers to a term that has not started.
         case nothing
     }
-    /// The group.
+
     package let group: GroupID
-    /// The term that the message speaks of.
+    /// The term of the message.
     package let term: Term
-    /// What it promises.
     package let promise: Promise
 
-    /// Reads the body of a Raft frame; `nil` if it is none.
+    /// Decodes the body of a Raft frame, or returns `nil` if it is not valid.
     package init?(_ body: UnsafeRawBufferPointer) {
         var reader = ByteReader(body)
         guard let group = try? reader.identifier(GroupID.self),
-            let frame = try? reader.slice(reader.remaining), let members = RaftMembers(frame)
+            let frame = try? reader.slice(reader.remaining), let envelope = RaftEnvelope(frame)
         else { return nil }
-        let rest = members.message
+        let rest = envelope.message
         self.group = group
         if let term = RaftMessageCodec.appendTerm(rest) {
             self.term = term
@@ -48,24 +49,5 @@ package struct RaftPeek {
             promise = response.isRejected ? .term : .match(response.match)
         case .append, .timeoutNow, .stepDown, .confirm, .confirmed: promise = .term
         }
-    }
-}
-
-/// Who sends a message of Raft to whom: 64 bits each, before the message.
-struct RaftMembers {
-    let sender: NodeID
-    let receiver: NodeID
-    let message: UnsafeRawBufferPointer
-
-    /// `nil` if the bytes are too few.
-    init?(_ body: UnsafeRawBufferPointer) {
-        var reader = ByteReader(body)
-        guard let sender = try? reader.identifier(NodeID.self),
-            let receiver = try? reader.identifier(NodeID.self),
-            let message = try? reader.slice(reader.remaining)
-        else { return nil }
-        self.sender = sender
-        self.receiver = receiver
-        self.message = message
     }
 }

@@ -4,18 +4,19 @@ import WiberShard
 import WiberTransport
 package import WiberWire
 
-/// The end of a request for a linearizable read.
+/// The outcome of a request for a linearizable read.
 package enum ReadIndexResult {
     /// The leader has confirmed this commit index, and this node has applied it.
     case applied(LogIndex)
-    /// No leader has confirmed the read, or this node has not caught up, within the leader wait.
+    /// No leader confirmed the read in time, or this node did not catch up in time.
     case timedOut
 }
 
-/// Makes local reads linearizable (Raft §8).
+/// Makes reads from the local log linearizable (Raft §8).
 ///
-/// Linearizable reads: confirmed by the leader, served from this node's own log
-/// (docs/invariants.md, "Linearizable reads").
+/// The leader confirms its commit index with a majority. The read proceeds once this node has
+/// applied that index (docs/invariants.md, "Linearizable reads"). Each read is identified by a
+/// token, its context.
 package final class ReadIndex {
     private let shard: ShardContext
     private let peers: PeerTable
@@ -23,9 +24,9 @@ package final class ReadIndex {
     private let groups: GroupTable
     private let consensus: RaftDriver
 
-    /// Reads that found no leader yet.
-    private var unaskedReads: [(group: GroupID, context: UInt64)] = []
-    /// The state of each group, by slot.
+    /// The reads that found no leader, and wait for ``retry()``.
+    private var retries: [(group: GroupID, context: UInt64)] = []
+    /// The reads of each group, by slot.
     private var states: ContiguousArray<State> = []
 
     private final class State {
@@ -56,10 +57,12 @@ package final class ReadIndex {
         self.consensus = consensus
     }
 
+    // MARK: Requests
+
     /// Waits until this node has applied all entries that are committed now.
     ///
-    /// `completion` is called at most once, possibly before this method returns. It is not called if
-    /// the replica leaves this node first.
+    /// `completion` is called at most once, possibly before this method returns. It is not called
+    /// if the replica leaves this node first.
     package func request(_ slot: Int, completion: @escaping (ReadIndexResult) -> Void) {
         let context = shard.token()
         states[slot].reads[context] = Read(
@@ -68,53 +71,21 @@ package final class ReadIndex {
             deadline: shard.now + peers.leaderWait
         )
         if Mutant.historyLocal.isOn { return confirmed(slot, context, groups[slot].applied) }
-        askReadIndex(slot, context)
+        askLeader(slot, context)
     }
 
-    /// Asks the leader, this node or another, how far a read must have been applied.
-    private func askReadIndex(_ slot: Int, _ context: UInt64) {
-        if groups[slot].isLeader {
-            consensus.step(slot, .readIndex(context: context))
-        } else if let leader = groups[slot].leader, let place = peers.index(of: leader),
-            peers[place].openLink != nil
-        {
-            links.send(
-                .readIndexRequest(ReadIndexRequest(request: context, group: groups[slot].id)),
-                to: place
-            )
-        } else {
-            unaskedReads.append((groups[slot].id, context))
-        }
-    }
+    /// Whether a read of the group is in progress.
+    package func hasReads(_ slot: Int) -> Bool { !states[slot].reads.isEmpty }
 
-    /// Reads that found no leader are asked again at each sweep, until their deadline.
-    package func retry() {
-        let unasked = unaskedReads
-        unaskedReads.removeAll(keepingCapacity: true)
-        for (group, context) in unasked {
-            guard let slot = groups.slotOfGroup[group], let read = states[slot].reads[context],
-                read.index == nil
-            else { continue }
-            askReadIndex(slot, context)
-        }
-    }
+    /// Whether a read is waiting for ``retry()``.
+    package var hasRetries: Bool { !retries.isEmpty }
 
-    /// Asks another leader: what the one before was asked, or has answered, may be lost.
-    package func leaderChanged(_ slot: Int) {
-        for context in states[slot].reads.keys.sorted() {
-            guard let read = states[slot].reads[context], read.index == nil else { continue }
-            if case .peer = read.origin { continue }
-            // An answer to the first question counts no more.
-            let again = shard.token()
-            states[slot].reads[context] = nil
-            states[slot].reads[again] = read
-            unaskedReads.append((groups[slot].id, again))
-        }
-    }
+    // MARK: Events
 
+    /// Starts confirming a read for another node, or refuses it if this node does not lead.
     package func receive(_ request: ReadIndexRequest, from node: NodeID) {
         guard let slot = groups.slotOfGroup[request.group], groups[slot].isLeader else {
-            return sendReadIndexReply(to: node, request.request, request.group, nil)
+            return sendReply(to: node, request.request, request.group, nil)
         }
         let context = shard.token()
         states[slot].reads[context] = Read(
@@ -125,65 +96,79 @@ package final class ReadIndex {
         consensus.step(slot, .readIndex(context: context))
     }
 
+    /// Handles the leader's reply.
+    ///
+    /// A refused read is retried.
     package func receive(_ reply: ReadIndexReply, from node: NodeID) {
         guard let slot = groups.slotOfGroup[reply.group] else { return }
         if let index = reply.index {
             confirmed(slot, reply.request, index)
         } else if states[slot].reads[reply.request] != nil {
-            unaskedReads.append((reply.group, reply.request))
+            retries.append((reply.group, reply.request))
         }
     }
 
-    private func sendReadIndexReply(
-        to node: NodeID,
-        _ request: UInt64,
-        _ group: GroupID,
-        _ index: LogIndex?
-    ) {
-        guard let place = peers.index(of: node) else { return }
-        links.send(
-            .readIndexReply(ReadIndexReply(request: request, group: group, index: index)),
-            to: place
-        )
-    }
-
+    /// Records the confirmed commit index of a read, and completes the read if possible.
     package func confirmed(_ slot: Int, _ context: UInt64, _ index: LogIndex) {
         guard let read = states[slot].reads[context], read.index == nil else { return }
         if case .peer(let node, let request) = read.origin {
             states[slot].reads[context] = nil
-            return sendReadIndexReply(to: node, request, groups[slot].id, index)
+            return sendReply(to: node, request, groups[slot].id, index)
         }
         states[slot].reads[context]?.index = index
-        if index <= groups[slot].applied { answerRead(slot, context) }
+        if index <= groups[slot].applied { complete(slot, context) }
     }
 
+    /// Handles a read that Raft could not confirm: a local one is retried, and a peer's is refused.
     package func failed(_ slot: Int, _ context: UInt64) {
         guard let read = states[slot].reads[context] else { return }
         switch read.origin {
         case .peer(let node, let request):
             states[slot].reads[context] = nil
-            sendReadIndexReply(to: node, request, groups[slot].id, nil)
+            sendReply(to: node, request, groups[slot].id, nil)
         case .local:
-            unaskedReads.append((groups[slot].id, context))
+            retries.append((groups[slot].id, context))
         }
     }
 
-    /// Serves the reads whose index is applied.
+    /// Completes the reads whose confirmed index has been applied.
     package func answer(_ slot: Int) {
         guard !states[slot].reads.isEmpty else { return }
         let applied = groups[slot].applied
         for context in states[slot].reads.keys.sorted() {
             guard let index = states[slot].reads[context]?.index, index <= applied else { continue }
-            answerRead(slot, context)
+            complete(slot, context)
         }
     }
 
-    private func answerRead(_ slot: Int, _ context: UInt64) {
-        guard let read = states[slot].reads.removeValue(forKey: context), let index = read.index
-        else { return }
-        if case .local(let completion) = read.origin { completion(.applied(index)) }
+    /// Schedules unconfirmed local reads for a retry, because the old leader may never reply.
+    package func leaderChanged(_ slot: Int) {
+        for context in states[slot].reads.keys.sorted() {
+            guard let read = states[slot].reads[context], read.index == nil else { continue }
+            if case .peer = read.origin { continue }
+            // A new context invalidates any late reply from the old leader.
+            let newContext = shard.token()
+            states[slot].reads[context] = nil
+            states[slot].reads[newContext] = read
+            retries.append((groups[slot].id, newContext))
+        }
     }
 
+    /// Resends the requests that found no leader.
+    ///
+    /// Each sweep calls this.
+    package func retry() {
+        let pending = retries
+        retries.removeAll(keepingCapacity: true)
+        for (group, context) in pending {
+            guard let slot = groups.slotOfGroup[group], let read = states[slot].reads[context],
+                read.index == nil
+            else { continue }
+            askLeader(slot, context)
+        }
+    }
+
+    /// Fails the reads whose deadline has passed.
     package func expire(_ slot: Int) {
         guard !states[slot].reads.isEmpty else { return }
         for context in states[slot].reads.keys.sorted() {
@@ -193,20 +178,16 @@ package final class ReadIndex {
             states[slot].reads[context] = nil
             switch read.origin {
             case .peer(let node, let request):
-                sendReadIndexReply(to: node, request, groups[slot].id, nil)
+                sendReply(to: node, request, groups[slot].id, nil)
             case .local(let completion): completion(.timedOut)
             }
         }
     }
 
+    // MARK: Cleanup
+
     /// Forgets the state of a slot, which now holds another group or none.
     package func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// Whether a read of the group is in progress.
-    package func hasReads(_ slot: Int) -> Bool { !states[slot].reads.isEmpty }
-
-    /// Whether a read is waiting for ``retryReads()``.
-    package var hasRetries: Bool { !unaskedReads.isEmpty }
 
     /// Forgets the reads of a group without answering them.
     package func dropReads(_ slot: Int) { states[slot].reads = [:] }
@@ -215,6 +196,43 @@ package final class ReadIndex {
     package func cancelReads(_ slot: Int) {
         for context in states[slot].reads.keys.sorted() { failed(slot, context) }
         dropReads(slot)
+    }
+
+    // MARK: Helpers
+
+    /// Asks the leader, which may be this node, to confirm its commit index.
+    private func askLeader(_ slot: Int, _ context: UInt64) {
+        if groups[slot].isLeader {
+            consensus.step(slot, .readIndex(context: context))
+        } else if let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
+            peers[peerIndex].openLink != nil
+        {
+            links.send(
+                .readIndexRequest(ReadIndexRequest(request: context, group: groups[slot].id)),
+                to: peerIndex
+            )
+        } else {
+            retries.append((groups[slot].id, context))
+        }
+    }
+
+    private func sendReply(
+        to node: NodeID,
+        _ request: UInt64,
+        _ group: GroupID,
+        _ index: LogIndex?
+    ) {
+        guard let peerIndex = peers.index(of: node) else { return }
+        links.send(
+            .readIndexReply(ReadIndexReply(request: request, group: group, index: index)),
+            to: peerIndex
+        )
+    }
+
+    private func complete(_ slot: Int, _ context: UInt64) {
+        guard let read = states[slot].reads.removeValue(forKey: context), let index = read.index
+        else { return }
+        if case .local(let completion) = read.origin { completion(.applied(index)) }
     }
 
     var metrics: [Metric] {

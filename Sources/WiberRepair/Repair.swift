@@ -43,26 +43,14 @@ package final class Repair {
         compactor = Compactor(lower, repairClient, segmentRepair, eraser)
     }
 
-    /// Sets the receiver of events. Call this once, before any other method.
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
     package func connect(to delegate: any RepairDelegate) {
         compactor.delegate = delegate
     }
 
-    /// The chunks of an answer, each verified; `nil` if anything about one is wrong.
-    private static func chunks(in bytes: [UInt8]) -> [Chunk]? {
-        bytes.withUnsafeBytes { bytes in
-            var chunks: [Chunk] = []
-            var offset = 0
-            while offset < bytes.count {
-                guard let chunk = try? Chunk.decode(bytes, at: offset) else { return nil }
-                chunks.append(chunk)
-                offset += chunk.bytes.count
-            }
-            return chunks
-        }
-    }
-
-    /// Starts the repair of the groups that are impaired at the start.
+    /// Starts the repair of the groups that are impaired at startup.
     package func begin(impaired: [GroupID]) {
         for group in impaired {
             walRepair.begin(group)
@@ -101,7 +89,7 @@ package final class Repair {
     /// Whether ``sweep()`` should run at the short interval.
     package var hasWork: Bool {
         segmentRepair.isRepairing || walRepair.isRepairing || compactor.isCompacting
-            || eraser.isErasing || fetcher.isFetching || catchUp.hasWaitingOffers
+            || eraser.isErasing || fetcher.isFetching || catchUp.hasPostponedOffers
     }
 
     /// Retries requests, and starts the next steps of all background work except the scrub.
@@ -115,8 +103,24 @@ package final class Repair {
         compactor.sweep()
     }
 
+    /// Decodes and verifies the chunks of a reply, or returns `nil` if any is corrupt.
+    private static func chunks(in bytes: [UInt8]) -> [Chunk]? {
+        bytes.withUnsafeBytes { bytes in
+            var chunks: [Chunk] = []
+            var offset = 0
+            while offset < bytes.count {
+                guard let chunk = try? Chunk.decode(bytes, at: offset) else { return nil }
+                chunks.append(chunk)
+                offset += chunk.bytes.count
+            }
+            return chunks
+        }
+    }
+
+    /// The lengths and limits of the bounded queues (docs/invariants.md, "Bounded queues").
     package var queueLimits: [QueueLimit] { fetcher.queueLimits + repairServer.queueLimits }
 
+    /// The metrics of all components.
     package var metrics: [Metric] {
         [
             .counter(
@@ -127,7 +131,7 @@ package final class Repair {
             .counter(
                 "wiber_groups_repaired_total",
                 "Raft groups that were corrupt at start-up and have been repaired.",
-                segmentRepair.counters.groupsHealed + walRepair.counters.groupsHealed
+                segmentRepair.counters.groupsRepaired + walRepair.counters.groupsRepaired
             ),
         ]
             + [

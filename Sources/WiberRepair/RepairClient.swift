@@ -11,7 +11,7 @@ final class RepairClient {
     private let links: PeerTransport
     private let groups: GroupTable
 
-    private var repairPace = RepairPace()
+    private var pace = RepairPace()
 
     init(_ lower: RepairDependencies) {
         shard = lower.shard
@@ -20,32 +20,36 @@ final class RepairClient {
         groups = lower.replicas.groups
     }
 
-    var repairWait: Instant.Span {
-        max(peers.adapted(shard.limits.repairWait), repairAnswerWait.scaled(by: 3))
+    /// How long a repair may go without progress before it is abandoned.
+    var repairTimeout: Instant.Span {
+        max(peers.adapted(shard.limits.repairWait), replyTimeout.scaled(by: 3))
     }
 
-    var repairAnswerWait: Instant.Span {
-        repairPace.answerWait(atLeast: shard.limits.repairAnswerWait, among: peers)
+    /// How long to wait for a reply before asking another node.
+    var replyTimeout: Instant.Span {
+        pace.replyTimeout(atLeast: shard.limits.repairAnswerWait, among: peers)
     }
 
-    /// Nodes that may have a group's log and can be asked now, in order of their numbers.
-    func holders(of group: GroupID) -> [Int] {
+    /// The indices of the connected peers that may have a group's log, in ascending order.
+    ///
+    /// Every connected peer is a candidate if the group's placement is not known.
+    func sources(of group: GroupID) -> [Int] {
         let replicas = groups.slotOfGroup[group].map { groups[$0].replicas } ?? []
-        return peers.indices.filter { place in
-            let id = peers[place].id
-            return id != shard.selfID && peers[place].openLink != nil
+        return peers.indices.filter { peerIndex in
+            let id = peers[peerIndex].id
+            return id != shard.selfID && peers[peerIndex].openLink != nil
                 && (replicas.isEmpty || replicas.contains { $0.node == id })
         }
     }
 
-    /// Sends a request for entries to the peer at `place`, and starts timing it.
-    func send(_ request: Frame, to place: Int) {
-        repairPace.sent(request, at: shard.now)
-        links.send(request, to: place)
+    /// Sends a request for entries to a peer, and starts timing it.
+    func send(_ request: Frame, to peerIndex: Int) {
+        pace.sent(request, at: shard.now)
+        links.send(request, to: peerIndex)
     }
 
     /// Records the time that a reply has taken.
     func received(_ reply: RepairReply, from node: NodeID) {
-        repairPace.answered(reply.request, by: node, isEmpty: reply.chunks.isEmpty, at: shard.now)
+        pace.received(reply.request, by: node, isEmpty: reply.chunks.isEmpty, at: shard.now)
     }
 }

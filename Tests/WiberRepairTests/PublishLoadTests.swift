@@ -8,12 +8,12 @@ struct PublishLoadTests {
     @Test func `sequential small publishes count as load`() {
         var load = PublishLoad()
         let now = Instant.zero + .seconds(5)
-        load.note(0, at: now)
+        load.sample(0, at: now)
         load.waited(.milliseconds(8))
-        load.note(400, at: now + .milliseconds(100))
+        load.sample(400, at: now + .milliseconds(100))
         #expect(load.isIdle)
         for _ in 0..<20 { load.waited(.milliseconds(4)) }
-        load.note(4_400, at: now + .milliseconds(200))
+        load.sample(4_400, at: now + .milliseconds(200))
         #expect(!load.isIdle)
     }
 
@@ -21,15 +21,15 @@ struct PublishLoadTests {
         var load = PublishLoad()
         #expect(load.isIdle)
         var now = Instant.zero + .seconds(5)
-        load.note(1 << 30, at: now)
+        load.sample(1 << 30, at: now)
         for step in 1...20 as ClosedRange<UInt64> {
             now = now + .milliseconds(20)
-            load.note(1 << 30 + step << 20, at: now)
+            load.sample(1 << 30 + step << 20, at: now)
         }
         #expect(load.bytes == 5 << 20 && load.fetchable(in: .milliseconds(20)) == 2 << 20)
-        load.note(1 << 30 + 20 << 20, at: now + .milliseconds(900))
+        load.sample(1 << 30 + 20 << 20, at: now + .milliseconds(900))
         #expect(!load.isIdle)
-        load.note(1 << 30 + 20 << 20, at: now + .seconds(1))
+        load.sample(1 << 30 + 20 << 20, at: now + .seconds(1))
         #expect(load.isIdle && load.fetchable(in: .milliseconds(0)) == 0)
     }
 }

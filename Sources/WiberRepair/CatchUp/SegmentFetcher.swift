@@ -7,13 +7,12 @@ import WiberStorage
 import WiberTransport
 package import WiberWire
 
-/// Fetches closed segments for a follower that is far behind.
+/// Fetches closed segments from any replica, for a follower that is far behind (decision 17).
 ///
-/// A follower that lacks closed segments fetches their entries from any replica.
-///
-/// Replicas give only what is committed, and each entry names the one before it by its checksum, so
-/// it does not matter who it came from: what was fetched is taken in as if the leader had sent it. The
-/// leader learns of it by the answers, and sends what is behind.
+/// Replicas serve only committed entries, and each entry contains the checksum of its predecessor.
+/// The source therefore does not matter, and Raft receives the entries as if the leader had sent
+/// them. The leader learns of the progress from the append responses, and sends the rest of the log
+/// itself.
 package final class SegmentFetcher {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -23,13 +22,13 @@ package final class SegmentFetcher {
     private let consensus: RaftDriver
     private let repairClient: RepairClient
 
-    /// Topics of which closed segments are being fetched.
+    /// The fetches in progress.
     private var fetches: [GroupID: SegmentFetch] = [:]
     private var counters = Counters()
 
     private struct Counters {
-        var catchUps: UInt64 = 0
-        var catchUpBytes: UInt64 = 0
+        var started: UInt64 = 0
+        var bytes: UInt64 = 0
     }
 
     init(_ lower: RepairDependencies, _ repairClient: RepairClient) {
@@ -42,6 +41,15 @@ package final class SegmentFetcher {
         self.repairClient = repairClient
     }
 
+    /// Whether any replica is fetching segments.
+    package var isFetching: Bool { !fetches.isEmpty }
+
+    /// Whether the replica of a group is fetching segments.
+    func isFetching(_ group: GroupID) -> Bool { fetches[group] != nil }
+
+    // MARK: Events
+
+    /// Starts or extends a fetch, if the offer is from the current leader and continues the log.
     package func receive(_ offer: CatchUpOffer, from node: NodeID) {
         guard let slot = groups.slotOfGroup[offer.group], let raft = groups[slot].raft,
             let leader = raft.leader, leader.node == node, raft.role == .follower,
@@ -54,10 +62,11 @@ package final class SegmentFetcher {
             if task.request == nil, offer.previous.index >= task.next,
                 log.store.term(offer.group, at: offer.previous.index) == offer.previous.term
             {
-                task.next = offer.previous.index.next  // The leader has sent some itself.
+                // The leader has sent some entries itself.
+                task.next = offer.previous.index.next
             }
             fetches[offer.group] = task
-            return advanceFetch(offer.group)
+            return advance(offer.group)
         }
         guard offer.previous.index < offer.through,
             log.store.term(offer.group, at: offer.previous.index) == offer.previous.term,
@@ -72,7 +81,7 @@ package final class SegmentFetcher {
             since: shard.now,
             offeredAt: shard.now
         )
-        counters.catchUps += 1
+        counters.started += 1
         shard.trace(
             .info,
             "replica catch-up started",
@@ -81,56 +90,73 @@ package final class SegmentFetcher {
                 ("through", "\(offer.through)"), ("bytes", "\(offer.bytes)"),
             ]
         )
-        advanceFetch(offer.group)
+        advance(offer.group)
     }
 
+    /// Appends the entries of a reply, and returns whether a fetch had asked for them.
+    func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
+        guard let task = fetches[reply.group], task.request?.number == reply.request else {
+            return false
+        }
+        fetches[reply.group]?.request = nil
+        guard let slot = groups.slotOfGroup[reply.group], isOfferValid(task, slot) else {
+            end(reply.group)
+            return true
+        }
+        guard let (request, last) = appendRequest(for: chunks, slot, task) else {
+            requestFailed(reply.group)
+            return true
+        }
+        let bytes = UInt64(reply.chunks.count)
+        counters.bytes += bytes
+        fetches[reply.group]?.next = last.next
+        fetches[reply.group]?.failures = 0
+        fetches[reply.group]?.fetchedBytes += bytes
+        fetches[reply.group]?.bytesLeft -= min(task.bytesLeft, bytes)
+        // The source reads the next entries while this node writes these.
+        if last < task.through, !log.store.isOverBudget { requestEntries(reply.group) }
+        consensus.step(slot, .received(.append(request), from: task.leader), chunks: chunks)
+        if log.store.term(reply.group, at: last) != chunks.last?.header.term {
+            end(reply.group)
+        }
+        advance(reply.group)
+        return true
+    }
+
+    /// Retries the requests that have timed out, and continues paused fetches.
     func sweep() {
-        for group in fetches.keys.sorted() { advanceFetch(group) }
+        for group in fetches.keys.sorted() { advance(group) }
     }
 
-    /// Asks for what comes next, unless it is on its way; ends the task when there is nothing to do.
-    private func advanceFetch(_ group: GroupID) {
+    // MARK: Fetching
+
+    /// Requests the next entries unless a request is outstanding, or ends a finished fetch.
+    private func advance(_ group: GroupID) {
         guard let task = fetches[group] else { return }
-        guard let slot = groups.slotOfGroup[group], isWanted(task, slot),
-            task.next <= task.through || isToGoOn(task)
+        guard let slot = groups.slotOfGroup[group], isOfferValid(task, slot),
+            task.next <= task.through || expectsOffer(task)
         else {
-            return endFetch(group)
+            return end(group)
         }
         if let request = task.request {
-            guard shard.now.since(request.at) > repairClient.repairAnswerWait else { return }
-            return fetchFailed(group)
+            guard shard.now.since(request.at) > repairClient.replyTimeout else { return }
+            return requestFailed(group)
         }
-        guard task.next <= task.through, task.nextAsk <= shard.now, !log.store.isOverBudget,
+        guard task.next <= task.through, task.nextRequestAt <= shard.now, !log.store.isOverBudget,
             disk.fullDisk == nil
         else { return }
-        askForMore(group)
+        requestEntries(group)
     }
 
-    /// Whether the leader is about to offer more: it has said that there is more.
-    private func isToGoOn(_ task: SegmentFetch) -> Bool {
-        task.bytesLeft > 0 && shard.now.since(task.offeredAt) < SegmentFetch.offerWait
-    }
-
-    /// Whether the leader that made the offer still leads, and lives.
-    ///
-    /// What is fetched counts as its word, so it must not come from others when the leader is gone.
-    private func isWanted(_ task: SegmentFetch, _ slot: Int) -> Bool {
-        guard let raft = groups[slot].raft, raft.role == .follower,
-            raft.currentTerm == task.term, raft.leader == task.leader, !raft.isLeaderGone,
-            let heard = peers.liveness[task.leader], let place = peers.index(of: task.leader)
-        else { return false }
-        return peers[place].openLink != nil && shard.now.since(heard) < .milliseconds(400)
-    }
-
-    private func askForMore(_ group: GroupID) {
+    private func requestEntries(_ group: GroupID) {
         guard let task = fetches[group] else { return }
-        var holders = repairClient.holders(of: group)
-        guard !holders.isEmpty else { return }
-        // The leader has other work.
-        holders.sort { one, other in
+        var sources = repairClient.sources(of: group)
+        guard !sources.isEmpty else { return }
+        // Ask the leader last, because it has other work.
+        sources.sort { one, other in
             peers[other].id == task.leader.node && peers[one].id != task.leader.node
         }
-        let holder = holders[task.holder % holders.count]
+        let source = sources[task.sourceCursor % sources.count]
         let request = shard.token()
         fetches[group]?.request = (request, shard.now, task.through)
         repairClient.send(
@@ -140,46 +166,60 @@ package final class SegmentFetcher {
                     group: group,
                     first: task.next,
                     last: task.through,
-                    byteBudget: SegmentFetch.byteBudget(at: peers[holder].shortestTrip)
+                    byteBudget: SegmentFetch.byteBudget(at: peers[source].shortestTrip)
                 )
             ),
-            to: holder
+            to: source
         )
     }
 
-    /// Takes an answer in; `false` if it is one for somebody else.
-    func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
-        guard let task = fetches[reply.group], task.request?.number == reply.request else {
-            return false
-        }
-        fetches[reply.group]?.request = nil
-        guard let slot = groups.slotOfGroup[reply.group], isWanted(task, slot) else {
-            endFetch(reply.group)
-            return true
-        }
-        guard let (request, last) = append(of: chunks, slot, task) else {
-            fetchFailed(reply.group)
-            return true
-        }
-        let bytes = UInt64(reply.chunks.count)
-        counters.catchUpBytes += bytes
-        fetches[reply.group]?.next = last.next
-        fetches[reply.group]?.failures = 0
-        fetches[reply.group]?.fetchedBytes += bytes
-        fetches[reply.group]?.bytesLeft -= min(task.bytesLeft, bytes)
-        // The next ones are read elsewhere while these are written here.
-        if last < task.through, !log.store.isOverBudget { askForMore(reply.group) }
-        consensus.step(slot, .received(.append(request), from: task.leader), chunks: chunks)
-        if log.store.term(reply.group, at: last) != chunks.last?.header.term {
-            endFetch(reply.group)
-        }
-        advanceFetch(reply.group)
-        return true
+    private func requestFailed(_ group: GroupID) {
+        fetches[group]?.request = nil
+        fetches[group]?.sourceCursor += 1
+        fetches[group]?.failures += 1
+        fetches[group]?.nextRequestAt = shard.now + shard.limits.repairPause
+        if let task = fetches[group], task.failures > SegmentFetch.failuresMax { end(group) }
     }
 
-    /// What the leader would have sent; `nil` if the chunks do not follow this log.
-    private func append(
-        of chunks: [Chunk],
+    private func end(_ group: GroupID) {
+        guard let task = fetches.removeValue(forKey: group) else { return }
+        let milliseconds = shard.now.since(task.since).nanoseconds / 1_000_000
+        shard.trace(
+            .info,
+            "replica catch-up ended",
+            [
+                (
+                    "topic",
+                    groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? "\(group)"
+                ),
+                ("last", "\(log.store.lastIndex(group) ?? .zero)"),
+                ("bytes", "\(task.fetchedBytes)"),
+                ("ms", "\(milliseconds)"),
+            ]
+        )
+    }
+
+    /// Whether entries remain, and the leader's last offer is recent enough to expect another.
+    private func expectsOffer(_ task: SegmentFetch) -> Bool {
+        task.bytesLeft > 0 && shard.now.since(task.offeredAt) < SegmentFetch.offerWait
+    }
+
+    /// Whether the leader that made the offer still leads and is alive.
+    ///
+    /// Raft takes fetched entries as messages from the leader, so fetching must not hide its
+    /// failure.
+    private func isOfferValid(_ task: SegmentFetch, _ slot: Int) -> Bool {
+        guard let raft = groups[slot].raft, raft.role == .follower,
+            raft.currentTerm == task.term, raft.leader == task.leader, !raft.isLeaderGone,
+            let lastHeard = peers.liveness[task.leader],
+            let peerIndex = peers.index(of: task.leader)
+        else { return false }
+        return peers[peerIndex].openLink != nil && shard.now.since(lastHeard) < .milliseconds(400)
+    }
+
+    /// The append that the leader would have sent, or `nil` if the chunks do not continue the log.
+    private func appendRequest(
+        for chunks: [Chunk],
         _ slot: Int,
         _ task: SegmentFetch
     ) -> (request: AppendRequest, last: LogIndex)? {
@@ -199,37 +239,7 @@ package final class SegmentFetcher {
         return consensus.continuesLog(slot, .append(request), chunks) ? (request, last) : nil
     }
 
-    private func fetchFailed(_ group: GroupID) {
-        fetches[group]?.request = nil
-        fetches[group]?.holder += 1
-        fetches[group]?.failures += 1
-        fetches[group]?.nextAsk = shard.now + shard.limits.repairPause
-        if let task = fetches[group], task.failures > SegmentFetch.failuresMax { endFetch(group) }
-    }
-
-    private func endFetch(_ group: GroupID) {
-        guard let task = fetches.removeValue(forKey: group) else { return }
-        let milliseconds = shard.now.since(task.since).nanoseconds / 1_000_000
-        shard.trace(
-            .info,
-            "replica catch-up ended",
-            [
-                (
-                    "topic",
-                    groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? "\(group)"
-                ),
-                ("last", "\(log.store.lastIndex(group) ?? .zero)"),
-                ("bytes", "\(task.fetchedBytes)"),
-                ("ms", "\(milliseconds)"),
-            ]
-        )
-    }
-
-    /// Whether any replica is fetching segments.
-    package var isFetching: Bool { !fetches.isEmpty }
-
-    /// Whether the replica of a group is fetching segments.
-    func isFetching(_ group: GroupID) -> Bool { fetches[group] != nil }
+    // MARK: Metrics
 
     var queueLimits: [QueueLimit] {
         [QueueLimit("topics being fetched", fetches.count, limit: SegmentFetch.countMax)]
@@ -246,12 +256,12 @@ package final class SegmentFetcher {
             .counter(
                 "wiber_catch_ups_total",
                 "Catch-ups from closed segments that this node started.",
-                counters.catchUps
+                counters.started
             ),
             .counter(
                 "wiber_catch_up_bytes_total",
                 "Bytes that this node fetched during catch-up.",
-                counters.catchUpBytes
+                counters.bytes
             ),
         ]
     }

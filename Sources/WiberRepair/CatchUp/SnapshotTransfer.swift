@@ -7,13 +7,11 @@ import WiberStorage
 import WiberTransport
 package import WiberWire
 
-/// Sends and installs snapshots.
+/// Sends snapshots to followers whose logs end before the leader's starts, and installs them.
 ///
-/// Followers whose log ends before the leader's begins (Raft §7).
-///
-/// A snapshot is small: the log is the topic, what retention has removed is gone for good, and a
-/// chunk's header says what the topic's state is. So it is the first entry of the leader's log, and
-/// the rest comes as entries.
+/// A snapshot (Raft §7) is only the first entry of the leader's log, with its configuration. That
+/// is enough because the log is the topic, and each chunk header records the topic's state. The
+/// rest follows by normal replication (decision 8).
 package final class SnapshotTransfer {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -30,8 +28,8 @@ package final class SnapshotTransfer {
     private var counters = Counters()
 
     private struct Counters {
-        var snapshotsSent: UInt64 = 0
-        var snapshotsInstalled: UInt64 = 0
+        var sent: UInt64 = 0
+        var installed: UInt64 = 0
     }
 
     init(_ lower: RepairDependencies, _ segmentRepair: SegmentRepair, _ walRepair: WALRepair) {
@@ -46,37 +44,43 @@ package final class SnapshotTransfer {
         self.walRepair = walRepair
     }
 
-    /// Reads where the log begins, for a replica that lacks what is before.
+    // MARK: Sending
+
+    /// Reads the start of the log, and sends it to a replica as a snapshot.
+    ///
+    /// It does nothing if the link is not writable, or if the replica was sent a snapshot recently.
     package func send(_ slot: Int, to node: NodeID) {
         let node = node.node
-        guard let place = peers.index(of: node), peers[place].openLink != nil,
-            peers[place].isWritable,
-            shard.now.since(sentAt[place]?[groups[slot].id] ?? .zero)
+        guard let peerIndex = peers.index(of: node), peers[peerIndex].openLink != nil,
+            peers[peerIndex].isWritable,
+            shard.now.since(sentAt[peerIndex]?[groups[slot].id] ?? .zero)
                 >= shard.limits.snapshotPause,
             let raft = groups[slot].raft,
             let plan = log.store.snapshotPlan(groups[slot].id)
         else { return }
         let (id, term) = (groups[slot].id, raft.currentTerm)
-        sentAt[place, default: [:]][id] = shard.now
+        sentAt[peerIndex, default: [:]][id] = shard.now
         diskReads.read(plan) { [unowned self] chunks in
             // After a failed read, Raft asks again.
-            if let chunks { finishSnapshotRead(id, node, term, chunks) }
+            if let chunks { finishRead(id, node, term, chunks) }
         }
     }
 
-    /// What was read: the first entry, and maybe more.
-    private func finishSnapshotRead(
+    /// Sends the snapshot that starts with the first of `chunks`, unless the term has changed.
+    private func finishRead(
         _ group: GroupID,
         _ node: NodeID,
         _ term: Term,
         _ chunks: [Chunk]
     ) {
         guard let slot = groups.slotOfGroup[group], groups[slot].raft?.currentTerm == term,
-            let place = peers.index(of: node),
+            let peerIndex = peers.index(of: node),
             var snapshot = chunks.first.flatMap({ log.store.snapshot(group, from: $0) })
         else { return }
-        if Mutant.snapshotOfUncommitted.isOn { snapshot = withNewestConfiguration(snapshot, slot) }
-        counters.snapshotsSent += 1
+        if Mutant.snapshotOfUncommitted.isOn {
+            snapshot = snapshot.withNewestConfiguration(of: groups[slot])
+        }
+        counters.sent += 1
         shard.trace(
             .info,
             "snapshot sent",
@@ -85,25 +89,12 @@ package final class SnapshotTransfer {
                 ("first", "\(snapshot.entry)"),
             ]
         )
-        links.send(.installSnapshot(InstallSnapshot(snapshot, of: group, term)), to: place)
+        links.send(.installSnapshot(InstallSnapshot(snapshot, of: group, term)), to: peerIndex)
     }
 
-    /// What ``Mutant/snapshotOfUncommitted`` sends.
-    private func withNewestConfiguration(_ snapshot: LogSnapshot, _ slot: Int) -> LogSnapshot {
-        var header = ChunkHeader()
-        header.kind = .configuration
-        header.group = groups[slot].id
-        header.index = snapshot.previous.index
-        header.term = snapshot.previous.term
-        var bytes: [UInt8] = []
-        groups[slot].raft?.configuration.encode(into: &bytes)
-        return LogSnapshot(
-            first: snapshot.first,
-            previousTerm: snapshot.previous.term,
-            configuration: Chunk.control(header, bytes: bytes)
-        ) ?? snapshot
-    }
+    // MARK: Installing
 
+    /// Installs a snapshot if the local replica needs it, or repairs the start of the log with it.
     package func receive(_ message: InstallSnapshot, from node: NodeID) {
         guard let slot = groups.slotOfGroup[message.group], groups[slot].wasActivated else {
             return
@@ -121,31 +112,47 @@ package final class SnapshotTransfer {
             guard raft.role != .leader, message.term >= raft.currentTerm else { return }
         }
         if !log.store.isImpaired(message.group) {
-            // Also one that is not in use because it cannot read what is before the snapshot.
+            // This includes a replica that is inactive because it cannot read earlier entries.
             replaceLog(slot, raft?.commitIndex ?? log.store.commitIndex(message.group), snapshot)
         } else if !segmentRepair.repairStart(snapshot, of: message.group),
             !segmentRepair.isRecovering(message.group),
             log.store.install(snapshot)
         {
-            noteInstalling(slot, snapshot)
+            traceInstalling(slot, snapshot)
         }
     }
 
+    /// Reactivates a replica once its snapshot is durable, or continues its repair.
+    package func didInstall(_ group: GroupID) {
+        counters.installed += 1
+        // The damaged entries are no longer part of the log.
+        segmentRepair.cancelRepairs(of: group)
+        if log.store.recovery(of: group) != nil { return segmentRepair.startRecovery(group) }
+        guard let summary = log.store.describe(group) else {
+            return walRepair.retrySoon(group)
+        }
+        walRepair.forget(group)
+        lifecycle.setRecovered(summary, for: group)
+        lifecycle.activate(group: group)
+    }
+
     private func replaceLog(_ slot: Int, _ commit: LogIndex, _ snapshot: LogSnapshot) {
-        // With the entry before the snapshot, the leader's entries fit behind what is here. A replica that
-        // is not in use takes none: it can pass over damage only if it has the snapshot's own entry.
+        // An active replica needs no snapshot if it has the entry before it, because appends then
+        // fit. An inactive one accepts no appends, and can skip damage only if it has the
+        // snapshot's own entry.
         let entry = groups[slot].raft == nil ? snapshot.entry : snapshot.previous
-        let own = log.store.term(groups[slot].id, at: entry.index)
-        let isNeeded = own != entry.term && snapshot.previous.index >= commit
-        guard isNeeded || Mutant.snapshotTakenAnyway.isOn else { return }
+        let localTerm = log.store.term(groups[slot].id, at: entry.index)
+        var isNeeded = localTerm != entry.term && snapshot.previous.index >= commit
+        if Mutant.snapshotTakenAnyway.isOn { isNeeded = true }
+        guard isNeeded else { return }
         guard log.store.install(snapshot) else {
             return shard.trace(.error, "cannot install snapshot", [("group", "\(groups[slot].id)")])
         }
         lifecycle.retire(slot)
-        noteInstalling(slot, snapshot)
+        traceInstalling(slot, snapshot)
     }
 
-    private func noteInstalling(_ slot: Int, _ snapshot: LogSnapshot) {
+    private func traceInstalling(_ slot: Int, _ snapshot: LogSnapshot) {
         shard.trace(
             .info,
             "replacing log with snapshot",
@@ -153,59 +160,20 @@ package final class SnapshotTransfer {
         )
     }
 
-    /// A log begins with a snapshot, durably.
-    package func didInstall(_ group: GroupID) {
-        counters.snapshotsInstalled += 1
-        // What was damaged before it is no part of the log any more.
-        segmentRepair.cancelRepairs(of: group)
-        if log.store.recovery(of: group) != nil { return segmentRepair.startRecovery(group) }
-        guard let summary = log.store.describe(group) else {
-            return walRepair.askSoon(group)
-        }
-        walRepair.forget(group)
-        lifecycle.setRecovered(summary, for: group)
-        lifecycle.activate(group: group)
-    }
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [
             .counter(
                 "wiber_snapshots_sent_total",
                 "Snapshots sent to followers that were behind the start of the log.",
-                counters.snapshotsSent
+                counters.sent
             ),
             .counter(
                 "wiber_snapshots_installed_total",
                 "Snapshots installed from a leader.",
-                counters.snapshotsInstalled
+                counters.installed
             ),
         ]
-    }
-}
-
-extension InstallSnapshot {
-    init(_ snapshot: LogSnapshot, of group: GroupID, _ term: Term) {
-        self.init(
-            group: group,
-            term: term,
-            previousTerm: snapshot.previous.term,
-            first: snapshot.first.bytes,
-            configuration: snapshot.configuration
-        )
-    }
-}
-
-extension LogSnapshot {
-    /// What a leader sent; `nil` if it is damaged.
-    init?(_ message: InstallSnapshot) {
-        guard let first = message.first.withUnsafeBytes({ try? Chunk.decode($0) }),
-            first.bytes.count == message.first.count, first.header.group == message.group
-        else { return nil }
-        var configuration: Chunk?
-        if !message.configuration.isEmpty {
-            configuration = message.configuration.withUnsafeBytes { try? Chunk.decode($0) }
-            guard configuration?.bytes.count == message.configuration.count else { return nil }
-        }
-        self.init(first: first, previousTerm: message.previousTerm, configuration: configuration)
     }
 }

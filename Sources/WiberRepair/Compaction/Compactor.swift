@@ -6,15 +6,16 @@ import WiberStorage
 import WiberTopic
 import WiberWire
 
-/// Compacts and compresses closed segments.
+/// Compacts and compresses closed segments, one at a time.
 ///
-/// Gives the room of messages back that have left the middle of a topic: a closed segment of which less
-/// than half is left is written anew without their bodies. In the same way the segments of a topic that
-/// asks for it are compressed.
+/// Compaction frees the space of messages that were deleted from the middle of a topic. A segment
+/// in which at most half of the messages remain is rewritten without the deleted bodies (decision
+/// 13). The same process compresses segments (decision 16) and carries out erasures.
 ///
-/// Each replica does it for itself, and only with what is committed: header and table of each chunk
-/// stay, so that it is the same entry as before. A segment that is damaged after it was written anew is
-/// written anew once more, with what other replicas have in the damaged places.
+/// Each replica compacts on its own, and uses only committed deletions. Every chunk keeps its
+/// header and its message table, so it remains the same Raft entry. A compacted segment cannot be
+/// repaired in place. It is compacted again, with entries from other replicas in place of the
+/// damaged ones.
 final class Compactor {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -30,7 +31,7 @@ final class Compactor {
     private var counters = Counters()
 
     private struct Counters {
-        var compactionsAbandoned: UInt64 = 0
+        var abandoned: UInt64 = 0
     }
 
     init(
@@ -49,31 +50,18 @@ final class Compactor {
         self.eraser = eraser
     }
 
-    /// The next segment that has what is to be erased, and may be written anew.
-    private func nextUnerasedSegment() -> (group: GroupID, segment: SegmentSummary)? {
-        for slot in groups.indices where eraser.isErasing(slot) && mayCompact(slot) {
-            let group = groups[slot].id
-            for pending in eraser.erasures(slot).prefix(PendingErasure.lookedAtMax)
-            where pending.pass != nil {
-                let erasure = pending.erasure
-                let segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
-                let found = segments.first { segment in
-                    !log.store.isErased(segment, through: erasure.entry)
-                        && progress.avoided[segment.path] ?? .zero <= shard.now
-                        && eraser.erasable(segment, slot) >= erasure.entry
-                }
-                if let found { return (group, found) }
-            }
-        }
-        return nil
-    }
+    /// Whether a compaction is in progress.
+    var isCompacting: Bool { progress.task != nil }
 
+    /// Continues the current compaction, or starts one.
+    ///
+    /// Repairs come first and interrupt other compactions. Erasures come second.
     func sweep() {
         guard !shard.isStopping else { return }
         if hasSpaceToCompact, let damaged = segmentRepair.damagedCompactedSegment(),
-            progress.task.map({ !$0.isRescue }) ?? true
+            progress.task.map({ !$0.isRepair }) ?? true
         {
-            begin(damaged.group, damaged.segment, isRescue: true)
+            begin(damaged.group, damaged.segment, isRepair: true)
         }
         if progress.task != nil { return advance() }
         guard shard.limits.compactionBytesPerSecond > 0, progress.due <= shard.now,
@@ -81,47 +69,70 @@ final class Compactor {
             !log.isBusy
         else { return }
         guard let found = nextUnerasedSegment() ?? nextSegment() else { return }
-        begin(found.group, found.segment, isRescue: false)
+        begin(found.group, found.segment, isRepair: false)
         advance()
     }
 
-    /// Whether a file can be there twice for a moment: quota and reserve keep room for what is under way, and
-    /// may need the room that this gives back.
-    private var hasSpaceToCompact: Bool {
-        guard let disk = self.disk.fullDisk else { return true }
-        guard disk.waiting.contains(.reserve) else { return disk.isOnlyLow }
-        return disk.isOnlyLow && self.disk.diskSpace?.free ?? 0 > CompactionProgress.roomMin
+    /// Starts the next read or request, unless one is in progress.
+    func advance() {
+        guard let task = progress.task else { return }
+        guard log.store.isCompacting else { return finish() }
+        let mustEnd = !hasSpaceToCompact || !task.isRepair && isBackedUp(task.group)
+        let isStalled = shard.now.since(task.since) > repairClient.repairTimeout
+        if isStalled { progress.avoid(task.segment.path, at: shard.now) }
+        if mustEnd || isStalled { return abandon() }
+        guard !task.isReading, task.due <= shard.now else { return }
+        // The request has timed out.
+        if task.request != nil { return requestEntries() }
+        let budget =
+            task.isCompressed ? CompactionTask.compressedStepBytes : CompactionTask.stepBytes
+        guard let plan = log.store.compactionPlan(byteBudget: budget) else { return }
+        progress.task?.isReading = true
+        diskReads.read(plan, .forCompaction) { [unowned self] chunks in
+            guard let chunks else { return readFailed(task.group) }
+            finishRead(task.group, chunks)
+        }
     }
 
-    /// Whether something of a rewrite goes on by itself.
-    var isCompacting: Bool { progress.task != nil }
-
-    private func begin(_ group: GroupID, _ segment: SegmentSummary, isRescue: Bool) {
-        progress.task = nil
-        guard let slot = groups.slotOfGroup[group] else { return }
-        eraser.takeErasures(slot)
-        let isCompressed = isCompressing(slot)
-        guard
-            log.store.beginCompaction(
-                group,
-                segment.path,
-                erasedThrough: eraser.erasable(segment, slot),
-                isCompressed: isCompressed
-            )
-        else { return }
-        progress.task = CompactionTask(
-            group: group,
-            segment: segment,
-            isRescue: isRescue,
-            isCompressed: isCompressed,
-            due: shard.now,
-            since: shard.now
-        )
+    /// Takes entries, and returns whether the compaction had asked for them.
+    func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
+        guard let task = progress.task, task.request == reply.request else { return false }
+        progress.task?.request = nil
+        guard task.group == reply.group, write(chunks) else {
+            if skipDamage(task, to: chunks.first) { return true }
+            // Leave the request outstanding, so that the next replica is asked after the pause.
+            progress.task?.request = reply.request
+            progress.task?.due = shard.now + shard.limits.repairPause
+            return true
+        }
+        advance()
+        return true
     }
 
-    /// The next segment of which less than half is left, or that is to be compressed.
+    // MARK: Choosing a segment
+
+    /// The next segment that contains messages to erase and may be compacted now.
+    private func nextUnerasedSegment() -> (group: GroupID, segment: SegmentSummary)? {
+        for slot in groups.indices where eraser.isErasing(slot) && mayCompact(slot) {
+            let group = groups[slot].id
+            for pending in eraser.erasures(slot).prefix(PendingErasure.scanMax)
+            where pending.pass != nil {
+                let erasure = pending.erasure
+                let segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
+                let found = segments.first { segment in
+                    !log.store.isErased(segment, through: erasure.entry)
+                        && progress.avoided[segment.path] ?? .zero <= shard.now
+                        && eraser.erasableIndex(segment, slot) >= erasure.entry
+                }
+                if let found { return (group, found) }
+            }
+        }
+        return nil
+    }
+
+    /// The next segment that is at least half deleted, or that should be compressed.
     private func nextSegment() -> (group: GroupID, segment: SegmentSummary)? {
-        for _ in 0..<CompactionProgress.lookedAtMax {
+        for _ in 0..<CompactionProgress.scanMax {
             guard progress.slot < groups.count else {
                 progress.slot = 0
                 progress.after = .zero
@@ -139,9 +150,21 @@ final class Compactor {
                 continue
             }
             progress.after = segment.indices.lowerBound
-            if isSparse(segment, slot) || isWide(segment, slot) { return (group, segment) }
+            if isSparse(segment, slot) || needsCompression(segment, slot) {
+                return (group, segment)
+            }
         }
         return nil
+    }
+
+    /// Whether the disk can briefly hold two copies of a segment.
+    ///
+    /// Compaction continues when the quota or the reserve is reached, because it may free the space
+    /// needed.
+    private var hasSpaceToCompact: Bool {
+        guard let full = disk.fullDisk else { return true }
+        guard full.waiting.contains(.reserve) else { return full.isOnlyLow }
+        return full.isOnlyLow && disk.diskSpace?.free ?? 0 > CompactionProgress.freeBytesMin
     }
 
     private func mayCompact(_ slot: Int) -> Bool {
@@ -150,7 +173,9 @@ final class Compactor {
             && !groups[slot].configuration.isRestoring && !isBackedUp(groups[slot].id)
     }
 
-    /// A backup reads what was there when it began.
+    /// Whether a backup is reading the topic.
+    ///
+    /// It needs the messages that existed when it started.
     private func isBackedUp(_ group: GroupID) -> Bool {
         delegate?.isBackedUp(group) == true
     }
@@ -159,8 +184,10 @@ final class Compactor {
         groups[slot].configuration.compression == .zstd
     }
 
-    /// Whether a segment is to be compressed; one that leaves from the front soon is not worth it.
-    private func isWide(_ segment: SegmentSummary, _ slot: Int) -> Bool {
+    /// Whether a segment should be compressed.
+    ///
+    /// One without live messages is not worth it.
+    private func needsCompression(_ segment: SegmentSummary, _ slot: Int) -> Bool {
         isCompressing(slot) && !segment.isCompressed
             && groups[slot].topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)
                 > 0
@@ -168,34 +195,39 @@ final class Compactor {
 
     private func isSparse(_ segment: SegmentSummary, _ slot: Int) -> Bool {
         let topic = groups[slot].topic
-        // Ids that are still remembered are read again at a restart: their bodies stay.
+        // A restart reloads message IDs from the bodies, so keep those in the deduplication window.
         guard topic.hasGone, segment.indices.upperBound < topic.oldestIDIndex ?? LogIndex(.max),
             segment.indices.upperBound <= groups[slot].applied
         else { return false }
         let live = topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)
-        let gone = topic.goneCount(from: segment.baseSequence, to: segment.nextSequence)
-        // What leaves from the front soon takes the whole file along.
-        return segment.roomCount > 0 && live <= segment.roomCount / 2 && gone >= max(1, live)
+        let deleted = topic.goneCount(from: segment.baseSequence, to: segment.nextSequence)
+        // Ignore messages deleted at the head, because retention will soon delete the whole file.
+        return segment.roomCount > 0 && live <= segment.roomCount / 2 && deleted >= max(1, live)
     }
 
-    /// Makes the next step, unless one is under way.
-    func advance() {
-        guard let task = progress.task else { return }
-        guard log.store.isCompacting else { return finishCompaction() }
-        let mustEnd = !hasSpaceToCompact || !task.isRescue && isBackedUp(task.group)
-        let isVain = shard.now.since(task.since) > repairClient.repairWait
-        if isVain { progress.avoid(task.segment.path, at: shard.now) }
-        if mustEnd || isVain { return abandonCompaction() }
-        guard !task.isReading, task.due <= shard.now else { return }
-        if task.request != nil { return requestEntries() }  // No answer came in time.
-        let budget =
-            task.isCompressed ? CompactionTask.compressedStepBytes : CompactionTask.stepBytes
-        guard let plan = log.store.compactionPlan(byteBudget: budget) else { return }
-        progress.task?.isReading = true
-        diskReads.read(plan, .forCompaction) { [unowned self] chunks in
-            guard let chunks else { return readFailed(task.group) }
-            finishRead(task.group, chunks)
-        }
+    // MARK: Rewriting a segment
+
+    private func begin(_ group: GroupID, _ segment: SegmentSummary, isRepair: Bool) {
+        progress.task = nil
+        guard let slot = groups.slotOfGroup[group] else { return }
+        eraser.takeErasures(slot)
+        let isCompressed = isCompressing(slot)
+        guard
+            log.store.beginCompaction(
+                group,
+                segment.path,
+                erasedThrough: eraser.erasableIndex(segment, slot),
+                isCompressed: isCompressed
+            )
+        else { return }
+        progress.task = CompactionTask(
+            group: group,
+            segment: segment,
+            isRepair: isRepair,
+            isCompressed: isCompressed,
+            due: shard.now,
+            since: shard.now
+        )
     }
 
     private func finishRead(_ group: GroupID, _ chunks: [Chunk]) {
@@ -204,14 +236,16 @@ final class Compactor {
         if !write(chunks) { requestEntries() }
     }
 
-    /// The old file is damaged at the next entry.
+    /// Falls back to another replica, because the old file is damaged at the next entry.
     private func readFailed(_ group: GroupID) {
         guard progress.task?.group == group, progress.task?.isReading == true else { return }
         progress.task?.isReading = false
         requestEntries()
     }
 
-    /// Hands entries to the log without the bodies of what is gone.
+    /// Drops the bodies of deleted messages, and appends the entries to the new file.
+    ///
+    /// - Returns: `false` if the log store took none of them.
     private func write(_ chunks: [Chunk]) -> Bool {
         guard let task = progress.task, let slot = groups.slotOfGroup[task.group] else {
             return false
@@ -221,36 +255,37 @@ final class Compactor {
         var erased: UInt64 = 0
         let entries = chunks.map { chunk -> Chunk in
             bytes += chunk.bytes.count
-            let isAll = Mutant.rewriteErasesLive.isOn
-            guard let rest = chunk.erasing({ topic.mayErase($0) || isAll }) else { return chunk }
+            var rest = chunk.erasing { topic.mayErase($0) }
+            if Mutant.rewriteErasesLive.isOn { rest = chunk.erasing { _ in true } }
+            guard let rest else { return chunk }
             erased += UInt64(rest.header.erasedCount - chunk.header.erasedCount)
             return rest
         }
         guard log.store.appendCompacted(entries) > 0 else { return false }
         progress.task?.erased += erased
-        progress.task?.asked = 0
+        progress.task?.attempts = 0
         progress.task?.request = nil
         progress.task?.since = shard.now
         let rate = UInt64(max(1, shard.limits.compactionBytesPerSecond))
         let pause = Instant.Span(nanoseconds: UInt64(bytes) * 1_000_000_000 / rate)
-        progress.task?.due = task.isRescue ? shard.now : shard.now + pause
+        progress.task?.due = task.isRepair ? shard.now : shard.now + pause
         return true
     }
 
-    /// Asks another replica for the next entries; after each round there is a pause.
+    /// Requests the next entries from another replica, in round-robin order.
     private func requestEntries() {
         guard let task = progress.task else { return }
         guard let next = log.store.compactionNext else { return }
-        let holders = repairClient.holders(of: task.group)
+        let sources = repairClient.sources(of: task.group)
         progress.task?.request = nil
-        guard !holders.isEmpty else {
+        guard !sources.isEmpty else {
             progress.task?.due = shard.now + shard.limits.repairPause
             return
         }
         let request = shard.token()
         progress.task?.request = request
-        progress.task?.asked += 1
-        progress.task?.due = shard.now + repairClient.repairAnswerWait
+        progress.task?.attempts += 1
+        progress.task?.due = shard.now + repairClient.replyTimeout
         let last = min(
             task.segment.indices.upperBound.rawValue,
             next.rawValue.addingReportingOverflow(CompactionTask.span).partialValue
@@ -265,45 +300,31 @@ final class Compactor {
                     byteBudget: UInt32(RepairTask.byteBudget)
                 )
             ),
-            to: holders[task.asked % holders.count]
+            to: sources[task.attempts % sources.count]
         )
     }
 
-    /// Whether an answer was for the rewrite.
-    func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
-        guard let task = progress.task, task.request == reply.request else { return false }
-        progress.task?.request = nil
-        guard task.group == reply.group, write(chunks) else {
-            if passOver(task, to: chunks.first) { return true }
-            progress.task?.request = reply.request  // Asks the next one when it is due.
-            progress.task?.due = shard.now + shard.limits.repairPause
-            return true
-        }
-        advance()
-        return true
-    }
-
-    /// Whether all that is damaged has left the topic, and the group was waiting for it.
-    private func passOver(_ task: CompactionTask, to start: Chunk?) -> Bool {
+    /// Abandons the compaction if the damage is in deleted entries that an activation can skip.
+    private func skipDamage(_ task: CompactionTask, to start: Chunk?) -> Bool {
         guard segmentRepair.skipDamage(in: task.segment.path, before: start) else { return false }
-        abandonCompaction()
+        abandon()
         return true
     }
 
-    /// Nobody could help, or it must not go on: the old file stays.
-    private func abandonCompaction() {
+    /// Cancels the compaction, and keeps the old file.
+    private func abandon() {
         log.store.cancelCompaction()
         progress.task = nil
         progress.due = shard.now + .seconds(1)
-        counters.compactionsAbandoned += 1
+        counters.abandoned += 1
     }
 
-    /// The new file is there, or the old one is not needed any more.
-    private func finishCompaction() {
+    /// Ends a compaction that the log store has completed or cancelled.
+    private func finish() {
         guard let task = progress.task else { return }
         let base = task.segment.indices.lowerBound
         guard log.store.closedSegment(task.group, holding: base)?.path != task.segment.path else {
-            return abandonCompaction()
+            return abandon()
         }
         progress.task = nil
         shard.trace(
@@ -317,12 +338,14 @@ final class Compactor {
         segmentRepair.didCompact(task.segment.path)
     }
 
+    // MARK: Metrics
+
     var metrics: [Metric] {
         [
             .counter(
                 "wiber_segment_rewrites_given_up_total",
                 "Segment rewrites that were abandoned. Each is retried.",
-                counters.compactionsAbandoned
+                counters.abandoned
             )
         ]
     }

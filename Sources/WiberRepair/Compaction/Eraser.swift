@@ -5,28 +5,28 @@ import WiberShard
 import WiberStorage
 import WiberTopic
 
-/// Overwrites erased messages on this node's disk.
+/// Overwrites erased messages on this node's disk (decision 15).
 ///
-/// Erases bodies from this node's disk that the log wants erased (docs/decisions/0015).
+/// Each replica erases on its own once it has applied the entry. It first flushes the entries in
+/// memory to segments. ``Compactor`` then rewrites the affected segments, and the old files and the
+/// write-ahead log are overwritten.
 ///
-/// Each replica does it for itself once it has applied the entry: what is in memory goes to segments,
-/// segments that have such a body are written anew, the old files and the write-ahead log are
-/// overwritten. A start finds in the log what there is to erase, and in the segments what is done.
+/// The work survives a restart: the log records the erasures, and each segment records the last
+/// erasure that it reflects.
 package final class Eraser {
     private let shard: ShardContext
     private let log: LogScheduler
     private let groups: GroupTable
 
-    /// What is to be erased from the write-ahead log.
-    private var erasing = Erasing()
+    private var overwrite = WALOverwrite()
     /// The state of each group, by slot.
     private var states: ContiguousArray<State> = []
+    private var counters = Counters()
 
     private final class State {
-        /// What this replica is to erase from its disk.
+        /// The ranges that the replica has yet to erase, oldest first.
         var erasures: [PendingErasure] = []
     }
-    private var counters = Counters()
 
     private struct Counters {
         var erasures: UInt64 = 0
@@ -38,50 +38,71 @@ package final class Eraser {
         groups = lower.replicas.groups
     }
 
-    /// Whether something is to be erased, or overwritten.
-    var isErasing: Bool { log.store.hasOverwrites || erasing.isPending }
+    // MARK: Pending erasures
 
-    /// What is to be erased and is not yet: messages in a row.
+    /// Whether an erasure or an overwrite is in progress.
+    var isErasing: Bool { log.store.hasOverwrites || overwrite.isPending }
+
+    /// Whether a replica has erasures in progress.
+    package func isErasing(_ slot: Int) -> Bool { !states[slot].erasures.isEmpty }
+
+    /// The ranges of messages that a replica has yet to erase, oldest first.
+    func erasures(_ slot: Int) -> [PendingErasure] { states[slot].erasures }
+
+    /// The number of ranges left to erase, including any that the next sweep will collect.
+    package func pendingCount(_ slot: Int) -> Int {
+        states[slot].erasures.count + (groups[slot].topic.hasErasures ? 1 : 0)
+    }
+
+    /// The number of message ranges that all replicas on this node have yet to erase.
     package var totalPendingCount: Int {
         groups.indices.reduce(0) { $0 + pendingCount($1) }
     }
 
+    /// The last entry whose erasures a compaction of `segment` may carry out now.
+    ///
+    /// Messages in the deduplication window must wait, because a restart reloads their IDs from the
+    /// bodies.
+    func erasableIndex(_ segment: SegmentSummary, _ slot: Int) -> LogIndex {
+        var through = groups[slot].applied
+        for pending in states[slot].erasures {
+            let first = max(pending.erasure.first, segment.baseSequence)
+            let end = min(pending.erasure.end, segment.nextSequence)
+            guard first < end, groups[slot].topic.remembersIDs(from: first, to: end) else {
+                continue
+            }
+            through = min(through, pending.erasure.entry.previous)
+        }
+        return through
+    }
+
+    // MARK: Events
+
+    /// Advances all erasures, and starts overwriting the write-ahead log if one needs it.
     func sweep() {
         allowOverwriting()
         finishPass()
-        erasing.isPending = false
+        overwrite.isPending = false
         for slot in groups.indices where groups.isActive(slot) {
             takeErasures(slot)
             guard !states[slot].erasures.isEmpty else { continue }
-            erasing.isPending = true
-            advanceErasures(slot)
+            overwrite.isPending = true
+            advance(slot)
         }
-        guard erasing.isWanted, erasing.begun == erasing.done, erasing.due <= shard.now else {
+        guard overwrite.isRequested, overwrite.passesBegun == overwrite.passesDone,
+            overwrite.due <= shard.now
+        else {
             return
         }
-        erasing.isWanted = false
-        erasing.begun += 1
-        erasing.due = shard.now + shard.limits.erasePause
+        overwrite.isRequested = false
+        overwrite.passesBegun += 1
+        overwrite.due = shard.now + shard.limits.erasePause
         log.store.overwriteLog()
     }
 
-    /// Hands out as many bytes as may have been overwritten since the last time.
-    private func allowOverwriting() {
-        guard log.store.hasOverwrites, shard.limits.compactionBytesPerSecond > 0 else {
-            erasing.allowedAt = shard.now
-            return log.store.allowOverwriting(0)
-        }
-        let passed = min(shard.now.since(erasing.allowedAt).nanoseconds, 1_000_000_000)
-        erasing.allowedAt = shard.now
-        let bytes = UInt64(shard.limits.compactionBytesPerSecond) * passed / 1_000_000_000
-        log.store.allowOverwriting(max(4_096, Int(bytes)))
-    }
-
-    private func finishPass() {
-        guard erasing.begun > erasing.done, !log.store.isOverwritingLog else { return }
-        erasing.done = erasing.begun
-    }
-
+    /// Collects newly applied erasures from a topic.
+    ///
+    /// Those beyond the limit are merged into the last.
     func takeErasures(_ slot: Int) {
         guard groups[slot].topic.hasErasures else { return }
         for erasure in groups[slot].topic.takeErasures() {
@@ -94,23 +115,61 @@ package final class Eraser {
         }
     }
 
-    /// Goes on with what a topic has to erase, and forgets what is erased.
-    private func advanceErasures(_ slot: Int) {
+    /// Prepares a trim, so that deleted files are overwritten if they may hold erased messages.
+    package func willTrim(_ slot: Int) {
+        takeErasures(slot)
+        guard let entry = states[slot].erasures.map(\.erasure.entry).max() else { return }
+        _ = log.store.flushForErasure(groups[slot].id, through: entry)
+    }
+
+    /// Schedules an overwrite of the write-ahead log for a retired replica.
+    ///
+    /// The log that replaces it may start after erasures that this replica never saw.
+    package func didRetire(_ slot: Int) { states[slot].erasures = [PendingErasure.walOnly] }
+
+    /// Forgets the state of a slot, which now holds another group or none.
+    package func reset(_ slot: Int) { states.store(State(), at: slot) }
+
+    // MARK: Helpers
+
+    /// Grants the log store the bytes that the rate limit has accrued since the last sweep.
+    private func allowOverwriting() {
+        guard log.store.hasOverwrites, shard.limits.compactionBytesPerSecond > 0 else {
+            overwrite.allowedAt = shard.now
+            return log.store.allowOverwriting(0)
+        }
+        let elapsed = min(shard.now.since(overwrite.allowedAt).nanoseconds, 1_000_000_000)
+        overwrite.allowedAt = shard.now
+        let bytes = UInt64(shard.limits.compactionBytesPerSecond) * elapsed / 1_000_000_000
+        log.store.allowOverwriting(max(4_096, Int(bytes)))
+    }
+
+    private func finishPass() {
+        guard overwrite.passesBegun > overwrite.passesDone, !log.store.isOverwritingLog else {
+            return
+        }
+        overwrite.passesDone = overwrite.passesBegun
+    }
+
+    /// Advances the erasures of a topic, and drops the completed ones.
+    private func advance(_ slot: Int) {
         let group = groups[slot].id
-        let looked = min(states[slot].erasures.count, PendingErasure.lookedAtMax)
+        let scanCount = min(states[slot].erasures.count, PendingErasure.scanMax)
         var done: [Int] = []
-        for place in 0..<looked {
-            let pending = states[slot].erasures[place]
+        for index in 0..<scanCount {
+            let pending = states[slot].erasures[index]
             guard log.store.flushForErasure(group, through: pending.erasure.entry) else { continue }
             if let pass = pending.pass {
-                if erasing.done >= pass, isErased(pending.erasure, group) { done.append(place) }
+                if overwrite.passesDone >= pass, isErased(pending.erasure, group) {
+                    done.append(index)
+                }
             } else {
-                states[slot].erasures[place].pass = erasing.begun + 1
-                erasing.isWanted = true
+                states[slot].erasures[index].pass = overwrite.passesBegun + 1
+                overwrite.isRequested = true
             }
         }
         guard !done.isEmpty, !log.store.isOverwriting(group) else { return }
-        for place in done.reversed() { states[slot].erasures.remove(at: place) }
+        for index in done.reversed() { states[slot].erasures.remove(at: index) }
         counters.erasures += UInt64(done.count)
         shard.trace(
             .info,
@@ -126,48 +185,6 @@ package final class Eraser {
         log.store.closedSegments(group, from: erasure.first, to: erasure.end).allSatisfy {
             log.store.isErased($0, through: erasure.entry)
         }
-    }
-
-    /// Up to which entry everything can be erased from a segment that is written anew now.
-    ///
-    /// What the topic remembers the ids of stays until it does not: a start reads them again.
-    func erasable(_ segment: SegmentSummary, _ slot: Int) -> LogIndex {
-        var through = groups[slot].applied
-        for pending in states[slot].erasures {
-            let first = max(pending.erasure.first, segment.baseSequence)
-            let end = min(pending.erasure.end, segment.nextSequence)
-            guard first < end, groups[slot].topic.remembersIDs(from: first, to: end) else {
-                continue
-            }
-            through = min(through, pending.erasure.entry.previous)
-        }
-        return through
-    }
-
-    /// Forgets the state of a slot, which now holds another group or none.
-    package func reset(_ slot: Int) { states.store(State(), at: slot) }
-
-    /// The ranges of messages that a replica has yet to erase, oldest first.
-    func erasures(_ slot: Int) -> [PendingErasure] { states[slot].erasures }
-
-    /// The number of such ranges, including any that the next sweep will collect from the topic.
-    package func pendingCount(_ slot: Int) -> Int {
-        states[slot].erasures.count + (groups[slot].topic.hasErasures ? 1 : 0)
-    }
-
-    /// Whether a replica has erasures in progress.
-    package func isErasing(_ slot: Int) -> Bool { !states[slot].erasures.isEmpty }
-
-    /// Schedules an overwrite of the write-ahead log for a retired replica.
-    ///
-    /// The log that replaces it may start after erasures that this replica never saw.
-    package func didRetire(_ slot: Int) { states[slot].erasures = [PendingErasure.ofLog] }
-
-    /// Prepares a trim, so that deleted files are overwritten if they may hold erased messages.
-    package func willTrim(_ slot: Int) {
-        takeErasures(slot)
-        guard let entry = states[slot].erasures.map(\.erasure.entry).max() else { return }
-        _ = log.store.flushForErasure(groups[slot].id, through: entry)
     }
 
     var metrics: [Metric] {

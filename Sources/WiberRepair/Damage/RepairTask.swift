@@ -2,29 +2,32 @@ import WiberBase
 import WiberLog
 import WiberStorage
 
-/// A damaged place that is being put right, and who waits for it.
+/// The repair of one damaged region, and the reads that wait for it.
 struct RepairTask {
-    /// The most entries that are asked for at once.
+    /// The maximum number of entries in one request.
     static let spanMax: UInt64 = 256
-    /// The most bytes of entries that are asked for at once, unless one is larger.
+    /// The maximum size of the entries in one reply, in bytes.
+    ///
+    /// A single entry may exceed it.
     static let byteBudget = 256 << 10
 
     let damage: Damage
     let repairAction: RepairAction
+    /// The time from which the repair's timeout is measured.
     var since: Instant
-    /// How many entries to ask for.
+    /// The number of entries to request.
     let span: UInt64
-    /// Reads that go on once this is repaired.
+    /// The reads to repeat after the repair.
     var waiters: [PendingRead] = []
-    /// Whether an impaired group waits for it: then it is never given up.
+    /// Whether an impaired group waits for the repair, which is then retried indefinitely.
     var isForRecovery = false
-    /// When the node that was asked last was asked; `nil` if no answer is due.
-    var askedAt: Instant?
-    /// How many nodes were asked so far.
-    var asked = 0
-    /// When the next node may be asked.
-    var nextAsk: Instant
-    /// Whether the flush thread has what is needed.
+    /// The time of the outstanding request, or `nil` if there is none.
+    var requestedAt: Instant?
+    /// The number of requests so far, which selects the next source.
+    var attempts = 0
+    /// The earliest time for the next request.
+    var nextRequestAt: Instant
+    /// Whether the repair has been passed to the flush thread.
     var isWriting = false
 
     init(_ damage: Damage, _ repairAction: RepairAction, span: UInt64, at now: Instant) {
@@ -32,22 +35,24 @@ struct RepairTask {
         self.repairAction = repairAction
         self.span = span
         since = now
-        nextAsk = now
+        nextRequestAt = now
     }
 
     var group: GroupID { repairAction.group }
-    /// Whether it is in a file that was written anew, and is put right by writing it anew once more.
+    /// Whether the damaged entry is in a compacted file, which only another compaction can repair.
     var isInCompactedSegment: Bool {
         if case .entry = repairAction { return LogStore.isCompacted(damage.path) }
         return false
     }
 
-    /// The entries to ask other replicas for: those from an entry on, or the log's start.
+    /// The range to request, or `nil` if the repair needs no other replica.
+    ///
+    /// A `last` of zero requests the start of the log.
     var wanted: (first: LogIndex, last: LogIndex)? {
         switch repairAction {
-        case .entry(_, let place):
-            let last = place.index.rawValue.addingReportingOverflow(span - 1)
-            return (place.index, LogIndex(last.overflow ? .max : last.partialValue))
+        case .entry(_, let position):
+            let last = position.index.rawValue.addingReportingOverflow(span - 1)
+            return (position.index, LogIndex(last.overflow ? .max : last.partialValue))
         case .start(_, let first): return (first, .zero)
         case .bytes, .file: return nil
         }

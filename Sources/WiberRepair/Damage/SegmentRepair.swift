@@ -8,9 +8,9 @@ import WiberWire
 
 /// Repairs corrupt segments with entries from other replicas.
 ///
-/// Damage that a read finds: fetched from another replica, put back, and read again
-/// (docs/invariants.md, "Repair from replicas"). Nothing is ever served, dropped or renumbered
-/// because it cannot be read.
+/// A read that finds damage waits while the entries are fetched and written back in place, and is
+/// then repeated (decision 5). Unreadable entries are never served, dropped or renumbered
+/// (docs/invariants.md, "Repair from replicas").
 package final class SegmentRepair {
     let shard: ShardContext
     let log: LogScheduler
@@ -21,19 +21,21 @@ package final class SegmentRepair {
     let lifecycle: ReplicaLifecycle
     private let repairClient: RepairClient
 
-    /// With which of ``groupsToRecover`` the last retry began.
-    var recoveryTurn = 0
-    /// Damage that is being put right, by token.
+    /// The repairs in progress, by token.
+    ///
+    /// The token also identifies their requests and writes.
     var repairs: [UInt64: RepairTask] = [:]
     /// Impaired groups whose segments are being read, by token.
     var recoveries: [UInt64: (group: GroupID, span: UInt64)] = [:]
-    /// Groups that are not in use and whose repair is tried again at ``nextRecovery``.
+    /// Inactive groups whose recovery or activation is retried at ``nextRecovery``.
     var groupsToRecover: Set<GroupID> = []
     var nextRecovery = Instant.zero
+    /// The position in the sorted ``groupsToRecover`` at which the last retry started.
+    var recoveryCursor = 0
     var counters = Counters()
 
     struct Counters {
-        var groupsHealed: UInt64 = 0
+        var groupsRepaired: UInt64 = 0
         var damageFound: UInt64 = 0
         var repairsFailed: UInt64 = 0
         var repairs: UInt64 = 0
@@ -50,9 +52,17 @@ package final class SegmentRepair {
         self.repairClient = repairClient
     }
 
-    /// Whether a read that failed waits for a repair now.
+    /// Whether a repair is in progress.
+    package var isRepairing: Bool { !repairs.isEmpty }
+
+    // MARK: Starting repairs
+
+    /// Holds a failed read until its damage is repaired, and starts the repair if necessary.
     ///
-    /// What another node asked for does not: it may be what this node's own repair depends on.
+    /// A read for a peer is never held, because this node's repair may in turn be waiting for that
+    /// peer.
+    ///
+    /// - Returns: `false` if the read is not held, and the caller must fail it.
     package func hold(_ read: PendingRead, _ error: LogError) -> Bool {
         guard case .damaged(let list) = error, let damage = list.first,
             let repairAction = damage.repairAction,
@@ -77,133 +87,271 @@ package final class SegmentRepair {
         return add(task) && !isForPeer
     }
 
-    /// Begins a repair, unless there are too many.
+    /// Starts a repair, or returns `false` if too many are in progress.
     func add(_ task: RepairTask) -> Bool {
         guard repairs.count < LogStore.repairsMax else { return false }
-        let id = shard.token()
-        repairs[id] = task
+        let token = shard.token()
+        repairs[token] = task
         counters.damageFound += 1
         shard.trace(.warning, "corruption found", [("place", "\(task.damage)")])
-        begin(id)
+        begin(token)
         return true
     }
 
-    private func begin(_ id: UInt64) {
-        guard let task = repairs[id] else { return }
+    private func begin(_ token: UInt64) {
+        guard let task = repairs[token] else { return }
         switch task.repairAction {
         case .bytes(let group, let offset, let bytes):
-            repairs[id]?.isWriting = log.store.repair(
+            repairs[token]?.isWriting = log.store.repair(
                 group,
                 task.damage.path,
                 offset: offset,
                 with: bytes,
-                token: id
+                token: token
             )
-        case .file: replaceFile(id)
-        case .start: ask(id)
-        case .entry where task.isInCompactedSegment: break  // The next sweep writes the file anew.
-        case .entry(let group, let place):
-            if let chunk = log.store.chunk(group, at: place.index), write([chunk], for: id) {
+        case .file: replaceFile(token)
+        case .start: requestEntries(token)
+        // The next sweep compacts the file again.
+        case .entry where task.isInCompactedSegment: break
+        case .entry(let group, let position):
+            if let chunk = log.store.chunk(group, at: position.index), write([chunk], for: token) {
                 return
             }
-            ask(id)
+            requestEntries(token)
         }
     }
 
-    /// Hands entries to the flush thread, if they are what was written there.
-    private func write(_ chunks: [Chunk], for id: UInt64) -> Bool {
-        guard let task = repairs[id], !task.isWriting,
-            case .entry(let group, let place) = task.repairAction,
-            log.store.repair(group, task.damage.path, at: place, with: chunks, token: id)
-        else { return false }
-        repairs[id]?.isWriting = true
-        repairs[id]?.askedAt = nil
-        return true
+    /// Sets a damaged file aside, once a replica that may have its entries is reachable.
+    private func replaceFile(_ token: UInt64) {
+        guard let task = repairs[token], !task.isWriting,
+            case .file(let group, let path, let bytes) = task.repairAction
+        else { return }
+        guard !repairClient.sources(of: group).isEmpty else {
+            repairs[token]?.nextRequestAt = shard.now + shard.limits.repairPause
+            return
+        }
+        let damaged = task.damage.path
+        repairs[token]?.isWriting = log.store.replace(
+            group,
+            damaged,
+            by: path,
+            with: bytes,
+            token: token
+        )
     }
 
-    /// Asks the next node; after each round there is a pause.
-    private func ask(_ id: UInt64) {
-        if case .file? = repairs[id]?.repairAction { return replaceFile(id) }
-        guard let task = repairs[id], !task.isInCompactedSegment, let wanted = task.wanted else {
+    // MARK: Fetching entries
+
+    /// Repeats the requests that have timed out, and abandons the repairs that take too long.
+    func sweep() {
+        for token in repairs.keys.sorted() {
+            guard let task = repairs[token], !task.isWriting else { continue }
+            if shard.now.since(task.since) > repairClient.repairTimeout {
+                giveUp(token)
+            } else if let requestedAt = task.requestedAt {
+                if shard.now.since(requestedAt) > repairClient.replyTimeout {
+                    requestEntries(token)
+                }
+            } else if task.nextRequestAt <= shard.now {
+                requestEntries(token)
+            }
+        }
+    }
+
+    /// Takes a reply.
+    ///
+    /// `chunks` are its entries, or `nil` if they are corrupt.
+    func receive(_ reply: RepairReply, _ chunks: [Chunk]?, from node: NodeID) {
+        guard let task = repairs[reply.request], task.group == reply.group, !task.isWriting else {
             return
         }
-        let holders = repairClient.holders(of: task.group)
-        guard !holders.isEmpty else {
-            repairs[id]?.askedAt = nil
-            repairs[id]?.nextAsk = shard.now + shard.limits.repairPause
+        if case .start = task.repairAction {
+            if !receiveStart(reply.start, of: task.group) { tryNextSource(reply.request) }
             return
         }
-        let holder = holders[task.asked % holders.count]
-        repairs[id]?.asked += 1
-        repairs[id]?.askedAt = shard.now
-        let isRoundOver = (task.asked + 1) % holders.count == 0
-        repairs[id]?.nextAsk = isRoundOver ? shard.now + shard.limits.repairPause : shard.now
+        guard let chunks else {
+            links.countBadFrame()
+            shard.trace(.warning, "corrupt repair reply dropped", [("node", peers.name(of: node))])
+            return tryNextSource(reply.request)
+        }
+        guard !write(chunks, for: reply.request), !skip(task, reply.request, to: chunks.first)
+        else { return }
+        tryNextSource(reply.request)
+    }
+
+    /// Repairs the start of a log with a matching snapshot, and returns whether a repair took it.
+    func repairStart(_ snapshot: LogSnapshot, of group: GroupID) -> Bool {
+        for token in repairs.keys.sorted() {
+            guard let task = repairs[token], case .start(group, _) = task.repairAction,
+                !task.isWriting,
+                log.store.repairStart(snapshot, task.damage, token: token)
+            else { continue }
+            repairs[token]?.isWriting = true
+            repairs[token]?.requestedAt = nil
+            return true
+        }
+        return false
+    }
+
+    /// Repairs the start of a log with the snapshot in a reply, and returns whether it fits.
+    private func receiveStart(_ message: InstallSnapshot?, of group: GroupID) -> Bool {
+        guard let message, message.group == group, let snapshot = LogSnapshot(message) else {
+            return false
+        }
+        return repairStart(snapshot, of: group)
+    }
+
+    /// Sends a request to the next source in round-robin order, with a pause after each round.
+    private func requestEntries(_ token: UInt64) {
+        if case .file? = repairs[token]?.repairAction { return replaceFile(token) }
+        guard let task = repairs[token], !task.isInCompactedSegment, let wanted = task.wanted else {
+            return
+        }
+        let sources = repairClient.sources(of: task.group)
+        guard !sources.isEmpty else {
+            repairs[token]?.requestedAt = nil
+            repairs[token]?.nextRequestAt = shard.now + shard.limits.repairPause
+            return
+        }
+        let source = sources[task.attempts % sources.count]
+        repairs[token]?.attempts += 1
+        repairs[token]?.requestedAt = shard.now
+        let isRoundOver = (task.attempts + 1) % sources.count == 0
+        repairs[token]?.nextRequestAt =
+            isRoundOver ? shard.now + shard.limits.repairPause : shard.now
         repairClient.send(
             .repairRequest(
                 RepairRequest(
-                    request: id,
+                    request: token,
                     group: task.group,
                     first: wanted.first,
                     last: wanted.last,
                     byteBudget: UInt32(RepairTask.byteBudget)
                 )
             ),
-            to: holder
+            to: source
         )
     }
 
-    /// Puts a damaged file aside, once there is somebody who may have what was in it.
-    private func replaceFile(_ id: UInt64) {
-        guard let task = repairs[id], !task.isWriting,
-            case .file(let group, let path, let bytes) = task.repairAction
-        else { return }
-        guard !repairClient.holders(of: group).isEmpty else {
-            repairs[id]?.nextAsk = shard.now + shard.limits.repairPause
-            return
-        }
-        let damaged = task.damage.path
-        repairs[id]?.isWriting = log.store.replace(group, damaged, by: path, with: bytes, token: id)
+    /// Moves on from a source that could not help.
+    private func tryNextSource(_ token: UInt64) {
+        repairs[token]?.requestedAt = nil
+        if let task = repairs[token], task.nextRequestAt <= shard.now { requestEntries(token) }
     }
 
-    /// The node that was asked cannot help.
-    private func askAnother(_ id: UInt64) {
-        repairs[id]?.askedAt = nil
-        if let task = repairs[id], task.nextAsk <= shard.now { ask(id) }
+    /// Passes entries to the flush thread, or returns `false` if they do not match the damaged
+    /// ones.
+    private func write(_ chunks: [Chunk], for token: UInt64) -> Bool {
+        guard let task = repairs[token], !task.isWriting,
+            case .entry(let group, let position) = task.repairAction,
+            log.store.repair(group, task.damage.path, at: position, with: chunks, token: token)
+        else { return false }
+        repairs[token]?.isWriting = true
+        repairs[token]?.requestedAt = nil
+        return true
     }
 
-    /// Takes a reply. `chunks` are its entries, or `nil` if they are corrupt.
-    func receive(_ reply: RepairReply, _ chunks: [Chunk]?, from node: NodeID) {
-        guard let task = repairs[reply.request], task.group == reply.group, !task.isWriting else {
-            return
+    // MARK: Ending repairs
+
+    /// Completes repairs that are now durable, and repeats the reads that waited for them.
+    func repaired(_ tokens: [UInt64]) {
+        for token in tokens {
+            guard let task = repairs.removeValue(forKey: token) else { continue }
+            counters.repairs += 1
+            shard.trace(.info, "corruption repaired", [("place", "\(task.damage)")])
+            for read in task.waiters { diskReads.rerun(read) }
+            if task.isForRecovery { startRecovery(task.group, span: task.span * 2) }
         }
-        if case .start = task.repairAction {
-            if !receiveStart(reply.start, of: task.group) { askAnother(reply.request) }
-            return
-        }
-        guard let chunks else {
-            links.countBadFrame()
-            shard.trace(.warning, "corrupt repair reply dropped", [("node", peers.name(of: node))])
-            return askAnother(reply.request)
-        }
-        guard !write(chunks, for: reply.request), !skip(task, reply.request, to: chunks.first)
-        else { return }
-        askAnother(reply.request)
     }
 
-    /// What a group needs for its start is damaged here, and has left the log of another replica: the
-    /// topic's state begins where that log does, if this one has that entry.
+    /// Abandons all work for a replica that is being removed.
+    func forget(_ group: GroupID) {
+        groupsToRecover.remove(group)
+        cancelRepairs(of: group)
+    }
+
+    /// Abandons the repairs of a group, and fails the reads that wait for them.
+    func cancelRepairs(of group: GroupID) {
+        for token in repairs.keys.sorted() {
+            guard let task = repairs[token], task.group == group else { continue }
+            repairs[token] = nil
+            for read in task.waiters { read.fail() }
+        }
+    }
+
+    private func giveUp(_ token: UInt64) {
+        if let task = repairs[token], task.isForRecovery {
+            repairs[token]?.since = shard.now
+            if repairs.count > LogStore.repairsMax / 2 {
+                // Free the capacity for other repairs. The group is retried later.
+                repairs[token] = nil
+                groupsToRecover.insert(task.group)
+            }
+            return shard.trace(
+                .error,
+                "group waiting for an entry that no live node has",
+                [("group", "\(task.group)"), ("place", "\(task.damage)")]
+            )
+        }
+        guard let task = repairs.removeValue(forKey: token) else { return }
+        counters.repairsFailed += 1
+        shard.trace(.error, "corruption not repaired", [("place", "\(task.damage)")])
+        for read in task.waiters { read.fail() }
+    }
+
+    // MARK: Compacted segments
+
+    /// A compacted segment in which a read has found damage, if there is one.
+    func damagedCompactedSegment() -> (group: GroupID, segment: SegmentSummary)? {
+        guard !repairs.isEmpty else { return nil }
+        for token in repairs.keys.sorted() {
+            guard let task = repairs[token], !task.isWriting, task.isInCompactedSegment,
+                case .entry(_, let position) = task.repairAction, position.index > .zero,
+                let segment = log.store.closedSegment(task.group, holding: position.index),
+                segment.path == task.damage.path
+            else { continue }
+            return (task.group, segment)
+        }
+        return nil
+    }
+
+    /// Completes the repairs that waited for a file to be compacted again.
+    func didCompact(_ path: String) {
+        let tokens = repairs.keys.sorted().filter { token in
+            repairs[token]?.damage.path == path && repairs[token]?.isInCompactedSegment == true
+        }
+        repaired(tokens)
+    }
+
+    // MARK: Damage in deleted entries
+
+    /// Skips damage in a file that precedes `start`, the first entry of another replica's log.
     ///
-    /// Retention removes only what every replica holds, and only with what is committed after it.
-    func skip(_ task: RepairTask, _ id: UInt64, to start: Chunk?) -> Bool {
-        guard let start, case .entry(let group, let place) = task.repairAction,
-            start.header.group == group, start.header.index > place.index,
+    /// - Returns: Whether any repair has ended.
+    func skipDamage(in path: String, before start: Chunk?) -> Bool {
+        let waiting = repairs.keys.sorted().filter { repairs[$0]?.damage.path == path }
+        let skipped = waiting.filter { token in
+            repairs[token].map { skip($0, token, to: start) } ?? false
+        }
+        return !skipped.isEmpty
+    }
+
+    /// Skips damage that blocks an activation, if retention has deleted it on another replica.
+    ///
+    /// `start` is the first entry of that replica's log. If the local log has it too, the topic's
+    /// state can be rebuilt from there. This is safe because retention deletes only entries that
+    /// every replica has, and only after a later entry has committed.
+    private func skip(_ task: RepairTask, _ token: UInt64, to start: Chunk?) -> Bool {
+        guard let start, case .entry(let group, let position) = task.repairAction,
+            start.header.group == group, start.header.index > position.index,
             let slot = groups.slotOfGroup[group], groups[slot].raft == nil,
             !log.store.isImpaired(group),
-            start.header.index > groups[slot].skippedTo,  // Else it did not help the last time.
-            isHeld(start)
+            // Skipping to the same entry again would not help.
+            start.header.index > groups[slot].skippedTo,
+            hasEntry(start)
         else { return false }
         lifecycle.skipEntries(before: start.header.index, in: slot)
-        repairs[id] = nil
+        repairs[token] = nil
         nextRecovery = shard.now
         shard.trace(
             .warning,
@@ -214,59 +362,16 @@ package final class SegmentRepair {
         return true
     }
 
-    /// Whether this log has an entry that another one begins with, which is committed.
-    private func isHeld(_ chunk: Chunk) -> Bool {
+    /// Whether the local log contains a committed entry of another replica.
+    private func hasEntry(_ chunk: Chunk) -> Bool {
         let header = chunk.header
         let recovered = lifecycle.recoveredGroups[header.group]
         if let end = recovered?.segmentEnd, header.index <= end { return true }
-        let own = log.store.chunk(header.group, at: header.index)?.header
-        return own?.id == header.id && own?.checksum == header.checksum
+        let local = log.store.chunk(header.group, at: header.index)?.header
+        return local?.id == header.id && local?.checksum == header.checksum
     }
 
-    /// Asks again where no answer came, and gives up what takes too long.
-    func sweep() {
-        for id in repairs.keys.sorted() {
-            guard let task = repairs[id], !task.isWriting else { continue }
-            if shard.now.since(task.since) > repairClient.repairWait {
-                giveUp(id)
-            } else if let askedAt = task.askedAt {
-                if shard.now.since(askedAt) > repairClient.repairAnswerWait { ask(id) }
-            } else if task.nextAsk <= shard.now {
-                ask(id)
-            }
-        }
-    }
-
-    private func giveUp(_ id: UInt64) {
-        if let task = repairs[id], task.isForRecovery {
-            repairs[id]?.since = shard.now
-            if repairs.count > LogStore.repairsMax / 2 {
-                // Others may be helped with its place; its turn comes again.
-                repairs[id] = nil
-                groupsToRecover.insert(task.group)
-            }
-            return shard.trace(
-                .error,
-                "group waiting for an entry that no live node has",
-                [("group", "\(task.group)"), ("place", "\(task.damage)")]
-            )
-        }
-        guard let task = repairs.removeValue(forKey: id) else { return }
-        counters.repairsFailed += 1
-        shard.trace(.error, "corruption not repaired", [("place", "\(task.damage)")])
-        for read in task.waiters { read.fail() }
-    }
-
-    /// Repairs that are durable now: what waited for them is read again.
-    func repaired(_ tokens: [UInt64]) {
-        for id in tokens {
-            guard let task = repairs.removeValue(forKey: id) else { continue }
-            counters.repairs += 1
-            shard.trace(.info, "corruption repaired", [("place", "\(task.damage)")])
-            for read in task.waiters { diskReads.rerun(read) }
-            if task.isForRecovery { startRecovery(task.group, span: task.span * 2) }
-        }
-    }
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

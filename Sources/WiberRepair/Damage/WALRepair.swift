@@ -6,39 +6,17 @@ import WiberStorage
 import WiberTransport
 package import WiberWire
 
-/// What is done for a group whose log has lost its end.
-struct WALRepairTask {
-    /// The answer that is awaited.
-    var request: UInt64?
-    var askedAt = Instant.zero
-    /// When the next node may be asked.
-    var nextAsk: Instant
-    /// How often nodes were asked since something came.
-    var asked = 0
-    /// Everything up to here was committed when this process had started, as a leader says that was
-    /// elected without this replica's help.
-    var barrier: LogIndex?
-    /// The log begins anew after its segments.
-    var isExtending = false
-    /// When something came last, or when its absence was reported.
-    var since: Instant
-
-    init(at now: Instant) {
-        nextAsk = now
-        since = now
-    }
-}
-
-/// Restores the entries that the write-ahead log has lost.
+/// Restores the entries that a damaged write-ahead log has lost.
 ///
-/// Groups whose write-ahead log was damaged (docs/invariants.md, "Torn writes", "Suspect logs"):
-/// silent until they are whole again.
+/// The replica takes no part in Raft until its log is intact (decision 7). Entries whose index,
+/// term and checksum are known are restored from any replica, committed or not. Replicas that are
+/// damaged in different places can therefore repair each other without a leader
+/// (docs/invariants.md, "Torn writes").
 ///
-/// Lost entries with a name are put back as they were, by whoever has them, committed or not; so
-/// replicas that are damaged in different places heal each other without a leader. What cannot be
-/// put back, or has no name, makes the group suspect: then its log must hold all that a leader
-/// has committed after this process greeted it. The leader forgets at the greeting what
-/// the process before had acknowledged, so nothing can be committed later by such a word.
+/// If an entry is unknown or cannot be restored, the log is *suspect*. It must then be refetched up
+/// to a commit index that a leader has confirmed since this process connected (docs/invariants.md,
+/// "Suspect logs"). On handshake the leader resets this follower's match index, so acknowledgements
+/// from before the restart cannot count towards a later commit.
 package final class WALRepair {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -46,13 +24,16 @@ package final class WALRepair {
     private let lifecycle: ReplicaLifecycle
     private let repairClient: RepairClient
 
-    /// What is done for groups that are not in use because they were damaged.
-    private var walDamages: [GroupID: WALRepairTask] = [:]
+    /// The maximum number of lost entries in one request.
+    private static let lostEntriesMax = 64
+
+    /// The repairs in progress.
+    private var tasks: [GroupID: WALRepairTask] = [:]
     private(set) var counters = Counters()
 
     struct Counters {
         var repairs: UInt64 = 0
-        var groupsHealed: UInt64 = 0
+        var groupsRepaired: UInt64 = 0
     }
 
     init(_ lower: RepairDependencies, _ repairClient: RepairClient) {
@@ -63,80 +44,117 @@ package final class WALRepair {
         self.repairClient = repairClient
     }
 
-    /// The most lost entries that are asked for at once.
-    private static let lostEntriesMax = 64
+    /// Whether any log is being restored.
+    var isRepairing: Bool { !tasks.isEmpty }
 
-    private func walDamage(awaiting request: UInt64) -> GroupID? {
-        walDamages.first { $0.value.request == request }?.key
-    }
+    // MARK: Events
 
+    /// Starts restoring the log of a group that is impaired at startup.
+    func begin(_ group: GroupID) { tasks[group] = WALRepairTask(at: shard.now) }
+
+    /// Expires unanswered requests, reports stalled repairs, and sends the next requests.
     func sweep() {
-        for group in walDamages.keys.sorted() {
-            guard let task = walDamages[group] else { continue }
+        for group in tasks.keys.sorted() {
+            guard let task = tasks[group] else { continue }
             guard log.store.isImpaired(group) else {
-                walDamages[group] = nil
+                tasks[group] = nil
                 continue
             }
-            if task.request != nil, shard.now.since(task.askedAt) > repairClient.repairAnswerWait {
-                walDamages[group]?.request = nil
+            if task.request != nil, shard.now.since(task.requestedAt) > repairClient.replyTimeout {
+                tasks[group]?.request = nil
             }
             if shard.now.since(task.since) > shard.limits.repairWait { reportStall(group) }
-            treat(group)
+            advance(group)
         }
     }
 
-    private func reportStall(_ group: GroupID) {
-        walDamages[group]?.since = shard.now
-        let facts = [
-            ("group", "\(group)"), ("lost", "\(log.store.lostEntries(group, max: 8).count)"),
-        ]
-        shard.trace(.error, "group waiting for entries that no live node has", facts)
+    /// Takes a read index, and returns whether a repair had asked for it.
+    package func receive(_ reply: ReadIndexReply) -> Bool {
+        guard let group = findGroup(awaiting: reply.request) else { return false }
+        receiveBarrier(group, reply.index)
+        return true
     }
 
-    /// Does the next thing for a group, unless an answer is due.
-    private func treat(_ group: GroupID) {
-        guard let task = walDamages[group], task.request == nil, task.nextAsk <= shard.now,
+    /// Takes entries, and returns whether a repair had asked for them.
+    func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
+        guard findGroup(awaiting: reply.request) == reply.group else { return false }
+        receiveEntries(reply.group, chunks)
+        return true
+    }
+
+    /// Ends the repair of a group whose log is intact and durable again.
+    package func didRepair(_ group: GroupID) {
+        tasks[group] = nil
+        guard let summary = log.store.describe(group) else { return }
+        counters.groupsRepaired += 1
+        shard.trace(.info, "group repaired", [("group", "\(group)"), ("last", "\(summary.last)")])
+        lifecycle.setRecovered(summary, for: group)
+    }
+
+    /// Sends the next request for a group at the next sweep.
+    func retrySoon(_ group: GroupID) { tasks[group]?.nextRequestAt = shard.now }
+
+    /// Ends the work for a group.
+    func forget(_ group: GroupID) { tasks[group] = nil }
+
+    // MARK: Requests
+
+    /// Sends a group's next request, unless one is outstanding.
+    ///
+    /// Each source is asked for the lost entries, then for committed entries at their indices, and
+    /// then for a barrier. A suspect log needs only the barrier.
+    private func advance(_ group: GroupID) {
+        guard let task = tasks[group], task.request == nil, task.nextRequestAt <= shard.now,
             log.store.recovery(of: group) == nil, !log.store.isInstalling(group)
         else { return }
         if task.isExtending {
             extend(group, task)
-        } else if let holder = nextHolder(group) {
-            if log.store.isSuspect(group) || task.asked % 3 == 2 {
-                askBarrier(group, holder)
+        } else if let source = nextSource(group) {
+            if log.store.isSuspect(group) || task.attempts % 3 == 2 {
+                requestBarrier(group, source)
             } else {
-                askLost(group, holder, isCommitted: task.asked % 3 == 1)
+                requestLost(group, source, isCommitted: task.attempts % 3 == 1)
             }
         }
     }
 
-    /// The node to ask; there is a pause after each round.
-    private func nextHolder(_ group: GroupID) -> Int? {
-        let holders = repairClient.holders(of: group)
-        guard let task = walDamages[group], !holders.isEmpty else {
-            walDamages[group]?.nextAsk = shard.now + shard.limits.repairPause
+    /// Fetches committed entries up to the barrier, and then returns the replica to service.
+    private func extend(_ group: GroupID, _ task: WALRepairTask) {
+        guard let barrier = task.barrier else { return }
+        let last = log.store.lastIndex(group) ?? log.store.firstIndexInMemory(group).previous
+        if last >= barrier {
+            // This fails until the entries are durable, and a later sweep repeats it.
+            _ = log.store.trust(group)
+        } else if !log.store.mustWait(group), let source = nextSource(group) {
+            let request = shard.token()
+            recordRequest(group, request)
+            requestCommitted(group, last.next, barrier, request, source)
+        }
+    }
+
+    /// The index of the next peer to ask, in round-robin order with a pause after each round.
+    private func nextSource(_ group: GroupID) -> Int? {
+        let sources = repairClient.sources(of: group)
+        guard let task = tasks[group], !sources.isEmpty else {
+            tasks[group]?.nextRequestAt = shard.now + shard.limits.repairPause
             return nil
         }
-        let place = log.store.isSuspect(group) ? task.asked : task.asked / 3
-        walDamages[group]?.asked += 1
-        if (place + 1) % holders.count == 0 {
-            walDamages[group]?.nextAsk = shard.now + shard.limits.repairPause
+        let cursor = log.store.isSuspect(group) ? task.attempts : task.attempts / 3
+        tasks[group]?.attempts += 1
+        if (cursor + 1) % sources.count == 0 {
+            tasks[group]?.nextRequestAt = shard.now + shard.limits.repairPause
         }
-        return holders[place % holders.count]
+        return sources[cursor % sources.count]
     }
 
-    private func sent(_ group: GroupID, _ request: UInt64) {
-        walDamages[group]?.request = request
-        walDamages[group]?.askedAt = shard.now
-    }
-
-    /// Asks for lost entries by their names, or for what is committed in their place.
-    private func askLost(_ group: GroupID, _ holder: Int, isCommitted: Bool) {
+    /// Requests the lost entries themselves, or the committed entries at their indices.
+    private func requestLost(_ group: GroupID, _ source: Int, isCommitted: Bool) {
         let lost = log.store.lostEntries(group, max: Self.lostEntriesMax)
         guard let first = lost.first, let last = lost.last else { return }
         let request = shard.token()
-        sent(group, request)
+        recordRequest(group, request)
         guard !isCommitted else {
-            return askCommitted(group, first.index, last.index, request, holder)
+            return requestCommitted(group, first.index, last.index, request, source)
         }
         let entries = lost.map {
             LostEntriesRequest.Entry(index: $0.index, term: $0.term, checksum: $0.checksum)
@@ -145,16 +163,16 @@ package final class WALRepair {
             .lostEntriesRequest(
                 LostEntriesRequest(request: request, group: group, entries: entries)
             ),
-            to: holder
+            to: source
         )
     }
 
-    private func askCommitted(
+    private func requestCommitted(
         _ group: GroupID,
         _ first: LogIndex,
         _ last: LogIndex,
         _ request: UInt64,
-        _ holder: Int
+        _ source: Int
     ) {
         repairClient.send(
             .repairRequest(
@@ -166,99 +184,75 @@ package final class WALRepair {
                     byteBudget: UInt32(RepairTask.byteBudget)
                 )
             ),
-            to: holder
+            to: source
         )
     }
 
-    private func askBarrier(_ group: GroupID, _ holder: Int) {
+    private func requestBarrier(_ group: GroupID, _ source: Int) {
         let request = shard.token()
-        sent(group, request)
+        recordRequest(group, request)
         links.send(
             .readIndexRequest(ReadIndexRequest(request: request, group: group)),
-            to: holder
+            to: source
         )
     }
 
-    /// A leader has said how far the log is committed, or a node that it does not lead.
-    private func barrierReply(_ group: GroupID, _ index: LogIndex?) {
-        walDamages[group]?.request = nil
-        if let index, walDamages[group]?.isExtending == false, log.store.distrust(group) {
+    private func recordRequest(_ group: GroupID, _ request: UInt64) {
+        tasks[group]?.request = request
+        tasks[group]?.requestedAt = shard.now
+    }
+
+    private func reportStall(_ group: GroupID) {
+        tasks[group]?.since = shard.now
+        let fields = [
+            ("group", "\(group)"), ("lost", "\(log.store.lostEntries(group, max: 8).count)"),
+        ]
+        shard.trace(.error, "group waiting for entries that no live node has", fields)
+    }
+
+    // MARK: Replies
+
+    private func findGroup(awaiting request: UInt64) -> GroupID? {
+        tasks.first { $0.value.request == request }?.key
+    }
+
+    /// Handles a leader's commit index.
+    ///
+    /// `index` is `nil` if the peer could not confirm one.
+    private func receiveBarrier(_ group: GroupID, _ index: LogIndex?) {
+        tasks[group]?.request = nil
+        if let index, tasks[group]?.isExtending == false, log.store.distrust(group) {
             let needed = log.store.neededIndex(group)
-            walDamages[group]?.barrier = Mutant.barrierSkipped.isOn ? needed : max(index, needed)
-            walDamages[group]?.isExtending = true
-            walDamages[group]?.asked = 0
-            walDamages[group]?.nextAsk = shard.now
+            tasks[group]?.barrier = max(index, needed)
+            if Mutant.barrierSkipped.isOn { tasks[group]?.barrier = needed }
+            tasks[group]?.isExtending = true
+            tasks[group]?.attempts = 0
+            tasks[group]?.nextRequestAt = shard.now
             shard.trace(
                 .warning,
                 "refetching log tail",
                 [("group", "\(group)"), ("through", "\(index)")]
             )
         }
-        treat(group)
+        advance(group)
     }
 
-    /// Fetches committed entries up to the barrier; then the group is whole.
-    private func extend(_ group: GroupID, _ task: WALRepairTask) {
-        guard let barrier = task.barrier else { return }
-        let last = log.store.lastIndex(group) ?? log.store.firstIndexInMemory(group).previous
-        if last >= barrier {
-            _ = log.store.trust(group)  // Until all of it is durable: at one of the next sweeps.
-        } else if !log.store.mustWait(group), let holder = nextHolder(group) {
-            let request = shard.token()
-            sent(group, request)
-            askCommitted(group, last.next, barrier, request, holder)
-        }
-    }
-
-    /// Entries came, or none.
+    /// Adds the entries of a reply to the log.
+    ///
+    /// The reply may be empty.
     private func receiveEntries(_ group: GroupID, _ chunks: [Chunk]) {
-        walDamages[group]?.request = nil
+        tasks[group]?.request = nil
         var count = 0
-        if walDamages[group]?.isExtending == true, let barrier = walDamages[group]?.barrier {
+        if tasks[group]?.isExtending == true, let barrier = tasks[group]?.barrier {
             count = log.store.extend(group, chunks, through: barrier)
         } else {
             for chunk in chunks where log.store.fill(group, chunk) { count += 1 }
         }
         if count > 0 {
             counters.repairs += UInt64(count)
-            walDamages[group]?.since = shard.now
-            walDamages[group]?.nextAsk = shard.now
+            tasks[group]?.since = shard.now
+            tasks[group]?.nextRequestAt = shard.now
         }
-        treat(group)
-    }
-
-    /// All of a group's log is durable again.
-    package func didRepair(_ group: GroupID) {
-        walDamages[group] = nil
-        guard let summary = log.store.describe(group) else { return }
-        counters.groupsHealed += 1
-        shard.trace(.info, "group repaired", [("group", "\(group)"), ("last", "\(summary.last)")])
-        lifecycle.setRecovered(summary, for: group)
-    }
-
-    /// Starts restoring the log of a group that is impaired at the start.
-    func begin(_ group: GroupID) { walDamages[group] = WALRepairTask(at: shard.now) }
-
-    /// Ends the work for a group.
-    func forget(_ group: GroupID) { walDamages[group] = nil }
-
-    /// Sends the next request for a group at the next sweep.
-    func askSoon(_ group: GroupID) { walDamages[group]?.nextAsk = shard.now }
-
-    /// Whether any log is being restored.
-    var isRepairing: Bool { !walDamages.isEmpty }
-
-    /// Takes a read index, and returns whether a repair had asked for it.
-    package func receive(_ reply: ReadIndexReply) -> Bool {
-        guard let group = walDamage(awaiting: reply.request) else { return false }
-        barrierReply(group, reply.index)
-        return true
-    }
-
-    /// Takes entries, and returns whether a repair had asked for them.
-    func receive(_ reply: RepairReply, _ chunks: [Chunk]) -> Bool {
-        guard walDamage(awaiting: reply.request) == reply.group else { return false }
-        receiveEntries(reply.group, chunks)
-        return true
+        advance(group)
     }
 }

@@ -159,7 +159,7 @@ struct LogDriver {
                 let hard = Hard(term: term, votedFor: votedFor)
                 models[group]?.hard = hard
                 models[group]?.hardAsked.removeAll { $0.term <= hard.term }
-            case .superblock, .whole, .installed, .removed: break
+            case .superblock, .intact, .installed, .removed: break
             }
         }
     }

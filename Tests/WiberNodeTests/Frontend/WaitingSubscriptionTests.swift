@@ -59,7 +59,7 @@ struct WaitingSubscriptionTests {
         let closing = subscriber(harness, at: 0, "SUB news")
         harness.disconnect(closing)
         harness.run(for: .milliseconds(100))
-        var waiting = harness.machines[0].core?.frontend.subscriptions.waitingSubscriptions
+        var waiting = harness.machines[0].core?.frontend.subscriptions.waiting
         #expect(waiting?.take(Array("news".utf8)).isEmpty == true)
         #expect(harness.publish(node: 0, "news", "one") == 1)
         harness.run(for: .seconds(1))

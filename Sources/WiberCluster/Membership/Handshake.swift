@@ -227,24 +227,25 @@ package final class Handshake {
             )
         }
         if let text = levelRefusal(of: hello) { return (.level, text) }
-        let id = peers[peerIndex].id
-        // Skip the store ID check until this node has applied the node list from the meta log.
-        if !meta.state.nodes.isEmpty,
-            let bound = membership.knownNodes.first(where: { $0.id == id })?.storeID,
-            bound != .zero,
-            bound != hello.store
-        {
-            if Mutant.otherStoreAccepted.isOn { return nil }
-            formation.bootstrap.recordHandshake(by: id, hasOwnStore: false)
-            let text = formation.bootstrap.refusal(
-                of: hello.node,
-                registeredStore: bound,
-                voters: groups.meta.raft?.configuration,
-                isConnected: peers.isConnected
-            )
-            return (.otherStore, text)
-        }
+        if let text = storeRefusal(of: hello, peers[peerIndex].id) { return (.otherStore, text) }
         return nil
+    }
+
+    /// The reason to refuse a member that has returned with another data directory, or `nil`.
+    private func storeRefusal(of hello: Hello, _ id: NodeID) -> String? {
+        if Mutant.otherStoreAccepted.isOn { return nil }
+        // Skip the store ID check until this node has applied the node list from the meta log.
+        guard !meta.state.nodes.isEmpty,
+            let bound = membership.knownNodes.first(where: { $0.id == id })?.storeID,
+            bound != .zero, bound != hello.store
+        else { return nil }
+        formation.bootstrap.recordHandshake(by: id, hasOwnStore: false)
+        return formation.bootstrap.refusal(
+            of: hello.node,
+            registeredStore: bound,
+            voters: groups.meta.raft?.configuration,
+            isConnected: peers.isConnected
+        )
     }
 
     /// Records a peer from another cluster, and stops this node if most configured nodes are such.

@@ -2,78 +2,53 @@ import WiberBase
 import WiberLog
 package import WiberShard
 
-/// When what the data directory holds was last counted.
-struct DiskUsage {
-    var at = Instant.zero
-    /// The files, and what waits to be in one.
-    var bytes: UInt64 = 0
-    /// What the log had been given then.
-    var appended: UInt64 = 0
-}
-
-/// Tracks whether the disk is full, over its quota or hung.
+/// Tracks whether the disk is full, near its quota or hung.
 ///
-/// A node holds no more than it is told: near its quota it is as with a full disk.
+/// In any of these states, the node refuses publishes and hands leadership to other replicas if it
+/// can. Reads continue, and publishing resumes when the cause is gone (docs/invariants.md, "Write
+/// errors").
 ///
-/// What is under way needs room, too: a part of the quota is kept for it. What other nodes lead is
-/// still followed, as long as the disk has room.
-///
-/// A full disk stores nothing new: publishes are refused, other replicas lead if they can, reading
-/// goes on, and so does everything once there is room (docs/invariants.md, "Write errors").
+/// A part of the quota is reserved for writes in progress. Near its quota, a node still replicates
+/// the topics that other nodes lead, as long as the disk has space.
 package final class DiskHealth {
     private let shard: ShardContext
     private let log: LogScheduler
     unowned var delegate: (any StorageDelegate)?
 
-    /// `nil` while the disk has room.
-    package private(set) var fullDisk: FullDisk?
-    /// What was last said of the file system, in bytes.
-    package private(set) var diskSpace: (free: UInt64, size: UInt64)?
-    private var diskUsage = DiskUsage()
+    /// The minimum time between two measurements of the data directory.
+    private static let usageIntervalMin = Instant.Span.milliseconds(100)
+    /// The age at which a measurement is repeated, even far from the quota.
+    private static let usageIntervalMax = Instant.Span.seconds(1)
 
-    init(_ lower: StorageDependencies, _ log: LogScheduler) {
-        shard = lower.shard
+    /// The reasons why publishes are refused; `nil` while the disk is healthy.
+    package private(set) var fullDisk: FullDisk?
+    /// The file system's free and total bytes, as last reported by the host.
+    package private(set) var diskSpace: (free: UInt64, size: UInt64)?
+    private var usage = Usage()
+
+    /// A measurement of the data directory.
+    private struct Usage {
+        var measuredAt = Instant.zero
+        /// The size of the files, plus the entries that have yet to be flushed to one.
+        var bytes: UInt64 = 0
+        /// The store's `appendedBytes` at that time.
+        var appendedBytes: UInt64 = 0
+    }
+
+    init(_ shard: ShardContext, _ log: LogScheduler) {
+        self.shard = shard
         self.log = log
     }
 
+    /// Whether the disk is full or a write is overdue, which heartbeats report to the peers.
     package var isStalled: Bool { fullDisk != nil || log.isLogJobOverdue }
 
-    /// The time between two counts, at least and at most.
-    private static let usagePause = Instant.Span.milliseconds(100)
-
-    private static let usageAge = Instant.Span.seconds(1)
-
-    /// How much of a quota is kept for what is under way, in bytes.
-    private static func quotaMargin(_ quota: UInt64) -> UInt64 { min(128 << 20, quota / 4) }
-
-    /// Looks how far the quota is used up; what was appended since the last count may all be new files.
-    package func checkQuota() {
-        guard let quota = shard.configuration.diskQuota, diskUsage.at + Self.usagePause <= shard.now
-        else {
-            return
-        }
-        let margin = Self.quotaMargin(quota)
-        let most = quota - margin
-        let isWaiting = fullDisk?.waiting.contains(.quota) ?? false
-        let grown = diskUsage.bytes &+ (self.log.store.appendedBytes &- diskUsage.appended)
-        let isOld = diskUsage.at + Self.usageAge <= shard.now
-        guard isWaiting || isOld || grown > most else { return }
-        let log = self.log.store.statistics
-        // Files of the write-ahead log that wait to be used again have room for what comes.
-        let held = log.fileBytes - log.walFreeBytes
-        diskUsage = DiskUsage(
-            at: shard.now,
-            bytes: UInt64(clamping: held) &+ UInt64(clamping: log.memtableBytes),
-            appended: self.log.store.appendedBytes
-        )
-        if diskUsage.bytes > most {
-            jobBlocked(.quota, "disk_quota")
-        } else if most - diskUsage.bytes >= margin / 4 {
-            jobSucceeded(.quota)
-        }
+    /// The error text for publishers; empty while the disk is healthy.
+    package var refusalText: String {
+        fullDisk?.refusal(shard.configuration, reserve: diskReserve) ?? ""
     }
 
-    /// A job met a full disk; the host runs it again until it succeeds.
+    /// Records that a job or a limit blocks writes to `path`.
     package func jobBlocked(_ job: DiskJob, _ path: String) {
         if job == .flush { log.store.flushMetFullDisk() }
         if fullDisk == nil || job == .hung { shard.trace(.error, job.alarm, [("file", path)]) }
@@ -85,23 +60,9 @@ package final class DiskHealth {
         delegate?.diskBecameFull()
     }
 
-    /// The reserve below which publishes are refused, in bytes.
-    private var diskReserve: UInt64 {
-        shard.configuration.diskReserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)
-    }
-
-    /// Looks whether enough is free; once it was too little, a quarter more must be.
-    package func diskSpace(_ free: UInt64, of size: UInt64) {
-        diskSpace = (free, size)
-        let reserve = diskReserve
-        if free < reserve {
-            jobBlocked(.reserve, "the data directory")
-        } else if free - reserve >= reserve / 4 {
-            jobSucceeded(.reserve)
-        }
-    }
-
-    /// A job has run, so that there was room for what it needed.
+    /// Records that a job or a limit no longer blocks writes.
+    ///
+    /// Does nothing if it did not block them.
     package func jobSucceeded(_ job: DiskJob) {
         guard var disk = fullDisk, disk.waiting.remove(job) != nil else { return }
         fullDisk = disk.waiting.isEmpty ? nil : disk
@@ -113,10 +74,55 @@ package final class DiskHealth {
         delegate?.diskRecovered()
     }
 
-    /// What clients are told.
-    package var refusalText: String {
-        fullDisk?.refusal(shard.configuration, reserve: diskReserve) ?? ""
+    /// Compares the file system's free bytes with the reserve.
+    ///
+    /// Publishes resume only at a quarter more than the reserve, to avoid flapping.
+    package func updateDiskSpace(free: UInt64, size: UInt64) {
+        diskSpace = (free, size)
+        let reserve = diskReserve
+        if free < reserve {
+            jobBlocked(.reserve, "the data directory")
+        } else if free - reserve >= reserve / 4 {
+            jobSucceeded(.reserve)
+        }
     }
+
+    /// Measures the data directory if due, and blocks or unblocks publishes by the quota.
+    ///
+    /// Publishes resume only a quarter of the margin below the threshold, to avoid flapping.
+    package func checkQuota() {
+        guard let quota = shard.configuration.diskQuota,
+            usage.measuredAt + Self.usageIntervalMin <= shard.now
+        else { return }
+        let margin = Self.quotaMargin(quota)
+        let threshold = quota - margin
+        let isBlocked = fullDisk?.waiting.contains(.quota) ?? false
+        // At worst, everything appended since the last measurement has gone into new files.
+        let estimate = usage.bytes &+ (log.store.appendedBytes &- usage.appendedBytes)
+        let isStale = usage.measuredAt + Self.usageIntervalMax <= shard.now
+        guard isBlocked || isStale || estimate > threshold else { return }
+        let statistics = log.store.statistics
+        // Write-ahead log files that await reuse count as free space.
+        let usedBytes = statistics.fileBytes - statistics.walFreeBytes
+        usage = Usage(
+            measuredAt: shard.now,
+            bytes: UInt64(clamping: usedBytes) &+ UInt64(clamping: statistics.memtableBytes),
+            appendedBytes: log.store.appendedBytes
+        )
+        if usage.bytes > threshold {
+            jobBlocked(.quota, "disk_quota")
+        } else if threshold - usage.bytes >= margin / 4 {
+            jobSucceeded(.quota)
+        }
+    }
+
+    /// The free space below which publishes are refused, in bytes.
+    private var diskReserve: UInt64 {
+        shard.configuration.diskReserve ?? min(256 << 20, (diskSpace?.size ?? 0) / 20)
+    }
+
+    /// The part of a quota that is reserved for writes in progress, in bytes.
+    private static func quotaMargin(_ quota: UInt64) -> UInt64 { min(128 << 20, quota / 4) }
 
     var metrics: [Metric] {
         [

@@ -1,21 +1,23 @@
 import WiberBase
 package import WiberShard
 
-/// A disk without room, from the first job that met it until each such job has run.
+/// A period in which the disk blocks writes, until every blocked job has succeeded.
 package struct FullDisk {
-    /// The file that could not be made or grow.
+    /// The file or the limit that was blocked first.
     let path: String
     let since: Instant
-    /// What waits for room; never empty.
+    /// The blocked jobs and the exceeded limits; never empty.
     package internal(set) var waiting: Set<DiskJob>
 
-    /// Whether everything can still be written.
+    /// Whether only the reserve or the quota is exceeded, so that jobs still succeed.
     package var isOnlyLow: Bool { waiting.isSubset(of: [.reserve, .quota]) }
-    /// Whether the write-ahead log takes entries: what they remove gives room, also to flushes.
+    /// Whether the write-ahead log accepts entries.
+    ///
+    /// An entry that deletes messages frees space, which can unblock a flush.
     package var isLogOpen: Bool { !waiting.contains(.log) }
-    /// Whether only the quota is what keeps publishes out.
+    /// Whether the quota is the only cause.
     var isQuota: Bool { waiting == [.quota] }
-    /// Whether a call on the disk does not return.
+    /// Whether a disk call has not returned.
     var isHung: Bool { waiting.contains(.hung) }
     /// Whether disk space or the quota is used up.
     package var lacksSpace: Bool { waiting != [.hung] }

@@ -5,15 +5,20 @@ package import WiberShard
 /// Owns the node's ``LogStore``, and hands its jobs to the host's disk threads.
 package final class LogScheduler {
     private let shard: ShardContext
-
-    /// Reads from disk where blocking is fine: at the start.
+    /// Reads from disk on the calling thread.
+    ///
+    /// Use this only at startup, or in simulations.
     package let readBlocking: (ReadPlan) throws(LogError) -> [Chunk]
+
+    /// The logs of all groups on this node.
     package var store: LogStore
     /// The time at which the next seal or durable mark is due, as of the end of the last turn.
     package private(set) var sealAt = Instant.distantFuture
+    /// Whether the log thread is writing a batch.
     package private(set) var hasLogJob = false
+    /// Whether the flush thread is writing segments.
     package private(set) var hasFlushJob = false
-    /// When the log thread got its job, or was done with the last one.
+    /// The time at which the last log job started or finished.
     package private(set) var logJobSince = Instant.zero
     /// The time to write and sync one batch of the write-ahead log.
     package private(set) var syncLatency = LatencyHistogram()
@@ -25,38 +30,31 @@ package final class LogScheduler {
     }
 
     init(
-        _ lower: StorageDependencies,
+        _ shard: ShardContext,
         store: LogStore,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk]
     ) {
-        shard = lower.shard
+        self.shard = shard
         self.store = store
         readBlocking = reader
     }
 
-    /// When a log that rests says where it ends, so that nothing before that can pass for a torn
-    /// tail (docs/invariants.md, "Torn writes"); once after the last write.
-    private var sealDeadline: Instant {
-        !hasLogJob && withStore { $0.needsSeal }
-            ? logJobSince + shard.limits.sealAfter : .distantFuture
-    }
+    /// Lends the store to `body` in place, because a call on the property can copy all of it.
+    package func withStore<Value>(_ body: (inout LogStore) -> Value) -> Value { body(&store) }
 
+    /// Whether the current log job has taken longer than `diskStall`.
     package var isLogJobOverdue: Bool {
         hasLogJob && shard.now.since(logJobSince) > shard.limits.diskStall
     }
 
-    /// The scrubber gives way to a log whose disk does not keep up.
+    /// Whether the disk is not keeping up with writes, so that background work should yield.
     package var isBusy: Bool {
         store.isOverBudget || hasLogJob && shard.now.since(logJobSince) > shard.limits.sealAfter
     }
 
-    /// What to run in the place of a flush that met a full disk, each time before it is tried again: it
-    /// removes first what can go by now.
-    package func renew(_ job: FlushJob) -> FlushJob { store.renew(job) }
+    // MARK: Jobs
 
-    /// Asks the logs something where they are: a call on a property would copy all of them first.
-    package func withStore<Answer>(_ ask: (inout LogStore) -> Answer) -> Answer { ask(&store) }
-
+    /// Emits the next log, flush and mark jobs, with at most one of each kind in progress.
     package func submitJobs() {
         if !hasLogJob, let job = store.nextJob() {
             hasLogJob = true
@@ -92,6 +90,20 @@ package final class LogScheduler {
         store.complete(job)
     }
 
+    /// Returns the job to run instead of a flush that found the disk full.
+    ///
+    /// The new job first deletes the files that have expired in the meantime.
+    package func renew(_ job: FlushJob) -> FlushJob { store.renew(job) }
+
+    /// Flushes to segments if memory is over budget.
+    ///
+    /// After a start, one WAL file may hold more than the budget and then never fill up.
+    package func flushIfOverBudget() {
+        if store.isOverBudget, !hasFlushJob { store.flushAll() }
+    }
+
+    // MARK: Sealing
+
     /// Seals the write-ahead log if it has been idle for `sealAfter`.
     package func sealIfDue() {
         if sealAt <= shard.now, sealDeadline <= shard.now { store.seal() }
@@ -102,12 +114,16 @@ package final class LogScheduler {
         sealAt = min(sealDeadline, withStore { $0.durableMark.deadline })
     }
 
-    /// Flushes to segments if memory is over budget.
+    /// The time at which an idle log is sealed, once after its last write.
     ///
-    /// After a start, one WAL file may hold more than the budget and then never fill up.
-    package func flushIfOverBudget() {
-        if store.isOverBudget, !hasFlushJob { store.flushAll() }
+    /// The seal records where the log ends, so that earlier damage cannot pass for a torn tail
+    /// (docs/invariants.md, "Torn writes").
+    private var sealDeadline: Instant {
+        !hasLogJob && withStore { $0.needsSeal }
+            ? logJobSince + shard.limits.sealAfter : .distantFuture
     }
+
+    // MARK: Metrics
 
     var metrics: [Metric] {
         [

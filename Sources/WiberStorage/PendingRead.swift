@@ -7,11 +7,17 @@ package enum ReadEvent {
     case done([Chunk], token: UInt64)
     /// The read has failed, and no repair has helped.
     case failed
-    /// Retention has deleted the file. Only a ``ReadKind/trimmable`` read ends this way.
+    /// Retention has deleted the file.
+    ///
+    /// Only a ``ReadKind/trimmable`` read ends this way.
     case trimmed
-    /// The read has found corruption and waits for a repair. Another event follows.
+    /// The read has found corruption and waits for a repair.
+    ///
+    /// Another event follows.
     case waitingForRepair
-    /// The read has been started again under a new token. Another event follows.
+    /// The read has been started again under a new token.
+    ///
+    /// Another event follows.
     case reissued(token: UInt64)
 }
 
@@ -34,7 +40,9 @@ package struct PendingRead {
     let handler: (ReadEvent) -> Void
     /// Corruption below this file offset has been repaired for this read, and must not recur.
     package var repairedBelow = 0
-    /// The number of entries that the next repair requests. It doubles, because damage clusters.
+    /// The number of entries that the next repair requests.
+    ///
+    /// It doubles, because damage clusters.
     package var span: UInt64 = 1
     /// How often compaction has replaced the file during the read.
     var renewals = 0

@@ -8,18 +8,20 @@ package final class Storage {
     package let disk: DiskHealth
     package let diskReads: DiskReads
 
+    /// Creates the components; `reader` performs blocking reads while the node starts.
     package init(
         _ shard: ShardContext,
         store: LogStore,
         reader: @escaping (ReadPlan) throws(LogError) -> [Chunk]
     ) {
-        let lower = StorageDependencies(shard: shard)
-        log = LogScheduler(lower, store: store, reader: reader)
-        disk = DiskHealth(lower, log)
-        diskReads = DiskReads(lower, log)
+        log = LogScheduler(shard, store: store, reader: reader)
+        disk = DiskHealth(shard, log)
+        diskReads = DiskReads(shard, log)
     }
 
-    /// Sets the receiver of events. Call this once, before any other method.
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
     package func connect(to delegate: any StorageDelegate) {
         disk.delegate = delegate
         diskReads.delegate = delegate
@@ -27,8 +29,6 @@ package final class Storage {
 
     /// The metrics of all components.
     package var metrics: [Metric] {
-        [
-            log.metrics, disk.metrics, diskReads.metrics,
-        ].flatMap { $0 }
+        log.metrics + disk.metrics + diskReads.metrics
     }
 }

@@ -1,10 +1,14 @@
 package import WiberLog
 
-/// Receives the events of ``Storage``. All calls are synchronous.
+/// Receives the events of ``Storage``.
+///
+/// All calls are synchronous.
 package protocol StorageDelegate: AnyObject {
     /// The disk has become full, has reached its quota or has hung.
     func diskBecameFull()
-    /// One of the jobs that were blocked by the disk has succeeded. Others may still be blocked.
+    /// One of the jobs that were blocked by the disk has succeeded.
+    ///
+    /// Others may still be blocked.
     func blockedDiskJobSucceeded()
     /// No job is blocked by the disk any longer.
     func diskRecovered()

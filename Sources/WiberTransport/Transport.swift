@@ -9,14 +9,15 @@ package final class Transport {
     package let clients: ClientTable
 
     package init(_ shard: ShardContext, _ storage: Storage) {
-        let lower = TransportDependencies(shard: shard, storage: storage)
-        peers = PeerTable(lower)
-        links = PeerTransport(lower, peers)
-        detector = FailureDetector(lower, peers, links)
-        clients = ClientTable(lower)
+        peers = PeerTable(shard)
+        links = PeerTransport(shard, peers)
+        detector = FailureDetector(shard, storage, peers, links)
+        clients = ClientTable(shard)
     }
 
-    /// Sets the receiver of events. Call this once, before any other method.
+    /// Sets the receiver of events.
+    ///
+    /// Call this once, before any other method.
     package func connect(to delegate: any TransportDelegate) {
         peers.delegate = delegate
         links.delegate = delegate
@@ -25,8 +26,6 @@ package final class Transport {
 
     /// The metrics of all components.
     package var metrics: [Metric] {
-        [
-            links.metrics, detector.metrics, clients.metrics,
-        ].flatMap { $0 }
+        links.metrics + detector.metrics + clients.metrics
     }
 }

@@ -137,7 +137,7 @@ public final class ShardCore {
             flushCompleted(job)
         case .markCompleted: storage.log.store.durableMark.completeJob()
         case .diskFull(let job, let path): storage.disk.jobBlocked(job, path)
-        case .diskSpace(let free, let size): storage.disk.diskSpace(free, of: size)
+        case .diskSpace(let free, let size): storage.disk.updateDiskSpace(free: free, size: size)
         case .diskResponds: storage.disk.jobSucceeded(.hung)
         case .clockError(let error): shard.clock.setKernelError(error)
         case .readCompleted(let token, let result): storage.diskReads.readCompleted(token, result)

@@ -1,68 +1,48 @@
-package import WiberBase
-package import WiberWire
+import WiberBase
+import WiberWire
 
-/// What became of some publishes in a row.
-package enum PublishReply: Equatable {
-    /// Stored, from this sequence on.
-    case stored(first: Sequence, count: UInt32)
-    /// Stored before, from this sequence on.
-    case duplicate(first: Sequence, count: UInt32)
-    /// One message that is stored, with the logical clocks that its publisher asked for.
-    case stamped(Sequence, isDuplicate: Bool, LogicalTime)
-    /// Not stored, or nobody knows.
-    case failed(LineErrorCode, String, count: UInt32)
-
-    /// How many publishes it is about.
-    package var count: UInt32 {
-        switch self {
-        case .stored(_, let count), .duplicate(_, let count), .failed(_, _, let count): count
-        case .stamped: 1
-        }
-    }
-
-    /// How many of the publishes are stored, now or as duplicates.
-    var acknowledgedCount: UInt32 {
-        if case .failed = self { 0 } else { count }
-    }
-
-    /// Writes a line for each.
-    func write(into out: inout [UInt8]) {
-        for place in 0..<UInt64(count) {
-            switch self {
-            case .stored(let first, _):
-                LineWriter.ok(Sequence(first.rawValue &+ place), isDuplicate: false, into: &out)
-            case .duplicate(let first, _):
-                LineWriter.ok(Sequence(first.rawValue &+ place), isDuplicate: true, into: &out)
-            case .stamped(let sequence, let isDuplicate, _):
-                LineWriter.ok(sequence, isDuplicate: isDuplicate, into: &out)
-            case .failed(let code, let text, _): LineWriter.error(code, text, into: &out)
-            }
-        }
-    }
-}
-
-/// The replies of one connection, kept in the order of its requests; or, if each publish says where its
-/// answer goes, in the order in which they are known.
+/// The pending replies of one connection.
 ///
-/// A slot is one request, or a run of publishes that share their fate: they went into one chunk
-/// with consecutive sequences, so one answer serves them all.
+/// Replies leave in the order of the requests. With ``isUnordered``, they leave as soon as they are
+/// known.
+///
+/// Each entry has a ticket, and stands for one request or for a run of publishes with the same
+/// outcome. A run goes into one chunk with consecutive sequences, so one answer serves all of it.
 package struct ReplyQueue {
-    /// What is known about a slot.
+    private var entries = RingBuffer<Entry>()
+    /// The ticket of the oldest entry.
+    ///
+    /// Tickets are consecutive.
+    private var firstTicket: UInt64 = 0
+    /// The number of requests that were ever queued.
+    private var totalRequests: UInt64 = 0
+    /// Whether replies may overtake each other, as on NATS, where each has its own subject.
+    package var isUnordered = false
+    /// With ``isUnordered``, the entries that are completed but not yet taken.
+    private var completedTickets = RingBuffer<UInt64>()
+    /// The number of requests whose replies have not been sent.
+    package private(set) var requestCount = 0
+    /// The bytes of the publishes and the encoded replies in the queue.
+    package private(set) var byteCount = 0
+    /// An estimate of the memory that the waiting requests use, in bytes.
+    package var memoryBytes: Int { byteCount + requestCount * 64 }
+
+    /// The outcome of an entry.
     enum State {
-        /// Nothing yet.
+        /// The outcome is not known yet.
         case pending
-        /// The first publish got this sequence, each later one the next.
+        /// The publishes were stored with consecutive sequences, starting at `first`.
         case sequences(first: Sequence)
-        /// What became of the publishes of the slot, in order.
+        /// The outcomes of the publishes, in order.
         case publishes([PublishReply])
-        /// The whole reply, line ends included.
+        /// The encoded reply, including its line endings.
         case bytes([UInt8])
-        /// Answered, ahead of one that came before it.
+        /// The reply has been sent ahead of an earlier entry.
         case taken
     }
 
-    private struct Slot {
-        /// How many requests there were before it on the connection.
+    private struct Entry {
+        /// The number of earlier requests on the connection.
         let before: UInt64
         var count: UInt32
         var byteCount: Int
@@ -71,126 +51,116 @@ package struct ReplyQueue {
         var arrival = Instant.zero
     }
 
-    private var slots = RingBuffer<Slot>()
-    private var firstSlot: UInt64 = 0
-    private var requestsEver: UInt64 = 0
-    /// Whether answers wait for nothing but their own publishes.
-    package var isUnordered = false
-    /// Slots that are answered and not taken, if answers need no order.
-    private var known = RingBuffer<UInt64>()
-    /// The requests that wait.
-    package private(set) var requestCount = 0
-    /// The bytes of publishes that wait.
-    package private(set) var byteCount = 0
-    /// An estimate of the memory that the waiting requests use, in bytes.
-    package var memoryBytes: Int { byteCount + requestCount * 64 }
-
-    /// Adds a request whose reply comes later; returns its slot.
+    /// Adds a request whose reply comes later, and returns its ticket.
     ///
     /// A publish that may be acknowledged gives its `arrival`, for the latency histogram.
     mutating func add(byteCount: Int = 0, arrival: Instant = .zero) -> UInt64 {
-        var slot = Slot(before: requestsEver, count: 1, byteCount: byteCount, state: .pending)
-        slot.arrival = arrival
-        append(slot)
+        var entry = Entry(before: totalRequests, count: 1, byteCount: byteCount, state: .pending)
+        entry.arrival = arrival
+        append(entry)
         self.byteCount += byteCount
-        return firstSlot + UInt64(slots.count) - 1
+        return firstTicket + UInt64(entries.count) - 1
     }
 
-    /// Whether `slot` is the newest, so that a run may grow.
-    package func isNewest(_ slot: UInt64) -> Bool { firstSlot + UInt64(slots.count) == slot + 1 }
+    /// Whether `ticket` is the newest entry, so that its run may grow.
+    package func isNewest(_ ticket: UInt64) -> Bool {
+        firstTicket + UInt64(entries.count) == ticket + 1
+    }
 
-    /// Makes the run at `slot` one publish longer.
-    package mutating func extend(_ slot: UInt64, byteCount: Int) {
-        let place = Int(slot - firstSlot)
-        invariant(place == slots.count - 1, "only the newest run grows")
-        slots[place].count += 1
-        slots[place].byteCount += byteCount
+    /// Adds one publish to a run, which must be the newest entry.
+    package mutating func extend(_ ticket: UInt64, byteCount: Int) {
+        let index = Int(ticket - firstTicket)
+        invariant(index == entries.count - 1, "only the newest run grows")
+        entries[index].count += 1
+        entries[index].byteCount += byteCount
         requestCount += 1
-        requestsEver += 1
+        totalRequests += 1
         self.byteCount += byteCount
     }
 
-    /// Adds a reply that is known at once.
+    /// Queues an encoded reply, or writes it to `out` at once if no earlier request is waiting.
     package mutating func add(reply: [UInt8], into out: inout [UInt8]) {
-        if slots.isEmpty { return out.append(contentsOf: reply) }
-        let slot = Slot(
-            before: requestsEver,
+        if entries.isEmpty { return out.append(contentsOf: reply) }
+        let entry = Entry(
+            before: totalRequests,
             count: 1,
             byteCount: reply.count,
             state: .bytes(reply)
         )
-        append(slot)
+        append(entry)
         byteCount += reply.count
     }
 
-    private mutating func append(_ slot: Slot) {
-        slots.append(slot)
-        requestCount += 1
-        requestsEver += 1
-    }
-
-    /// Answers a slot; later answers to the same slot are ignored.
+    /// Records the outcome of an entry, unless it already has one.
     ///
-    /// - Returns: The slot's arrival time and request count, or `nil` if the answer is ignored.
+    /// - Returns: The entry's arrival time and request count, or `nil` if the outcome is ignored.
     @discardableResult
-    mutating func complete(_ slot: UInt64, _ state: State) -> (arrival: Instant, count: UInt32)? {
-        guard slot >= firstSlot, slot - firstSlot < UInt64(slots.count) else { return nil }
-        let place = Int(slot - firstSlot)
-        guard case .pending = slots[place].state else { return nil }
-        slots[place].state = state
-        if isUnordered { known.append(slot) }
-        return (slots[place].arrival, slots[place].count)
+    mutating func complete(_ ticket: UInt64, _ state: State) -> (arrival: Instant, count: UInt32)? {
+        guard ticket >= firstTicket, ticket - firstTicket < UInt64(entries.count) else {
+            return nil
+        }
+        let index = Int(ticket - firstTicket)
+        guard case .pending = entries[index].state else { return nil }
+        entries[index].state = state
+        if isUnordered { completedTickets.append(ticket) }
+        return (entries[index].arrival, entries[index].count)
     }
 
-    /// How many requests a slot stands for.
-    func count(of slot: UInt64) -> UInt32 {
-        guard slot >= firstSlot, slot - firstSlot < UInt64(slots.count) else { return 0 }
-        return slots[Int(slot - firstSlot)].count
+    /// The number of requests that a ticket stands for; 0 if it has left the queue.
+    func count(of ticket: UInt64) -> UInt32 {
+        guard ticket >= firstTicket, ticket - firstTicket < UInt64(entries.count) else { return 0 }
+        return entries[Int(ticket - firstTicket)].count
     }
 
-    /// Moves every reply whose turn has come to `out`.
+    /// Writes the replies to `out` in order, up to the first pending entry.
     package mutating func drain(into out: inout [UInt8]) {
-        while let slot = slots.first {
-            switch slot.state {
+        while let entry = entries.first {
+            switch entry.state {
             case .pending, .taken: return
             case .bytes(let bytes): out.append(contentsOf: bytes)
             case .publishes(let replies): for reply in replies { reply.write(into: &out) }
             case .sequences(let first):
-                PublishReply.stored(first: first, count: slot.count).write(into: &out)
+                PublishReply.stored(first: first, count: entry.count).write(into: &out)
             }
-            settle(slot)
+            release(entry)
             popFirst()
         }
     }
 
-    /// What became of some publishes in a row, on a connection that is unordered and has nothing else;
-    /// `before` says how many there were before them, ever.
+    /// Takes the next completed entry of an unordered queue that contains only publishes.
     ///
-    /// - Returns: `nil` if nothing more is known.
+    /// - Returns: The number of earlier requests on the connection, and the outcomes; `nil` if no
+    ///   entry is completed.
     package mutating func nextPublishes() -> (before: UInt64, replies: [PublishReply])? {
-        guard let number = known.popFirst() else { return nil }
-        let place = Int(number - firstSlot)
-        let slot = slots[place]
-        slots[place].state = .taken
-        settle(slot)
-        while case .taken? = slots.first?.state { popFirst() }
-        switch slot.state {
-        case .publishes(let replies): return (slot.before, replies)
+        guard let ticket = completedTickets.popFirst() else { return nil }
+        let index = Int(ticket - firstTicket)
+        let entry = entries[index]
+        entries[index].state = .taken
+        release(entry)
+        while case .taken? = entries.first?.state { popFirst() }
+        switch entry.state {
+        case .publishes(let replies): return (entry.before, replies)
         case .sequences(let first):
-            return (slot.before, [.stored(first: first, count: slot.count)])
+            return (entry.before, [.stored(first: first, count: entry.count)])
         case .pending, .bytes, .taken:
-            return (slot.before, [.failed(.unknown, "No reply was received.", count: slot.count)])
+            return (entry.before, [.failed(.unknown, "No reply was received.", count: entry.count)])
         }
     }
 
-    /// It waits no longer.
-    private mutating func settle(_ slot: Slot) {
-        requestCount -= Int(slot.count)
-        byteCount -= slot.byteCount
+    private mutating func append(_ entry: Entry) {
+        entries.append(entry)
+        requestCount += 1
+        totalRequests += 1
+    }
+
+    /// Stops counting an entry as waiting.
+    private mutating func release(_ entry: Entry) {
+        requestCount -= Int(entry.count)
+        byteCount -= entry.byteCount
     }
 
     private mutating func popFirst() {
-        slots.popFirst()
-        firstSlot += 1
+        entries.popFirst()
+        firstTicket += 1
     }
 }

@@ -7,8 +7,8 @@ package import WiberWire
 
 /// Exchanges heartbeats with the other nodes, and judges their health.
 ///
-/// Beats between nodes, none a group (docs/invariants.md, "Heartbeats"), and the failure detector
-/// that they feed.
+/// Heartbeats go between nodes, not between the replicas of each group, so an idle topic sends none
+/// (docs/invariants.md, "Heartbeats"). They also carry clock probes and the state of the disk.
 package final class FailureDetector {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -17,23 +17,51 @@ package final class FailureDetector {
     private let links: PeerTransport
     unowned var delegate: (any TransportDelegate)?
 
+    /// The silence after which a node is suspect.
+    private static let suspectAfter = Instant.Span.milliseconds(400)
+    /// The silence after which a node is dead.
+    private static let deadAfter = Instant.Span.seconds(5)
+
+    /// The time of the next round of heartbeats.
     package private(set) var nextHeartbeat = Instant.zero
-    private var counters = Counters()
+    private var heartbeatsReceived: UInt64 = 0
 
-    private struct Counters {
-        var heartbeatsReceived: UInt64 = 0
-    }
-
-    init(_ lower: TransportDependencies, _ peers: PeerTable, _ links: PeerTransport) {
-        shard = lower.shard
-        log = lower.storage.log
-        disk = lower.storage.disk
+    init(_ shard: ShardContext, _ storage: Storage, _ peers: PeerTable, _ links: PeerTransport) {
+        self.shard = shard
+        log = storage.log
+        disk = storage.disk
         self.peers = peers
         self.links = links
     }
 
-    package func sendHeartbeat(to place: Int) {
-        let last = peers[place].lastHeartbeat
+    /// Returns whether a round of heartbeats is due, and if so schedules the next one.
+    package func takeDueRound() -> Bool {
+        guard nextHeartbeat <= shard.now else { return false }
+        nextHeartbeat = shard.now + shard.limits.heartbeatInterval
+        return true
+    }
+
+    /// Sends a heartbeat on every open link, and updates the health of all peers.
+    package func runRound() {
+        if log.isLogJobOverdue {
+            peers.liveness.ownDiskStalledAt = shard.now
+            shard.diskPace.noteBusy(at: shard.now)
+        }
+        sendHeartbeats()
+        updateHealth()
+    }
+
+    /// Sends the next heartbeats at the end of this turn.
+    package func requestRound() { nextHeartbeat = shard.now }
+
+    /// Sends a heartbeat on every open link at once.
+    package func sendHeartbeats() {
+        for index in peers.indices where peers[index].openLink != nil { sendHeartbeat(to: index) }
+    }
+
+    /// Sends a heartbeat to one peer at once.
+    package func sendHeartbeat(to index: Int) {
+        let last = peers[index].lastHeartbeat
         var heartbeat = Heartbeat(
             incarnation: log.store.superblock.incarnation,
             sentAt: shard.now.nanoseconds,
@@ -45,84 +73,69 @@ package final class FailureDetector {
             echoAge: last.map { shard.now.since($0.heardAt).nanoseconds } ?? 0
         )
         shard.clock.fill(&heartbeat)
-        links.send(.heartbeat(heartbeat), to: place)
+        links.send(.heartbeat(heartbeat), to: index)
     }
 
+    /// Updates a peer's clock, disk state and round-trip time from its heartbeat.
     package func receive(_ heartbeat: Heartbeat, from node: NodeID) {
-        guard let place = peers.index(of: node) else { return }
-        peers[place].lastHeartbeat = (heartbeat.sentAt, shard.now)
+        guard let index = peers.index(of: node) else { return }
+        peers[index].lastHeartbeat = (heartbeat.sentAt, shard.now)
         shard.clock.receive(heartbeat, from: node)
-        if peers[place].formation != heartbeat.formation {
-            peers[place].formation = heartbeat.formation
-            delegate?.peerEligibilityChanged()  // Its store may be registered now.
+        if peers[index].formation != heartbeat.formation {
+            peers[index].formation = heartbeat.formation
+            delegate?.peerEligibilityChanged()  // The peer's store may be registered now.
         }
         delegate?.peerAnnounced(heartbeat.level)
         peers.liveness.setDiskStalled(heartbeat.isDiskStalled, for: node)
+        trackDiskStall(in: heartbeat, index)
+        heartbeatsReceived += 1
+        measureRoundTrip(of: heartbeat, index)
+    }
+
+    private func trackDiskStall(in heartbeat: Heartbeat, _ index: Int) {
         if heartbeat.isDiskStalled {
             shard.diskPace.noteBusy(at: shard.now)
-        } else if let since = peers[place].stalledSince {
+        } else if let since = peers[index].stalledSince {
             shard.diskPace.noteFinished(
                 after: (shard.now + shard.limits.diskStall).since(since),
                 at: shard.now
             )
         }
-        peers[place].stalledSince =
-            heartbeat.isDiskStalled ? peers[place].stalledSince ?? shard.now : nil
-        counters.heartbeatsReceived += 1
+        peers[index].stalledSince =
+            heartbeat.isDiskStalled ? peers[index].stalledSince ?? shard.now : nil
+    }
+
+    /// Takes a sample from the echo of this node's last heartbeat, minus the time the peer held it.
+    private func measureRoundTrip(of heartbeat: Heartbeat, _ index: Int) {
         let sent = Instant(nanoseconds: heartbeat.echo)
         guard heartbeat.echo > 0, sent <= shard.now else { return }
         let elapsed = shard.now.since(sent).nanoseconds
         guard heartbeat.echoAge <= elapsed else { return }
         let sample = elapsed - heartbeat.echoAge
         let trip = Instant.Span(nanoseconds: sample)
-        peers[place].shortestTrip = min(peers[place].shortestTrip ?? trip, trip)
-        let before = peers[place].roundTrip?.nanoseconds ?? sample
-        peers[place].roundTrip = Instant.Span(nanoseconds: (before / 8) * 7 + sample / 8)
+        peers[index].shortestTrip = min(peers[index].shortestTrip ?? trip, trip)
+        let average = peers[index].roundTrip?.nanoseconds ?? sample
+        peers[index].roundTrip = Instant.Span(nanoseconds: (average / 8) * 7 + sample / 8)
     }
 
-    private func judgePeers() {
-        for place in peers.indices where peers[place].id != shard.selfID && peers[place].isPresent {
-            judgeDisk(place)
-            let silence = peers[place].lastHeard.map { shard.now.since($0) }
-            if let silence, silence <= .milliseconds(400) { continue }
-            let isDead = (silence ?? shard.now.since(shard.startedAt)) > .seconds(5)
-            if peers[place].health == .alive { peers.setHealth(.suspect, place) }
-            if isDead, peers[place].health == .suspect { peers.setHealth(.dead, place) }
+    private func updateHealth() {
+        for index in peers.indices where peers[index].id != shard.selfID && peers[index].isPresent {
+            updateStuckState(index)
+            let silence = peers[index].lastHeard.map { shard.now.since($0) }
+            if let silence, silence <= Self.suspectAfter { continue }
+            let isDead = (silence ?? shard.now.since(shard.startedAt)) > Self.deadAfter
+            if peers[index].health == .alive { peers.setHealth(.suspect, index) }
+            if isDead, peers[index].health == .suspect { peers.setHealth(.dead, index) }
         }
     }
 
-    /// Topics on their way to a node that has had no room for long go elsewhere.
-    private func judgeDisk(_ place: Int) {
+    /// Marks a node whose disk has been stalled for long, so that moves to it are redirected.
+    private func updateStuckState(_ index: Int) {
         let isStuck =
-            peers[place].stalledSince.map { shard.now.since($0) > shard.limits.stuckAfter } ?? false
-        guard peers[place].isStuck != isStuck else { return }
-        peers[place].isStuck = isStuck
+            peers[index].stalledSince.map { shard.now.since($0) > shard.limits.stuckAfter } ?? false
+        guard peers[index].isStuck != isStuck else { return }
+        peers[index].isStuck = isStuck
         delegate?.peerEligibilityChanged()
-    }
-
-    /// Sends a heartbeat on every open link, and updates the health of all peers.
-    package func runRound() {
-        if log.isLogJobOverdue {
-            peers.liveness.ownDiskStalledAt = shard.now
-            shard.diskPace.noteBusy(at: shard.now)
-        }
-        sendHeartbeats()
-        judgePeers()
-    }
-
-    /// Whether a round of heartbeats is due. If so, the next one is scheduled.
-    package func takeDueRound() -> Bool {
-        guard nextHeartbeat <= shard.now else { return false }
-        nextHeartbeat = shard.now + shard.limits.heartbeatInterval
-        return true
-    }
-
-    /// Sends the next heartbeats at the end of this turn.
-    package func requestRound() { nextHeartbeat = shard.now }
-
-    /// Sends a heartbeat on every open link at once.
-    package func sendHeartbeats() {
-        for place in peers.indices where peers[place].openLink != nil { sendHeartbeat(to: place) }
     }
 
     var metrics: [Metric] {
@@ -130,7 +143,7 @@ package final class FailureDetector {
             .counter(
                 "wiber_peer_beats_received_total",
                 "Heartbeats received.",
-                counters.heartbeatsReceived
+                heartbeatsReceived
             )
         ]
     }

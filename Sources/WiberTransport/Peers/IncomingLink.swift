@@ -1,18 +1,18 @@
 import WiberBase
 import WiberWire
 
-/// A connection that another node opened to send us its frames.
+/// A connection that another node has opened to send its frames to this node.
 final class IncomingLink {
+    /// The longest first frame, in bytes, which bounds the memory of an unidentified connection.
+    private static let helloLengthMax = 8 << 10
+
     let address: String
     let since: Instant
-    /// The node, once its HELLO was accepted.
+    /// The sender; `nil` until its HELLO is accepted.
     var node: NodeID?
-    var reader = FrameReader(firstFrameMax: IncomingLink.helloMax)
+    var reader = FrameReader(firstFrameMax: IncomingLink.helloLengthMax)
     /// Whether the connection is closing, so that its remaining bytes are ignored.
     var isRefused = false
-
-    /// The longest first frame, in bytes, which bounds the memory of an unidentified connection.
-    private static let helloMax = 8 << 10
 
     init(address: String, since: Instant) {
         self.address = address

@@ -1,13 +1,21 @@
 extension Peer {
     /// How well core messages reach a node, from worst to best (decision 31).
     package enum Reach: Comparable {
-        /// There is no connection. Messages are dropped.
+        /// There is no connection.
+        ///
+        /// Messages are dropped.
         case none
-        /// The node is silent and its connection is full. Messages are dropped.
+        /// The node is silent and its connection is full.
+        ///
+        /// Messages are dropped.
         case frozen
-        /// The node is silent. Messages wait in the connection's buffer.
+        /// The node is silent.
+        ///
+        /// Messages wait in the connection's buffer.
         case silent
-        /// The node sends heartbeats, but its connection is full. Publishers wait.
+        /// The node sends heartbeats, but its connection is full.
+        ///
+        /// Publishers wait.
         case congested
         /// Messages are sent at once.
         case good
@@ -16,6 +24,7 @@ extension Peer {
         package static let preferred: [Reach] = [.good, .congested, .silent, .frozen]
     }
 
+    /// The current quality of the route to this node.
     package var reach: Reach {
         guard openLink != nil else { return .none }
         if health == .alive { return isWritable ? .good : .congested }

@@ -3,77 +3,101 @@ package import WiberMeta
 package import WiberShard
 package import WiberWire
 
-/// Whether another node seems to work, from what was heard of it.
-public enum PeerHealth: String, Sendable {
-    /// Heard from within the last 400 ms.
-    case alive
-    /// Silent for longer, or its connection is gone.
-    case suspect
-    /// Silent for 5 s.
-    case dead
-}
-
-/// What a node knows about another one.
+/// This node's view of another node.
+///
+/// Two nodes are joined by two connections. Each node sends its frames on the one that it dialed.
 package final class Peer {
-    /// Where the lane towards it stands; it carries our frames only, theirs come on their lane.
+    /// The state of the outgoing link.
     package enum PeerLink: Equatable {
-        /// Nothing until the time to dial comes.
+        /// There is no connection until the next dial.
         case idle
-        /// Waiting for the connection.
+        /// The host is connecting.
         case dialing(ConnectionID)
-        /// Connected, waiting for the answer to HELLO.
+        /// The link is connected, and waits for the reply to HELLO.
         case handshake(ConnectionID, since: Instant)
-        /// Accepted: frames may go.
+        /// The peer has accepted the handshake, so frames can be sent.
         case open(ConnectionID)
     }
 
+    /// The state of the attempts to open the outgoing link.
+    struct Dial {
+        /// The time of the next attempt, or of the current one while the link is not idle.
+        var dueAt = Instant.zero
+        /// The number of attempts that have failed since the link was last open.
+        var failures: UInt64 = 0
+        /// Whether an open link has ended without a goodbye, and no attempt has failed since.
+        ///
+        /// A failure then suggests that the process is gone (docs/invariants.md, "Fast failover").
+        var followsLoss = false
+    }
+
+    // MARK: Membership
+
     package let id: NodeID
     package private(set) var address: NodeAddress
-    /// Whether it belongs to the cluster.
+    /// Whether the entry is in use, and not a gap in the ``PeerTable``.
     package var isPresent = true
-    /// Whether its number is not known: it is only asked which nodes there are.
+    /// Whether the node's number is unknown, so that it is dialed only to learn the list of nodes.
     package var isGuess = false
-    /// Where else it may be: where the configuration has it.
+    /// The node's address in the local configuration, if the meta log has a different one.
     package var otherAddress: NodeAddress?
-    /// Where it says that others dial it.
+    /// The address that the node announced in its handshake.
     package var announced: NodeRecord?
-    package internal(set) var link = PeerLink.idle
-    /// The lane on which it sends to us.
-    package var incoming: ConnectionID?
-    /// What ``incoming`` was when our lane ended.
-    package internal(set) var incomingKept: ConnectionID?
-    var nextDial = Instant.zero
-    var failedDials: UInt64 = 0
-    /// Whether the lane was open and ended without goodbye, and no dial has failed since.
-    var isRefusalNews = false
-    package var saidGoodbye = false
-    /// Since when its disk is full or does not answer, as it says.
-    var stalledSince: Instant?
-    /// Whether that is for so long that no topic is to wait for it.
-    var isStuck = false
-    /// What goes out at the end of the turn.
-    package internal(set) var out: [UInt8] = []
-    var frameSequence: UInt32 = 0
-    package var isWritable = true
-
-    /// The version of the frames to it, and those that it speaks.
-    package var wireVersion: UInt8
-    package var wire: WireVersions?
-    /// The feature levels at which it can work, and what it runs, as it says.
-    package var levels: LevelRange?
-    package var software = ""
-    package var incarnation: UInt64 = 0
-    package var storeID = UniqueID.zero
-    /// What it said last of the cluster's formation.
-    package var formation = Heartbeat.Formation.none
-    package internal(set) var lastHeard: Instant?
-    package internal(set) var lastHeartbeat: (sentAt: UInt64, heardAt: Instant)?
-    package internal(set) var roundTrip: Instant.Span?
-    /// The least on this lane, which tells how far away the node is, however busy it may be.
-    package internal(set) var shortestTrip: Instant.Span?
-    package internal(set) var health = PeerHealth.suspect
-    package internal(set) var healthSince: Timestamp
+    /// Whether the node has refused this node's handshake as coming from another cluster.
     package var refusedAsForeign = false
+
+    // MARK: Links
+
+    /// The outgoing link.
+    package internal(set) var link = PeerLink.idle
+    var dial = Dial()
+    /// The connection on which the node sends its frames; `nil` until a handshake is accepted.
+    package var incoming: ConnectionID?
+    /// The value of ``incoming`` when the outgoing link last ended without a goodbye.
+    package internal(set) var incomingKept: ConnectionID?
+    /// Whether the node has announced its shutdown since the link opened.
+    package var saidGoodbye = false
+    /// The encoded frames to send at the end of the turn.
+    package internal(set) var out: [UInt8] = []
+    /// The sequence number of the last frame sent.
+    var frameSequence: UInt32 = 0
+    /// Whether the host's buffer for the outgoing link is below its limit.
+    package var isWritable = true
+    /// The protocol version that both nodes use for their frames.
+    package var wireVersion: UInt8
+
+    // MARK: Reported by the node
+
+    /// The protocol versions that the node supports; `nil` before its first handshake.
+    package var wire: WireVersions?
+    /// The feature levels that the node supports; `nil` if it has not reported them.
+    package var levels: LevelRange?
+    /// The release that the node runs; empty if unknown.
+    package var software = ""
+    /// The number of the node's current process (docs/invariants.md, "Incarnations").
+    package var incarnation: UInt64 = 0
+    /// The identity of the node's data directory; zero if unknown.
+    package var storeID = UniqueID.zero
+    /// The node's progress in forming the cluster.
+    package var formation = Heartbeat.Formation.none
+    /// The time since which the node's disk has been full or stalled; `nil` while it is healthy.
+    var stalledSince: Instant?
+
+    // MARK: Health
+
+    package internal(set) var health = PeerHealth.suspect
+    /// The cluster time at which ``health`` last changed.
+    package internal(set) var healthSince: Timestamp
+    /// Whether the disk has been stalled for `stuckAfter`, so that no topic should wait for it.
+    var isStuck = false
+    /// The time at which anything last arrived from the node.
+    package internal(set) var lastHeard: Instant?
+    /// The last heartbeat's send time on the node's clock, and its arrival time on this node's.
+    package internal(set) var lastHeartbeat: (sentAt: UInt64, heardAt: Instant)?
+    /// The smoothed round-trip time; `nil` until it has been measured.
+    package internal(set) var roundTrip: Instant.Span?
+    /// The shortest round trip on the current link, which measures distance regardless of load.
+    package internal(set) var shortestTrip: Instant.Span?
 
     init(id: NodeID, address: NodeAddress, since: Timestamp, wireVersion: UInt8) {
         self.id = id
@@ -82,7 +106,29 @@ package final class Peer {
         self.wireVersion = wireVersion
     }
 
-    /// Takes over where the node is; `nil`: there is no such node.
+    /// The connection of the outgoing link; `nil` unless the link is open.
+    package var openLink: ConnectionID? {
+        if case .open(let connection) = link { return connection }
+        return nil
+    }
+
+    /// The connection of the outgoing link in any state; `nil` if the link is idle.
+    package var linkConnection: ConnectionID? {
+        switch link {
+        case .idle: nil
+        case .dialing(let connection), .open(let connection): connection
+        case .handshake(let connection, _): connection
+        }
+    }
+
+    /// The address for the next dial.
+    ///
+    /// Retries alternate between ``address`` and ``otherAddress``.
+    var dialedAddress: NodeAddress {
+        dial.failures.isMultiple(of: 2) ? address : otherAddress ?? address
+    }
+
+    /// Sets the node's address, or with `nil` marks the entry as unused.
     ///
     /// The meta log does not record advertised addresses, so the node keeps the known ones.
     package func take(_ address: NodeAddress?, configured: NodeAddress? = nil) {
@@ -95,24 +141,4 @@ package final class Peer {
 
     /// Takes the addresses from the node's handshake, which override the local configuration.
     package func advertise(_ addresses: AdvertisedAddresses) { address.advertised = addresses }
-
-    /// Where it is dialled next: where the configuration has it every other time.
-    var dialedAddress: NodeAddress {
-        failedDials.isMultiple(of: 2) ? address : otherAddress ?? address
-    }
-
-    /// The open lane's connection.
-    package var openLink: ConnectionID? {
-        if case .open(let connection) = link { return connection }
-        return nil
-    }
-
-    /// The lane's connection, in whatever state.
-    package var linkConnection: ConnectionID? {
-        switch link {
-        case .idle: nil
-        case .dialing(let connection), .open(let connection): connection
-        case .handshake(let connection, _): connection
-        }
-    }
 }

@@ -4,73 +4,47 @@ import WiberShard
 
 /// The nodes of the cluster and their health, indexed by node number minus one.
 ///
-/// The limits on waiting, adapted to slow disks and links (docs/invariants.md, "Slow is not dead").
+/// The table includes this node, and has unused entries for nodes that have left.
 package final class PeerTable {
     private let shard: ShardContext
     unowned var delegate: (any TransportDelegate)?
 
-    /// By node number minus one; this node's own entry is unused, and there may be gaps.
     private var peers: [Peer] = []
+    /// The last contact with each node and the state of its disk, which all Raft groups share.
     package internal(set) var liveness = Liveness()
 
-    init(_ lower: TransportDependencies) {
-        shard = lower.shard
+    init(_ shard: ShardContext) {
+        self.shard = shard
     }
 
-    /// Whether a node runs and can be reached, as far as this one sees.
-    package func isConnected(_ node: NodeID) -> Bool {
-        guard let place = index(of: node) else { return true }
-        return peers[place].health == .alive && peers[place].openLink != nil
-    }
+    // MARK: Entries
 
-    package func isUp(_ node: NodeID) -> Bool {
-        index(of: node).map { peers[$0].health == .alive } ?? true
-    }
-
-    package func isStuck(_ node: NodeID) -> Bool {
-        index(of: node).map { peers[$0].isStuck } ?? false
-    }
-
-    package func isDead(_ node: NodeID) -> Bool {
-        index(of: node).map { peers[$0].health == .dead } ?? (node.node != shard.selfID)
-    }
-
-    package var leaderWait: Instant.Span { adapted(shard.limits.leaderWait) }
-
-    package func adapted(_ wait: Instant.Span) -> Instant.Span {
-        Swift.max(shard.diskPace.extended(wait, at: shard.now), longestRoundTrip.scaled(by: 6))
-    }
-
-    /// Something fresh came from a node.
-    package func heardFrom(_ node: NodeID) {
-        guard let place = index(of: node) else { return }
-        peers[place].lastHeard = shard.now
-        liveness[node] = shard.now
-        if peers[place].health != .alive { setHealth(.alive, place) }
-    }
-
-    func setHealth(_ health: PeerHealth, _ place: Int) {
-        guard peers[place].health != health else { return }
-        peers[place].health = health
-        peers[place].healthSince = shard.clock.estimate
-        delegate?.peerHealthChanged(to: health)
-        shard.trace(
-            health == .alive ? .info : .warning,
-            "node health changed",
-            [("node", peers[place].address.name), ("state", health.rawValue)]
-        )
-    }
-
-    /// The nodes that belong to the cluster, this one among them.
+    /// The nodes that belong to the cluster, including this one.
     package var present: [Peer] { peers.filter { $0.isPresent && !$0.isGuess } }
 
-    /// The nodes of the configuration: the beginning of every node.
+    /// The index of another node; `nil` for this node and for unknown nodes.
+    package func index(of node: NodeID) -> Int? {
+        let index = Int(node.node.rawValue) - 1
+        guard index >= 0, index < peers.count, node.node != shard.selfID, peers[index].isPresent
+        else {
+            return nil
+        }
+        return index
+    }
+
+    /// A node's configured name, or `unknown`.
+    package func name(of node: NodeID) -> String {
+        let number = Int(node.node.rawValue)
+        return number == 0 || number > peers.count ? "unknown" : peers[number - 1].address.name
+    }
+
+    /// Fills the empty table with the nodes of the configuration, when the node starts.
     package func addConfiguredPeers() {
         let count = shard.configuration.nodes.count
-        for (place, address) in shard.configuration.nodes.enumerated() {
+        for (index, address) in shard.configuration.nodes.enumerated() {
             peers.append(
                 Peer(
-                    id: NodeID(UInt64(place + 1)),
+                    id: NodeID(UInt64(index + 1)),
                     address: address,
                     since: shard.time.wall,
                     wireVersion: shard.configuration.wire.lowest
@@ -78,17 +52,18 @@ package final class PeerTable {
             )
         }
         delegate?.peerTableGrew(to: count)
-        let own = Int(shard.selfID.rawValue) - 1
-        let listed = Int(shard.configuration.nodeID.rawValue) - 1
-        guard own >= 0, listed >= 0, own != listed else { return }
-        // The list is not the one with which the cluster began. The others are dialled to say who
-        // they are; until then their numbers are guesses that nobody goes by.
-        growPeers(to: Swift.max(own, count) + 1)
-        if own < count { peers[count].take(peers[own].address) }
-        peers[own].take(peers[listed].address)
-        peers[listed].take(nil)
+        let ownIndex = Int(shard.selfID.rawValue) - 1
+        let listedIndex = Int(shard.configuration.nodeID.rawValue) - 1
+        guard ownIndex >= 0, listedIndex >= 0, ownIndex != listedIndex else { return }
+        // The configured list differs from the one that formed the cluster. The numbers of the
+        // other nodes are only guesses until their handshakes identify them.
+        growPeers(to: Swift.max(ownIndex, count) + 1)
+        if ownIndex < count { peers[count].take(peers[ownIndex].address) }
+        peers[ownIndex].take(peers[listedIndex].address)
+        peers[listedIndex].take(nil)
     }
 
+    /// Appends unused entries until the table has at least `count`.
     package func growPeers(to count: Int) {
         while peers.count < count {
             let peer = Peer(
@@ -110,28 +85,66 @@ package final class PeerTable {
         delegate?.peerTableGrew(to: peers.count)
     }
 
-    package func name(of node: NodeID) -> String {
-        let number = Int(node.node.rawValue)
-        return number == 0 || number > peers.count ? "unknown" : peers[number - 1].address.name
+    /// Removes the last entry, which must be a guessed node without connections.
+    package func removeGuess() { peers.removeLast() }
+
+    // MARK: Health
+
+    /// Whether a node is alive and its link is open; `true` for this node and unknown nodes.
+    package func isConnected(_ node: NodeID) -> Bool {
+        guard let index = self.index(of: node) else { return true }
+        return peers[index].health == .alive && peers[index].openLink != nil
     }
 
-    /// The place of another node in `peers`.
-    package func index(of node: NodeID) -> Int? {
-        let place = Int(node.node.rawValue) - 1
-        guard place >= 0, place < peers.count, node.node != shard.selfID, peers[place].isPresent
-        else {
-            return nil
-        }
-        return place
+    /// Whether a node is alive; `true` for this node and unknown nodes.
+    package func isUp(_ node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].health == .alive } ?? true
+    }
+
+    /// Whether another node's disk has been full or stalled for `stuckAfter`.
+    package func isStuck(_ node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].isStuck } ?? false
+    }
+
+    /// Whether another node is dead or unknown.
+    package func isDead(_ node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].health == .dead } ?? (node.node != shard.selfID)
+    }
+
+    /// Records that data has arrived from a node, which makes it alive.
+    package func heardFrom(_ node: NodeID) {
+        guard let index = self.index(of: node) else { return }
+        peers[index].lastHeard = shard.now
+        liveness[node] = shard.now
+        if peers[index].health != .alive { setHealth(.alive, index) }
+    }
+
+    func setHealth(_ health: PeerHealth, _ index: Int) {
+        guard peers[index].health != health else { return }
+        peers[index].health = health
+        peers[index].healthSince = shard.clock.estimate
+        delegate?.peerHealthChanged(to: health)
+        shard.trace(
+            health == .alive ? .info : .warning,
+            "node health changed",
+            [("node", peers[index].address.name), ("state", health.rawValue)]
+        )
+    }
+
+    // MARK: Timeouts
+
+    /// How long a request waits for a leader, adapted to slow disks and links.
+    package var leaderWait: Instant.Span { adapted(shard.limits.leaderWait) }
+
+    /// Extends a timeout while disks or links are slow (docs/invariants.md, "Slow is not dead").
+    package func adapted(_ wait: Instant.Span) -> Instant.Span {
+        Swift.max(shard.diskPace.extended(wait, at: shard.now), longestRoundTrip.scaled(by: 6))
     }
 
     /// The round-trip time to the most distant live node, without any time spent in queues.
     package var longestRoundTrip: Instant.Span {
         peers.lazy.filter { $0.health == .alive }.compactMap(\.shortestTrip).max() ?? .seconds(0)
     }
-
-    /// Removes the last entry, which must be a guessed node without connections.
-    package func removeGuess() { peers.removeLast() }
 }
 
 extension PeerTable: RandomAccessCollection {

@@ -2,34 +2,161 @@ package import WiberBase
 package import WiberShard
 package import WiberWire
 
-/// Opens and closes the connections between nodes, and sends and receives their frames.
+/// Opens and closes the links between nodes, and sends and receives their frames.
 ///
-/// The lanes between nodes: dialled by the sender, greeted with HELLO, ended with or without
-/// goodbye (docs/invariants.md, "Fast failover", "Incarnations").
+/// A link carries frames in one direction. The sender dials it and opens it with HELLO. A link that
+/// ends without a goodbye makes the peer suspect (docs/invariants.md, "Fast failover").
+///
+/// Peers are identified by their index in the ``PeerTable``.
 package final class PeerTransport {
     private let shard: ShardContext
     private let peers: PeerTable
     unowned var delegate: (any TransportDelegate)?
 
-    private var peerOfLink: [ConnectionID: NodeID] = [:]
-    /// Connections to the RPC port: the node, once its HELLO was accepted.
+    private static let handshakeTimeout = Instant.Span.seconds(5)
+
+    /// The node at the other end of each connection that this node has dialed.
+    private var nodeOfOutgoing: [ConnectionID: NodeID] = [:]
+    /// The connections that other nodes have opened to the peer port.
     private(set) var incoming: [ConnectionID: IncomingLink] = [:]
-    /// Frames on lanes that this node dialled: only answers to HELLO come there.
+    /// The readers of dialed connections, on which only replies to HELLO arrive.
     private var outgoingReaders: [ConnectionID: FrameReader] = [:]
-    /// Not later than the time at which the next node is to be dialled.
+    /// A lower bound on the time of the next dial.
     package private(set) var nextDial = Instant.zero
     private var counters = Counters()
 
     private struct Counters {
         var framesSent: UInt64 = 0
-        var peerBytesSent: UInt64 = 0
+        var bytesSent: UInt64 = 0
         var linksOpened: UInt64 = 0
         var badFrames: UInt64 = 0
     }
 
-    init(_ lower: TransportDependencies, _ peers: PeerTable) {
-        shard = lower.shard
+    init(_ shard: ShardContext, _ peers: PeerTable) {
+        self.shard = shard
         self.peers = peers
+    }
+
+    // MARK: Outgoing links
+
+    /// Dials every node that has no link and whose backoff has passed.
+    package func dialPeers() {
+        nextDial = .distantFuture
+        for index in peers.indices where peers[index].id != shard.selfID && peers[index].isPresent {
+            let address = peers[index].dialedAddress
+            guard peers[index].link == .idle, let port = address.rpcPort, !shard.isStopping else {
+                continue
+            }
+            guard peers[index].dial.dueAt <= shard.now else {
+                nextDial = min(nextDial, peers[index].dial.dueAt)
+                continue
+            }
+            let connection = shard.newDialedConnection()
+            peers[index].link = .dialing(connection)
+            peers[index].dial.dueAt = shard.now
+            nodeOfOutgoing[connection] = peers[index].id
+            outgoingReaders[connection] = FrameReader()
+            shard.emit(.dial(connection, host: address.host, port: port))
+        }
+    }
+
+    /// Dials a peer that has just connected to this node, and abandons a retry that still hangs.
+    package func dialBack(_ index: Int) {
+        if case .dialing(let old) = peers[index].link, peers[index].dial.failures > 0 {
+            shard.emit(.close(old, reason: "the node connected first"))
+            resetLink(old, index)
+        }
+        if peers[index].link == .idle { scheduleDial(index, after: .milliseconds(0)) }
+    }
+
+    /// Starts the handshake on a connection that this node has dialed.
+    package func connected(_ connection: ConnectionID) {
+        guard let index = indexOfCurrentLink(connection) else {
+            return shard.emit(.close(connection, reason: "the connection is no longer needed"))
+        }
+        peers[index].link = .handshake(connection, since: shard.now)
+        peers[index].out.removeAll(keepingCapacity: true)
+        if let hello = delegate?.hello(to: index) { send(.hello(hello), to: index) }
+    }
+
+    /// Schedules another dial, with exponential backoff of up to one second.
+    package func dialFailed(_ connection: ConnectionID, _ reason: String) {
+        guard let index = indexOfCurrentLink(connection) else { return }
+        resetLink(connection, index)
+        peers[index].dial.failures += 1
+        let backoff = min(UInt64(1_000), UInt64(25) << min(peers[index].dial.failures, 6))
+        scheduleDial(
+            index,
+            after: .milliseconds(UInt64.random(in: backoff / 2...backoff, using: &shard.random))
+        )
+        if peers[index].dial.followsLoss {
+            peers[index].dial.followsLoss = false
+            delegate?.peerRefusedConnection(peers[index].id)
+        }
+        if peers[index].dial.failures == 1 {
+            shard.trace(
+                .info,
+                "node unreachable",
+                [("node", peers[index].address.name), ("reason", reason)]
+            )
+        }
+    }
+
+    /// Marks the link to a peer as open, after the peer has accepted the handshake.
+    package func open(_ index: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
+        peers[index].link = .open(connection)
+        peers[index].dial.failures = 0
+        peers[index].dial.followsLoss = false
+        peers[index].saidGoodbye = false
+        counters.linksOpened += 1
+        shard.trace(
+            .info,
+            "peer connection opened",
+            [("node", peers[index].address.name), ("same_incarnation", "\(isSameIncarnation)")]
+        )
+        peers.heardFrom(peers[index].id)
+    }
+
+    /// The index of the peer that this node has dialed on a connection; `nil` for any other.
+    package func peerIndex(of connection: ConnectionID) -> Int? {
+        nodeOfOutgoing[connection].flatMap { peers.index(of: $0) }
+    }
+
+    /// The index of the peer whose outgoing link uses a connection; `nil` if it was abandoned.
+    private func indexOfCurrentLink(_ connection: ConnectionID) -> Int? {
+        guard let node = nodeOfOutgoing[connection], let index = peers.index(of: node),
+            peers[index].linkConnection == connection
+        else { return nil }
+        return index
+    }
+
+    /// Sets the time of the next dial, which happens only if the link is idle by then.
+    private func scheduleDial(_ index: Int, after span: Instant.Span) {
+        peers[index].dial.dueAt = shard.now + span
+        nextDial = min(nextDial, peers[index].dial.dueAt)
+    }
+
+    private func resetLink(_ connection: ConnectionID, _ index: Int) {
+        peers[index].link = .idle
+        peers[index].out.removeAll()
+        peers[index].isWritable = true
+        peers[index].shortestTrip = nil
+        nodeOfOutgoing[connection] = nil
+        outgoingReaders[connection] = nil
+        delegate?.outgoingLinkReset(index)
+    }
+
+    // MARK: Incoming links
+
+    /// Registers a connection to the peer port, whose first frame must be HELLO.
+    package func accept(_ connection: ConnectionID, from address: String) {
+        incoming[connection] = IncomingLink(address: address, since: shard.now)
+    }
+
+    /// Attributes all further frames on an incoming connection to a peer.
+    package func identify(_ connection: ConnectionID, as index: Int) {
+        incoming[connection]?.reader.version = peers[index].wireVersion
+        incoming[connection]?.node = peers[index].id
     }
 
     /// The connection to the peer port that has been open longest without a valid HELLO.
@@ -37,141 +164,168 @@ package final class PeerTransport {
         incoming.filter { $0.value.node == nil }.keys.min { $0.rawValue < $1.rawValue }
     }
 
-    /// Closes connections whose handshake is overdue, allowing more time after a slow dial.
-    package func expireHandshakes() {
-        let limit = Instant.Span.seconds(5)
-        for place in peers.indices {
-            if case .handshake(let connection, let since) = peers[place].link,
-                shard.now.since(since)
-                    > max(limit, since.since(peers[place].nextDial).scaled(by: 2))
-            {
-                shard.emit(.close(connection, reason: "no reply to HELLO"))
-            }
-        }
-        for connection in incoming.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
-            guard let link = incoming[connection], link.node == nil,
-                shard.now.since(link.since) > limit
-            else { continue }
-            drop(connection, "no HELLO within 5 s")
-        }
-    }
+    // MARK: Closing
 
-    /// Dials every node whose time has come.
-    package func dialPeers() {
-        nextDial = .distantFuture
-        for place in peers.indices where peers[place].id != shard.selfID && peers[place].isPresent {
-            let address = peers[place].dialedAddress
-            guard peers[place].link == .idle, let port = address.rpcPort, !shard.isStopping else {
-                continue
-            }
-            guard peers[place].nextDial <= shard.now else {
-                nextDial = min(nextDial, peers[place].nextDial)
-                continue
-            }
-            let connection = shard.newDialedConnection()
-            peers[place].link = .dialing(connection)
-            peers[place].nextDial = shard.now
-            peerOfLink[connection] = peers[place].id
-            outgoingReaders[connection] = FrameReader()
-            shard.emit(.dial(connection, host: address.host, port: port))
-        }
-    }
-
-    /// Dials a node again after a time, if no lane to it is there.
-    private func planDial(_ place: Int, after span: Instant.Span) {
-        peers[place].nextDial = shard.now + span
-        nextDial = min(nextDial, peers[place].nextDial)
-    }
-
-    package func connected(_ connection: ConnectionID) {
-        guard let place = peerIndexOfLink(connection) else {
-            return shard.emit(.close(connection, reason: "the connection is no longer needed"))
-        }
-        peers[place].link = .handshake(connection, since: shard.now)
-        peers[place].out.removeAll(keepingCapacity: true)
-        if let hello = delegate?.hello(to: place) { send(.hello(hello), to: place) }
-    }
-
-    package func dialFailed(_ connection: ConnectionID, _ reason: String) {
-        guard let place = peerIndexOfLink(connection) else { return }
-        resetLink(connection, place)
-        peers[place].failedDials += 1
-        let backoff = min(UInt64(1_000), UInt64(25) << min(peers[place].failedDials, 6))
-        planDial(
-            place,
-            after: .milliseconds(UInt64.random(in: backoff / 2...backoff, using: &shard.random))
-        )
-        if peers[place].isRefusalNews {
-            peers[place].isRefusalNews = false
-            delegate?.peerRefusedConnection(peers[place].id)
-        }
-        if peers[place].failedDials == 1 {
-            shard.trace(
-                .info,
-                "node unreachable",
-                [("node", peers[place].address.name), ("reason", reason)]
-            )
-        }
-    }
-
-    private func peerIndexOfLink(_ connection: ConnectionID) -> Int? {
-        guard let node = peerOfLink[connection], let place = peers.index(of: node),
-            peers[place].linkConnection == connection
-        else { return nil }
-        return place
-    }
-
-    private func resetLink(_ connection: ConnectionID, _ place: Int) {
-        peers[place].link = .idle
-        peers[place].out.removeAll()
-        peers[place].isWritable = true
-
-        peers[place].shortestTrip = nil
-        peerOfLink[connection] = nil
-        outgoingReaders[connection] = nil
-        delegate?.outgoingLinkReset(place)
-    }
-
+    /// Handles the end of a connection in either direction, and redials an outgoing link.
     package func closed(_ connection: ConnectionID, wasReset: Bool) {
         if let link = incoming.removeValue(forKey: connection) {
-            if let node = link.node, let place = peers.index(of: node),
-                peers[place].incoming == connection
+            if let node = link.node, let index = peers.index(of: node),
+                peers[index].incoming == connection
             {
-                peers[place].incoming = nil
+                peers[index].incoming = nil
                 delegate?.incomingLinkEnded(node)
             }
             return
         }
-        guard let place = peerIndexOfLink(connection) else { return }
-        let wasOpen = peers[place].openLink != nil
-        resetLink(connection, place)
-        planDial(place, after: .milliseconds(UInt64.random(in: 10...50, using: &shard.random)))
-        delegate?.outgoingLinkEnded(peers[place].id)
+        guard let index = indexOfCurrentLink(connection) else { return }
+        let wasOpen = peers[index].openLink != nil
+        resetLink(connection, index)
+        scheduleDial(index, after: .milliseconds(UInt64.random(in: 10...50, using: &shard.random)))
+        delegate?.outgoingLinkEnded(peers[index].id)
         guard wasOpen else {
-            peers[place].failedDials += 1
-            planDial(place, after: .milliseconds(500))
+            peers[index].dial.failures += 1
+            scheduleDial(index, after: .milliseconds(500))
             return
         }
         shard.trace(
             .info,
             "peer connection closed",
             [
-                ("node", peers[place].address.name), ("reset", "\(wasReset)"),
-                ("goodbye", "\(peers[place].saidGoodbye)"),
+                ("node", peers[index].address.name), ("reset", "\(wasReset)"),
+                ("goodbye", "\(peers[index].saidGoodbye)"),
             ]
         )
-        guard !peers[place].saidGoodbye else {
-            delegate?.peerLeft(peers[place].id)
+        guard !peers[index].saidGoodbye else {
+            delegate?.peerLeft(peers[index].id)
             return
         }
-        peers[place].isRefusalNews = true
-        peers[place].incomingKept = peers[place].incoming
-        peers.setHealth(.suspect, place)
-        delegate?.peerLost(peers[place].id)
+        peers[index].dial.followsLoss = true
+        peers[index].incomingKept = peers[index].incoming
+        peers.setHealth(.suspect, index)
+        delegate?.peerLost(peers[index].id)
     }
 
-    private func receiveOnIncomingLink(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer)
-    {
+    /// Closes the links to and from a peer, after the membership has changed.
+    package func closeLinks(_ index: Int) {
+        let reason = "cluster membership changed"
+        if let connection = peers[index].linkConnection {
+            shard.emit(.close(connection, reason: reason))
+            resetLink(connection, index)
+        }
+        if let connection = peers[index].incoming {
+            shard.emit(.close(connection, reason: reason))
+            incoming[connection] = nil
+            peers[index].incoming = nil
+        }
+        scheduleDial(index, after: .milliseconds(0))
+        delegate?.linksDropped(index)
+    }
+
+    /// Closes the connection on which a peer sends, if there is one.
+    package func closeIncoming(from index: Int, reason: String) {
+        guard let old = peers[index].incoming else { return }
+        incoming[old] = nil
+        peers[index].incoming = nil
+        delegate?.incomingLinkEnded(peers[index].id)
+        shard.emit(.close(old, reason: reason))
+    }
+
+    /// Closes a connection that has violated the protocol, and logs the reason.
+    package func drop(_ connection: ConnectionID, _ reason: String) {
+        countBadFrame()
+        shard.trace(
+            .warning,
+            "connection dropped",
+            [("connection", "\(connection)"), ("why", reason)]
+        )
+        shard.emit(.close(connection, reason: reason))
+    }
+
+    /// Closes connections whose handshake is overdue, allowing more time after a slow dial.
+    package func expireHandshakes() {
+        for index in peers.indices {
+            if case .handshake(let connection, let since) = peers[index].link,
+                shard.now.since(since)
+                    > max(Self.handshakeTimeout, since.since(peers[index].dial.dueAt).scaled(by: 2))
+            {
+                shard.emit(.close(connection, reason: "no reply to HELLO"))
+            }
+        }
+        for connection in incoming.keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+            guard let link = incoming[connection], link.node == nil,
+                shard.now.since(link.since) > Self.handshakeTimeout
+            else { continue }
+            drop(connection, "no HELLO within 5 s")
+        }
+    }
+
+    // MARK: Sending
+
+    /// Queues a frame for the end of the turn, or drops it if the link is idle.
+    package func send(_ frame: Frame, to index: Int) {
+        guard peers[index].linkConnection != nil else { return }
+        peers[index].frameSequence &+= 1
+        FrameWriter.write(
+            frame,
+            sequence: peers[index].frameSequence,
+            version: peers[index].wireVersion,
+            stamp: shard.clock.tick(),
+            into: &peers[index].out
+        )
+        counters.framesSent += 1
+    }
+
+    /// Queues a Raft message with its chunks.
+    ///
+    /// The caller must check that the link is open.
+    package func sendRaft(_ group: GroupID, _ message: [UInt8], _ chunks: [Chunk], to index: Int) {
+        peers[index].frameSequence &+= 1
+        FrameWriter.writeRaft(
+            group: group,
+            message: message,
+            chunks: chunks,
+            sequence: peers[index].frameSequence,
+            version: peers[index].wireVersion,
+            stamp: shard.clock.tick(),
+            into: &peers[index].out
+        )
+        counters.framesSent += 1
+    }
+
+    /// Sends a frame on every open link.
+    package func broadcast(_ frame: Frame) {
+        for index in peers.indices where peers[index].openLink != nil {
+            send(frame, to: index)
+        }
+    }
+
+    /// Emits the queued frames, with one write for each peer.
+    package func flush() {
+        for index in peers.indices where !peers[index].out.isEmpty {
+            guard let connection = peers[index].linkConnection else { continue }
+            counters.bytesSent += UInt64(peers[index].out.count)
+            shard.emit(.write(connection, peers[index].out))
+            peers[index].out = []
+        }
+    }
+
+    // MARK: Receiving
+
+    /// Takes bytes from a connection to or from another node.
+    ///
+    /// - Returns: `false` if the connection is not a peer link.
+    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
+        if incoming[connection] != nil {
+            receiveIncoming(bytes, on: connection)
+            return true
+        }
+        guard nodeOfOutgoing[connection] != nil else { return false }
+        shard.markPendingWork()
+        receiveOutgoing(bytes, on: connection)
+        return true
+    }
+
+    private func receiveIncoming(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
         guard let link = incoming[connection], !link.isRefused else { return }
         var frames: [Frame] = []
         _ = link.reader.read(bytes, into: &frames)
@@ -189,18 +343,14 @@ package final class PeerTransport {
                 return drop(connection, "the first frame is not HELLO")
             }
         }
-        // A long frame on a slow line: its sender is there.
+        // Part of a long frame on a slow link also shows that the sender is alive.
         if frames.isEmpty, let node = link.node, incoming[connection] === link {
             peers.heardFrom(node)
         }
         if let damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
-    private func receiveOnOutgoingLink(
-        _ connection: ConnectionID,
-        _ node: NodeID,
-        _ bytes: UnsafeRawBufferPointer
-    ) {
+    private func receiveOutgoing(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
         guard var reader = outgoingReaders.removeValue(forKey: connection) else { return }
         var frames: [Frame] = []
         _ = reader.read(bytes, into: &frames)
@@ -211,140 +361,7 @@ package final class PeerTransport {
         if let damage = reader.damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
-    package func drop(_ connection: ConnectionID, _ reason: String) {
-        countBadFrame()
-        shard.trace(
-            .warning,
-            "connection dropped",
-            [("connection", "\(connection)"), ("why", reason)]
-        )
-        shard.emit(.close(connection, reason: reason))
-    }
-
-    /// Queues a frame for the end of the turn.
-    package func send(_ frame: Frame, to place: Int) {
-        guard peers[place].linkConnection != nil else { return }
-
-        peers[place].frameSequence &+= 1
-        FrameWriter.write(
-            frame,
-            sequence: peers[place].frameSequence,
-            version: peers[place].wireVersion,
-            stamp: shard.clock.tick(),
-            into: &peers[place].out
-        )
-        counters.framesSent += 1
-    }
-
-    /// Queues a Raft message with the chunks that belong to it.
-    package func sendRaft(_ group: GroupID, _ message: [UInt8], _ chunks: [Chunk], to place: Int) {
-        peers[place].frameSequence &+= 1
-        FrameWriter.writeRaft(
-            group: group,
-            message: message,
-            chunks: chunks,
-            sequence: peers[place].frameSequence,
-            version: peers[place].wireVersion,
-            stamp: shard.clock.tick(),
-            into: &peers[place].out
-        )
-        counters.framesSent += 1
-    }
-
-    package func flush() {
-        for place in peers.indices where !peers[place].out.isEmpty {
-            guard let connection = peers[place].linkConnection else { continue }
-            counters.peerBytesSent += UInt64(peers[place].out.count)
-            shard.emit(.write(connection, peers[place].out))
-            peers[place].out = []
-        }
-    }
-
-    /// Ends what there is between this node and another one.
-    package func closeLinks(_ place: Int) {
-        let reason = "cluster membership changed"
-        if let connection = peers[place].linkConnection {
-            shard.emit(.close(connection, reason: reason))
-            resetLink(connection, place)
-        }
-        if let connection = peers[place].incoming {
-            shard.emit(.close(connection, reason: reason))
-            incoming[connection] = nil
-            peers[place].incoming = nil
-        }
-        planDial(place, after: .milliseconds(0))
-        delegate?.linksDropped(place)
-    }
-
-    /// Takes bytes from a connection to or from another node.
-    ///
-    /// - Returns: `false` if the connection is not a peer link.
-    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
-        if incoming[connection] != nil {
-            receiveOnIncomingLink(connection, bytes)
-            return true
-        }
-        guard let peer = peerOfLink[connection] else { return false }
-        shard.markPendingWork()
-        receiveOnOutgoingLink(connection, peer, bytes)
-        return true
-    }
-
-    /// Registers a connection to the peer port, whose first frame must be HELLO.
-    package func accept(_ connection: ConnectionID, from address: String) {
-        incoming[connection] = IncomingLink(address: address, since: shard.now)
-    }
-
-    /// Attributes all further frames on an incoming connection to a peer.
-    package func identify(_ connection: ConnectionID, as place: Int) {
-        incoming[connection]?.reader.version = peers[place].wireVersion
-        incoming[connection]?.node = peers[place].id
-    }
-
-    /// Closes the connection on which a peer sends, if there is one.
-    package func closeIncoming(from place: Int, reason: String) {
-        guard let old = peers[place].incoming else { return }
-        incoming[old] = nil
-        peers[place].incoming = nil
-        delegate?.incomingLinkEnded(peers[place].id)
-        shard.emit(.close(old, reason: reason))
-    }
-
-    /// Dials a peer that has just connected to this node, and abandons a retry that still hangs.
-    package func dialBack(_ place: Int) {
-        if case .dialing(let old) = peers[place].link, peers[place].failedDials > 0 {
-            shard.emit(.close(old, reason: "the node connected first"))
-            resetLink(old, place)
-        }
-        if peers[place].link == .idle { planDial(place, after: .milliseconds(0)) }
-    }
-
-    /// Marks the link to a peer as open, after the peer has accepted the handshake.
-    package func open(_ place: Int, _ connection: ConnectionID, isSameIncarnation: Bool) {
-        peers[place].link = .open(connection)
-        peers[place].failedDials = 0
-        peers[place].isRefusalNews = false
-        peers[place].saidGoodbye = false
-        counters.linksOpened += 1
-        shard.trace(
-            .info,
-            "peer connection opened",
-            [("node", peers[place].address.name), ("same_incarnation", "\(isSameIncarnation)")]
-        )
-        peers.heardFrom(peers[place].id)
-    }
-
-    /// The index of the peer that this node has dialed on a connection.
-    package func peerIndex(of connection: ConnectionID) -> Int? {
-        peerOfLink[connection].flatMap { peers.index(of: $0) }
-    }
-
-    /// Sends a frame on every open link.
-    package func broadcast(_ frame: Frame) {
-        for place in peers.indices where peers[place].openLink != nil {
-            send(frame, to: place)
-        }
-    }
+    // MARK: Metrics
 
     /// Counts a frame that was dropped because its contents are invalid.
     package func countBadFrame() { counters.badFrames += 1 }
@@ -355,7 +372,7 @@ package final class PeerTransport {
             .counter(
                 "wiber_peer_bytes_sent_total",
                 "Bytes sent to other nodes.",
-                counters.peerBytesSent
+                counters.bytesSent
             ),
             .counter(
                 "wiber_peer_bad_frames_total",

@@ -11,7 +11,7 @@ extension [Peer] {
             problems.append(own)
         }
         for peer in self where peer.incoming != nil && peer.health == .alive {
-            guard peer.openLink == nil, peer.failedDials > 0 else { continue }
+            guard peer.openLink == nil, peer.dial.failures > 0 else { continue }
             let name = peer.address.name
             problems.append(
                 "Node \(name) reaches this node, but this node cannot connect to"

@@ -19,7 +19,7 @@ struct BackupFileTests {
 
     @Test func `long names are truncated and distinguished by their index`() {
         let long = String(repeating: "A", count: 255)
-        let names = [BackupFile.name(of: long, index: 1), BackupFile.name(of: long, place: 2)]
+        let names = [BackupFile.name(of: long, index: 1), BackupFile.name(of: long, index: 2)]
         #expect(Set(names).count == 2)
         #expect(names.allSatisfy { $0.utf8.count < 240 && !$0.contains("/") })
     }

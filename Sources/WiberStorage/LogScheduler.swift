@@ -90,6 +90,9 @@ package final class LogScheduler {
         store.complete(job)
     }
 
+    /// Records a finished write of the durable mark.
+    package func completeMark() { store.durableMark.completeJob() }
+
     /// Returns the job to run instead of a flush that found the disk full.
     ///
     /// The new job first deletes the files that have expired in the meantime.

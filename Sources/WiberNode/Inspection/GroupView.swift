@@ -1,36 +1,35 @@
 package import WiberBase
 package import WiberRaft
 
-/// What a checker sees of one group on one node.
+/// The state of one Raft group on one node, for checkers.
 package struct GroupView {
-    /// The group.
     package internal(set) var id: GroupID
-    /// Its topic; `meta` for the meta group.
+    /// The topic's name, or `meta` for the meta group.
     package internal(set) var name: String
-    /// Whether limits wait for the archive.
+    /// Whether retention waits for the archive.
     package internal(set) var isArchived: Bool
-    /// The nodes that have a part in it, as its log says.
+    /// The group's members, according to this node's log.
     package internal(set) var configuration: Configuration
-    /// What this node is in it.
+    /// This node's role in the group.
     package internal(set) var role: Role
     /// The newest term that this node knows.
     package internal(set) var term: Term
-    /// The leader as this node believes.
+    /// The leader that this node knows of, if any.
     package internal(set) var leader: NodeID?
-    /// The last entry in its log.
+    /// The last entry in this node's log.
     package internal(set) var last: EntryID
-    /// Its log is on disk up to here.
+    /// The last index that is durable on this node.
     package internal(set) var durable: LogIndex
-    /// Committed as far as this node knows.
+    /// The last index that this node knows to be committed.
     package internal(set) var commit: LogIndex
-    /// Applied on this node.
+    /// The last index that this node has applied.
     package internal(set) var applied: LogIndex
-    /// The topic's first message that is still there.
+    /// The sequence of the oldest retained message.
     package internal(set) var firstSequence: Sequence
     /// The sequence that follows the last applied message.
     package internal(set) var nextSequence: Sequence
-    /// How many of the topic's messages are there.
+    /// The number of retained messages.
     package internal(set) var messages: UInt64
-    /// The bytes of these messages.
+    /// The size of the retained messages.
     package internal(set) var bytes: UInt64
 }

@@ -1,21 +1,23 @@
 package import WiberBase
 
-/// What a checker sees of the feature level on one node.
+/// The feature level on one node, for checkers.
 package struct LevelView {
-    /// A node, as the meta log has it.
+    /// A node's record in the meta log.
     package struct Node {
         package internal(set) var id: NodeID
+        /// The highest level that the node has announced; `nil` if it has announced none.
         package internal(set) var told: FeatureLevel?
+        /// Whether the node's data directory is registered.
         package internal(set) var hasCome: Bool
         package internal(set) var isLeaving: Bool
     }
 
-    /// The level of the meta log as far as it is applied.
+    /// The level in the applied part of the meta log.
     package internal(set) var applied: FeatureLevel
-    /// What the superblock says, or will say with the next job.
+    /// The level in the superblock, including a change that is not yet written.
     package internal(set) var onDisk: FeatureLevel
     package internal(set) var nodes: [Node]
 
-    /// The level of what the node writes.
+    /// The level of the formats that the node writes.
     package var inForce: FeatureLevel { max(applied, onDisk) }
 }

@@ -2,19 +2,18 @@ package import WiberBase
 package import WiberMeta
 import WiberShard
 
-/// Looks at each entry of the meta log in its order, for simulations: no topic is ever given to nodes
-/// that it may not be on.
+/// Replays the meta log, and checks that no placement violates a topic's constraints.
 package struct PlacementAudit {
     private var meta = MetaState()
-    /// The entry that formed the cluster.
+    /// The index of the entry that formed the cluster.
     package private(set) var formation: LogIndex?
-    /// The topic that the last entry ended, as nobody used it.
+    /// The topic that the last entry deleted for being idle, if any.
     package private(set) var expired: TopicRecord?
 
-    /// Nothing was seen.
+    /// Creates an audit that starts at the first entry.
     package init() {}
 
-    /// Takes the next entry; returns what is wrong with it.
+    /// Applies the next entry, and describes its violation; `nil` if it has none.
     package mutating func problem(with chunk: Chunk) -> String? {
         expired = nil
         guard let command = MetaCommand(chunk) else { return nil }
@@ -36,13 +35,13 @@ package struct PlacementAudit {
         return nil
     }
 
-    /// Whether a node belongs to the cluster, by the entries so far.
+    /// Whether a node belongs to the cluster, according to the entries so far.
     package func hasNode(_ node: NodeID) -> Bool { meta.node(node) != nil }
 
-    /// Whether a node belongs to the cluster and was not told to leave it, by the entries so far.
+    /// Whether a node belongs to the cluster and is not leaving, according to the entries so far.
     package func isStaying(_ node: NodeID) -> Bool { meta.node(node)?.isLeaving == false }
 
-    /// Whether a command chooses nodes.
+    /// Whether a command chooses the nodes of a topic.
     private func isDecision(_ command: MetaCommand) -> Bool {
         switch command {
         case .createTopic, .move, .resize: true

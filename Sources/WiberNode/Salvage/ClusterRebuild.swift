@@ -3,7 +3,7 @@ public import WiberLog
 import WiberMeta
 import WiberTopic
 
-/// Writes the data directory of a new one-node cluster that has the salvaged topics (decision 27).
+/// Writes the data directory of a new one-node cluster from salvaged topics (decision 27).
 public struct ClusterRebuild {
     private static let node = NodeID(1)
     private static let term = Term(1)
@@ -38,14 +38,14 @@ public struct ClusterRebuild {
         try form(salvage, clusterID)
         // The configuration file does not recreate a topic that the meta log shows as deleted.
         for name in salvage.catalog.deleted {
-            let group = try decide(.lostTopic(TopicConfiguration(name: name, replicas: 1)))
-            try decide(.deleteTopic(group))
+            let group = try appendMeta(.lostTopic(TopicConfiguration(name: name, replicas: 1)))
+            try appendMeta(.deleteTopic(group))
         }
         for var topic in salvage.lostTopics {
             topic.restoredFrom = nil
             topic.isRestoring = false
             topic.replicaGoal = .current
-            try decide(.lostTopic(topic))
+            try appendMeta(.lostTopic(topic))
         }
         for topic in salvage.topics { try copy(topic) }
         try drain()
@@ -74,17 +74,19 @@ public struct ClusterRebuild {
         store.raise(to: level)
         store.register(.meta, name: "")
         store.persist(.meta, term: Self.term, votedFor: Self.node)
-        try decide(.form(clusterID: clusterID, nodes: [record]))
-        try decide(.announce(Self.node, .supported, software: nil))
-        try decide(.raise(level))
-        try decide(.tagNode(Self.node, tags: old?.tags ?? []))
-        for former in salvage.catalog.state.formerClusters { try decide(.recovered(from: former)) }
-        if let former = salvage.clusterID { try decide(.recovered(from: former)) }
+        try appendMeta(.form(clusterID: clusterID, nodes: [record]))
+        try appendMeta(.announce(Self.node, .supported, software: nil))
+        try appendMeta(.raise(level))
+        try appendMeta(.tagNode(Self.node, tags: old?.tags ?? []))
+        for former in salvage.catalog.state.formerClusters {
+            try appendMeta(.recovered(from: former))
+        }
+        if let former = salvage.clusterID { try appendMeta(.recovered(from: former)) }
     }
 
-    /// Appends a command to the meta log; returns the group of a topic that it creates.
+    /// Appends a command to the meta log, and returns the group of any topic that it creates.
     @discardableResult
-    private mutating func decide(_ command: MetaCommand) throws -> GroupID {
+    private mutating func appendMeta(_ command: MetaCommand) throws -> GroupID {
         let entry = nextEntry(of: .meta)
         let chunk = meta.control(.meta, command.encoded, group: .meta, entry: entry, wall: now)
         meta.adopt(chunk)
@@ -100,7 +102,7 @@ public struct ClusterRebuild {
             configuration.replicaGoal = .count(configuration.replicas)
         }
         configuration.replicas = 1
-        let group = try decide(.createTopic(configuration, replicas: [Self.node]))
+        let group = try appendMeta(.createTopic(configuration, replicas: [Self.node]))
         store.register(group, name: configuration.name, since: LogIndex(group.rawValue))
         store.persist(group, term: Self.term, votedFor: Self.node)
         var state = TopicState.offline(configuration)

@@ -52,7 +52,7 @@ public struct NodeSalvage {
         return bound == .zero ? catalog.state.clusterID : bound
     }
 
-    /// Whether no damage was found that costs messages or settings.
+    /// Whether no messages or settings were lost to damage.
     public var isIntact: Bool {
         warnings.isEmpty && topics.allSatisfy { $0.gaps.isEmpty && !$0.isEndLost }
     }

@@ -15,11 +15,11 @@ struct TopicCatalog {
     private var deletedGroups: Set<GroupID> = []
     private var deletedNames: Set<String> = []
     /// The names of the topics that have a replica in the data directory.
-    private var local: [GroupID: String] = [:]
+    private var localNames: [GroupID: String] = [:]
 
     init(_ log: LogSalvage) throws {
         for group in log.groups where group.id != .meta {
-            local[group.id] = group.name ?? "topic-\(group.id)"
+            localNames[group.id] = group.name ?? "topic-\(group.id)"
         }
         guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
         var next = LogIndex(1)
@@ -40,10 +40,11 @@ struct TopicCatalog {
     var topics: [(group: GroupID, configuration: TopicConfiguration, isGuessed: Bool)] {
         var byName: [String: (GroupID, TopicConfiguration, Bool)] = [:]
         // Of two topics with one name, the older one was deleted by an entry that is lost.
-        for group in Set(configurations.keys).union(local.keys).sorted()
+        for group in Set(configurations.keys).union(localNames.keys).sorted()
         where !deletedGroups.contains(group) {
             let topic =
-                configurations[group] ?? TopicConfiguration(name: local[group] ?? "", replicas: 1)
+                configurations[group]
+                ?? TopicConfiguration(name: localNames[group] ?? "", replicas: 1)
             byName[topic.name] = (group, topic, configurations[group] == nil)
         }
         return byName.keys.sorted().compactMap { byName[$0] }.map { ($0.0, $0.1, $0.2) }
@@ -65,19 +66,22 @@ struct TopicCatalog {
         }
     }
 
-    /// A command may depend on a lost one, so the state's own checks would reject valid commands.
+    /// Applies a command that follows a lost entry, without the checks of `MetaState`.
+    ///
+    /// The command may depend on the lost one, so those checks could reject it although it is
+    /// valid.
     private mutating func applyAfterGap(_ command: MetaCommand, as group: GroupID) {
         switch command {
         case .createTopic(let topic, _), .lostTopic(let topic):
             // A repeated command creates nothing, and must not hide the topic that has the data.
             let isRepeated =
-                local[group] == nil
-                && local.contains { $0.value == topic.name && !deletedGroups.contains($0.key) }
+                localNames[group] == nil
+                && localNames.contains { $0.value == topic.name && !deletedGroups.contains($0.key) }
             if !isRepeated { configurations[group] = topic }
         case .updateTopic(let updated, _, let topic): configurations[updated] = topic
         case .restored(let restored): configurations[restored]?.isRestoring = false
         case .deleteTopic(let deleted): delete(deleted)
-        case .expireTopic(let expired, _): if local[expired] == nil { delete(expired) }
+        case .expireTopic(let expired, _): if localNames[expired] == nil { delete(expired) }
         case _: break
         }
     }

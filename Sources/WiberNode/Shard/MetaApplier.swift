@@ -11,9 +11,9 @@ import WiberStorage
 import WiberTopic
 import WiberTransport
 
-/// Passes each committed metadata change to the components. The order of the calls is behaviour.
+/// Passes each committed metadata change to the components.
 ///
-/// Topics that change or end, as the meta log says.
+/// The order of the calls is behaviour.
 final class MetaApplier {
     private let shard: ShardContext
     private let storage: Storage
@@ -33,27 +33,22 @@ final class MetaApplier {
         frontend = lower.frontend
     }
 
-    /// Removes a replica that has moved to other nodes, where its readers continue.
-    private func handReplicaOver(_ slot: Int) {
-        frontend.proxyReads(slot)
-        broker.messages.redirectReads(slot)
-        let text = "The topic moved to other nodes. Run the backup again."
-        broker.backups.failWaiting(of: replicas.groups[slot].id, text)
-        replicas.readIndex.dropReads(slot)
-        replicas.lifecycle.removeMovedReplica(slot)
+    /// Applies a committed entry of the meta log.
+    func apply(_ chunk: Chunk) {
+        for change in cluster.meta.apply(chunk) { perform(change, at: chunk.header.index) }
     }
 
     private func perform(_ change: MetaChange, at index: LogIndex) {
         switch change {
-        case .formed(let cluster): self.cluster.formation.formed(cluster)
+        case .formed(let id): cluster.formation.formed(id)
         case .storeBound(let node, let store):
             if node == shard.selfID, store == storage.log.store.superblock.storeID,
-                let id = self.cluster.meta.state.clusterID
+                let id = cluster.meta.state.clusterID
             {
-                self.cluster.formation.bind(id)
+                cluster.formation.bind(id)
                 for slot in replicas.groups.indices { replicas.lifecycle.openReplica(slot) }
             }
-            self.cluster.membership.nodesChanged()
+            cluster.membership.nodesChanged()
         case .topicCreated(let group): openTopic(group)
         case .topicDeleted(let record): closeTopic(record, at: index)
         case .topicUpdated(let group, let before): topicUpdated(group, before)
@@ -61,12 +56,12 @@ final class MetaApplier {
         case .topicClaimed(let group):
             if let slot = replicas.groups.slotOfGroup[group] { replicas.groups.markDirty(slot) }
         case .nodeAdded(let node), .nodeMoved(let node), .nodeLeaving(let node):
-            self.cluster.membership.nodesChanged()
-            self.cluster.membership.logNodeChange(node)
-        case .nodeForgotten(let record): self.cluster.membership.nodeForgotten(record)
-        case .nodeTagged(let node): self.cluster.membership.logTags(of: node)
+            cluster.membership.nodesChanged()
+            cluster.membership.logNodeChange(node)
+        case .nodeForgotten(let record): cluster.membership.nodeForgotten(record)
+        case .nodeTagged(let node): cluster.membership.logTags(of: node)
         case .nodeAnnounced: break
-        case .levelRaised(let level): self.cluster.levels.activate(level)
+        case .levelRaised(let level): cluster.levels.activate(level)
         case .drained(let node):
             replicas.groups.markAllActive()
             shard.trace(
@@ -74,13 +69,13 @@ final class MetaApplier {
                 "node drain state changed",
                 [
                     ("node", transport.peers.name(of: node)),
-                    ("drained", "\(self.cluster.meta.state.node(node)?.isDrained ?? false)"),
+                    ("drained", "\(cluster.meta.state.node(node)?.isDrained ?? false)"),
                 ]
             )
         }
     }
 
-    /// Starts this node's part of a topic.
+    /// Adds a new topic to the group table, and opens its replica if this node has one.
     private func openTopic(_ id: GroupID) {
         guard let record = cluster.meta.state.topic(id), replicas.groups.slotOfGroup[id] == nil
         else { return }
@@ -109,9 +104,31 @@ final class MetaApplier {
         broker.autoCreation.topicCreated(replicas.groups[slot].nameBytes, slot)
     }
 
-    /// Meta's log says at `index` who holds a topic.
+    private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
+        guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
+        else { return }
+        replicas.groups[slot].configuration = record.configuration
+        replicas.groups[slot].topic.configure(
+            replicas.lifecycle.withLongestWindow(record.configuration, id)
+        )
+        replicas.groups.markActive(slot)
+        if before.isRestoring, !record.configuration.isRestoring {
+            // The restored messages may be old, so idle time counts from now.
+            broker.idle.markUsed(slot)
+            shard.trace(.info, "topic restored", [("topic", record.configuration.name)])
+        }
+        if before.subjects != record.configuration.subjects {
+            frontend.router.endCapture(id)
+            frontend.router.capture(id, record.configuration.subjects)
+            replicas.groups.invalidateNameCaches()
+        }
+        shard.trace(.info, "topic updated", [("topic", record.configuration.name)])
+    }
+
+    /// Applies the placement that the meta log records at `index`.
     ///
-    /// A node that starts reads old decisions again: what a later one has brought here stays.
+    /// A restarting node replays old placements. These must not remove a replica that a later
+    /// placement has brought back.
     private func topicMoved(_ id: GroupID, at index: LogIndex) {
         guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
         else { return }
@@ -126,39 +143,28 @@ final class MetaApplier {
             record.move == nil ? "topic move ended" : "topic move started",
             [("topic", record.configuration.name), ("to", nodes.joined(separator: ","))]
         )
-        let isNews =
-            storage.log.store.placement(of: id) <= index || Mutant.oldDecisionCarriedOut.isOn
-        if storage.log.store.isRegistered(id), isNews,
+        var isCurrent = storage.log.store.placement(of: id) <= index
+        if Mutant.oldDecisionCarriedOut.isOn { isCurrent = true }
+        if storage.log.store.isRegistered(id), isCurrent,
             !record.replicas.contains(replicas.lifecycle.ownMember(of: id))
         {
-            handReplicaOver(slot)
+            releaseReplica(slot)
         }
         replicas.lifecycle.openReplica(slot)
         cluster.reassigner.placementChanged(slot)
     }
 
-    private func topicUpdated(_ id: GroupID, _ before: TopicConfiguration) {
-        guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
-        else { return }
-        replicas.groups[slot].configuration = record.configuration
-        replicas.groups[slot].topic.configure(
-            replicas.lifecycle.withLongestWindow(record.configuration, id)
-        )
-        replicas.groups.markActive(slot)
-        if before.isRestoring, !record.configuration.isRestoring {
-            // What it holds may be old: the time without use begins now.
-            broker.idle.markUsed(slot)
-            shard.trace(.info, "topic restored", [("topic", record.configuration.name)])
-        }
-        if before.subjects != record.configuration.subjects {
-            frontend.router.endCapture(id)
-            frontend.router.capture(id, record.configuration.subjects)
-            replicas.groups.invalidateNameCaches()
-        }
-        shard.trace(.info, "topic updated", [("topic", record.configuration.name)])
+    /// Removes a replica that has moved to other nodes, where its readers continue.
+    private func releaseReplica(_ slot: Int) {
+        frontend.proxyReads(slot)
+        broker.messages.redirectReads(slot)
+        let text = "The topic moved to other nodes. Run the backup again."
+        broker.backups.failWaiting(of: replicas.groups[slot].id, text)
+        replicas.readIndex.dropReads(slot)
+        replicas.lifecycle.removeMovedReplica(slot)
     }
 
-    /// Ends this node's part of a topic: everybody who waits for it is told.
+    /// Removes a deleted topic, and fails all requests that are waiting for it.
     private func closeTopic(_ record: TopicRecord, at index: LogIndex) {
         let id = record.group
         let name = record.configuration.name
@@ -175,10 +181,5 @@ final class MetaApplier {
         replicas.groups.invalidateNameCaches()
         replicas.lifecycle.deleteGroup(slot, at: index)
         shard.trace(.info, "topic deleted", [("topic", name), ("group", "\(id)")])
-    }
-
-    /// Applies a committed entry of the meta log.
-    func apply(_ chunk: Chunk) {
-        for change in cluster.meta.apply(chunk) { perform(change, at: chunk.header.index) }
     }
 }

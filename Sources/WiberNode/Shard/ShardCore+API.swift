@@ -14,7 +14,7 @@ extension ShardCore {
     /// Whether the host should return free memory to the operating system; asked once a second.
     public func shouldReleaseMemory() -> Bool { frontend.sessions.clientMemory.shouldRelease() }
 
-    /// Reserves `client_memory` for the body of an HTTP request, and returns whether there was room.
+    /// Reserves `client_memory` for the body of an HTTP request, and returns whether it fits.
     public func reserveHTTPBody(_ bytes: Int) -> Bool {
         frontend.sessions.clientMemory.reserveForHTTP(bytes)
     }
@@ -27,7 +27,9 @@ extension ShardCore {
     /// The JSON of `/timez`.
     public func timeJSON() -> [UInt8] { replicas.clocks.timeStatus.json }
 
-    /// The job to run instead of a flush that met a full disk. It first deletes expired files.
+    /// The job to run instead of a flush that met a full disk.
+    ///
+    /// It first deletes expired files.
     public func renew(_ job: FlushJob) -> FlushJob { storage.log.renew(job) }
 
     /// The connection to the peer port that has been open longest without a valid handshake.
@@ -42,7 +44,9 @@ extension ShardCore {
     /// The reason why the node does not serve yet, or `nil` if it is ready.
     public func readiness() -> String? { cluster.readiness.problem() }
 
-    /// All metrics of this shard. The series of one name are adjacent.
+    /// All metrics of this shard.
+    ///
+    /// The series of one name are adjacent.
     public func metrics() -> [Metric] { status.metrics }
 
     /// The addresses of the cluster's current nodes, including this node.
@@ -60,7 +64,7 @@ extension ShardCore {
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
     public func topicJSON(_ name: String) -> [UInt8]? { frontend.listing.topicJSON(name) }
 
-    /// One page of the topics whose names contain `search`, and the number of matches on all pages.
+    /// One page of the topics whose names contain `search`, and the total number of matches.
     public func topicsPage(search: String, offset: Int, limit: Int) -> (json: [UInt8], total: Int) {
         frontend.listing.topicsPage(search: search, offset: offset, limit: limit)
     }

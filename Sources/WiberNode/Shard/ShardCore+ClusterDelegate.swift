@@ -4,8 +4,8 @@ package import WiberCluster
 import WiberFrontend
 
 extension ShardCore: ClusterDelegate {
-    package func linkOpened(to peer: Int) {
-        frontend.router.sendInterest(to: peer)
+    package func linkOpened(to peerIndex: Int) {
+        frontend.router.sendInterest(to: peerIndex)
         cluster.reports.resendAll()
         frontend.announcer.nodesChanged()
     }

@@ -9,6 +9,7 @@ import WiberStorage
 import WiberTransport
 
 extension ShardCore {
+    /// Reports the contents of a durable batch to the components that were waiting for it.
     func logCompleted(_ job: LogJob) {
         storage.disk.jobSucceeded(.log)
         let completions = storage.log.complete(job)
@@ -38,19 +39,21 @@ extension ShardCore {
         }
     }
 
+    /// Reports a finished flush to segments.
     func flushCompleted(_ job: FlushJob) {
         storage.log.complete(job)
         if !storage.log.store.isOutOfSpace { storage.disk.jobSucceeded(.flush) }
         repair.flushCompleted(job)
     }
 
+    /// Pauses or resumes the senders on a peer's or a client's connection.
     func writable(_ connection: ConnectionID, _ isWritable: Bool) {
-        guard let place = transport.links.peerIndex(of: connection) else {
+        guard let peerIndex = transport.links.peerIndex(of: connection) else {
             return frontend.writable(connection, isWritable)
         }
-        transport.peers[place].isWritable = isWritable
+        transport.peers[peerIndex].isWritable = isWritable
         if isWritable {
-            replicas.consensus.resumeReplication(to: place)
+            replicas.consensus.resumeReplication(to: peerIndex)
             broker.publisher.retryQueued()
         }
         frontend.router.resumeStalled()

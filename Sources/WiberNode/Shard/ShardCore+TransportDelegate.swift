@@ -10,31 +10,40 @@ package import WiberTransport
 package import WiberWire
 
 extension ShardCore: TransportDelegate {
+    package var formationStage: Heartbeat.Formation { cluster.formation.stage }
+
+    package var featureLevel: FeatureLevel { cluster.meta.level }
+
+    package func hello(to peerIndex: Int) -> Hello { cluster.handshake.hello(to: peerIndex) }
+
+    package func received(_ hello: Hello, on connection: ConnectionID) {
+        cluster.handshake.receive(hello, connection)
+    }
+
+    package func received(_ reply: HelloReply, on connection: ConnectionID) {
+        cluster.handshake.receive(reply, connection)
+    }
+
     package func received(_ frame: Frame, from node: NodeID) {
         switch frame {
         case .hello, .helloReply: break
         case .goodbye:
-            if let place = transport.peers.index(of: node) {
-                transport.peers[place].saidGoodbye = true
-            }
+            transport.links.receiveGoodbye(from: node)
             frontend.announcer.nodesChanged()
         case .heartbeat(let heartbeat): transport.detector.receive(heartbeat, from: node)
         case .raft(let group, let body):
             body.withUnsafeBytes { replicas.consensus.receive(group, $0, from: node) }
         case .forwardPublish(let forward): broker.publisher.receive(forward, from: node)
         case .forwardReply(let reply): broker.publisher.receive(reply, from: node)
-        case .readIndexRequest(let request):
-            replicas.readIndex.receive(request, from: node)
+        case .readIndexRequest(let request): replicas.readIndex.receive(request, from: node)
         case .readIndexReply(let reply):
             if !repair.walRepair.receive(reply) {
                 replicas.readIndex.receive(reply, from: node)
             }
         case .createTopic(let topic): cluster.controller.receiveCreateTopic(topic)
         case .topicReport(let report): cluster.reports.receive(report, from: node)
-        case .repairRequest(let request):
-            repair.repairServer.receive(request, from: node)
-        case .lostEntriesRequest(let request):
-            repair.repairServer.receive(request, from: node)
+        case .repairRequest(let request): repair.repairServer.receive(request, from: node)
+        case .lostEntriesRequest(let request): repair.repairServer.receive(request, from: node)
         case .repairReply(let reply): repair.receive(reply, from: node)
         case .installSnapshot(let snapshot): repair.snapshots.receive(snapshot, from: node)
         case .transferLeadership(let request): cluster.leadership.receive(request)
@@ -47,25 +56,11 @@ extension ShardCore: TransportDelegate {
         }
     }
 
-    package var formationStage: Heartbeat.Formation { cluster.formation.stage }
-
-    package var featureLevel: FeatureLevel { cluster.meta.level }
-
-    package func hello(to peer: Int) -> Hello { cluster.handshake.hello(to: peer) }
-
-    package func received(_ hello: Hello, on connection: ConnectionID) {
-        cluster.handshake.receive(hello, connection)
-    }
-
-    package func received(_ reply: HelloReply, on connection: ConnectionID) {
-        cluster.handshake.receive(reply, connection)
-    }
-
     package func peerTableGrew(to count: Int) { frontend.router.growPeers(to: count) }
 
-    package func outgoingLinkReset(_ peer: Int) {
-        replicas.consensus.dropHeldReplications(to: peer)
-        repair.catchUp.dropOffers(to: peer)
+    package func outgoingLinkReset(_ peerIndex: Int) {
+        replicas.consensus.dropHeldReplications(to: peerIndex)
+        repair.catchUp.dropOffers(to: peerIndex)
         frontend.announcer.nodesChanged()
     }
 
@@ -76,9 +71,9 @@ extension ShardCore: TransportDelegate {
         frontend.router.forgetInterest(of: node)
     }
 
-    package func linksDropped(_ peer: Int) {
-        broker.publisher.failForwards(to: transport.peers[peer].id)
-        frontend.router.forgetPeer(peer)
+    package func linksDropped(_ peerIndex: Int) {
+        broker.publisher.failForwards(to: transport.peers[peerIndex].id)
+        frontend.router.forgetPeer(peerIndex)
     }
 
     package func peerLeft(_ node: NodeID) {

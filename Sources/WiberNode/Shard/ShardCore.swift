@@ -12,9 +12,9 @@ import WiberTransport
 
 /// A shard: a state machine that takes events and returns effects.
 ///
-/// It runs on one thread without I/O, so that the simulator can run it too. The host only moves bytes
-/// and runs jobs (docs/invariants.md, "Pure core"). A turn is a burst of events followed by one call
-/// of ``endTurn(at:effects:)``, which seals chunks, builds frames and hands out jobs.
+/// It runs on one thread without I/O, so that the simulator can run it too. The host only moves
+/// bytes and runs jobs (docs/invariants.md, "Pure core"). A turn is a burst of events followed by
+/// one call of ``endTurn(at:effects:)``, which seals chunks, builds frames and submits jobs.
 ///
 /// This class has no logic of its own. It builds the components, dispatches events to them, and is
 /// the delegate of each. The order of its calls is behaviour.
@@ -28,16 +28,23 @@ public final class ShardCore {
     let broker: Broker
     let frontend: Frontend
     let applier: MetaApplier
-    let stop: Shutdown
+    let shutdown: Shutdown
+    private let sweeper: Sweeper
     let status: NodeStatus
     /// A read-only view of the shard, for the simulator and for tests.
     package let inspector: ShardInspector
+
+    /// The limit on passes over dirty groups and touched clients in one turn.
+    private static let roundsPerTurn = 8
+
     /// The number of turns that have ended.
     private(set) var turnCount: UInt64 = 0
 
-    /// Starts a node from what its disk says.
+    /// Starts a node from the state that was recovered from its disk.
     ///
-    /// - Precondition: `recovery` came with `store`.
+    /// `reader` performs blocking reads during the start. All random choices derive from `seed`.
+    ///
+    /// - Precondition: `recovery` was returned together with `store`.
     public init(
         configuration: NodeConfiguration,
         limits: NodeLimits = NodeLimits(),
@@ -83,27 +90,16 @@ public final class ShardCore {
             frontend: frontend
         )
         applier = MetaApplier(lower)
-        stop = Shutdown(lower)
+        shutdown = Shutdown(lower)
+        sweeper = Sweeper(lower, shutdown)
         status = NodeStatus(lower)
         inspector = ShardInspector(lower)
         start(recovery)
     }
 
-    private func start(_ recovery: Recovery) {
-        storage.connect(to: self)
-        transport.connect(to: self)
-        replicas.connect(to: self)
-        repair.connect(to: self)
-        cluster.connect(to: self)
-        transport.peers.addConfiguredPeers()
-        replicas.lifecycle.load(recovery)
-        repair.begin(impaired: recovery.impaired)
-        replicas.lifecycle.openMetaGroup(recovery)
-        cluster.membership.nodesChanged()
-        replicas.clocks.updateClock()
-    }
-
-    /// Takes in one event; what follows from it comes out of ``endTurn(at:effects:)``.
+    /// Handles one event.
+    ///
+    /// Its effects are returned by ``endTurn(at:effects:)``.
     public func handle(_ event: ShardEvent, at time: ShardTime) {
         shard.setTime(time)
         shard.markPendingWork()
@@ -127,15 +123,12 @@ public final class ShardCore {
             }
         case .inputEnded(let connection): frontend.inputEnded(connection)
         case .writable(let connection, let isWritable): writable(connection, isWritable)
-        case .backlog(let connection, let backlog):
-            frontend.charge(backlog, to: connection)
+        case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
         case .limitsReloaded(let limits): frontend.reload(limits)
         case .tick: break
-        case .logCompleted(let job):
-            logCompleted(job)
-        case .flushCompleted(let job):
-            flushCompleted(job)
-        case .markCompleted: storage.log.store.durableMark.completeJob()
+        case .logCompleted(let job): logCompleted(job)
+        case .flushCompleted(let job): flushCompleted(job)
+        case .markCompleted: storage.log.completeMark()
         case .diskFull(let job, let path): storage.disk.jobBlocked(job, path)
         case .diskSpace(let free, let size): storage.disk.updateDiskSpace(free: free, size: size)
         case .diskResponds: storage.disk.jobSucceeded(.hung)
@@ -145,13 +138,14 @@ public final class ShardCore {
             repair.segmentRepair.recoveryCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
         case .admin(let token, let command): broker.admin.submit(token, command)
-        case .lameDuck: stop.beginLameDuck()
-        case .shutdown: stop.beginShutdown()
+        case .lameDuck: shutdown.beginLameDuck()
+        case .shutdown: shutdown.begin()
         }
     }
 
-    /// Takes in bytes of a client or of another node, borrowed for the time of the call; the turn is to
-    /// be ended if ``awaitsTurn`` then says so.
+    /// Handles bytes from a client or a peer, which are borrowed only for this call.
+    ///
+    /// Afterwards, the host must end the turn if ``awaitsTurn`` is `true`.
     public func receive(
         _ connection: ConnectionID,
         _ bytes: UnsafeRawBufferPointer,
@@ -166,7 +160,9 @@ public final class ShardCore {
         }
     }
 
-    /// Whether the turn has something to end: beats of other nodes alone ask for nothing.
+    /// Whether the host must call ``endTurn(at:effects:)``.
+    ///
+    /// Heartbeats alone do not require it.
     public var awaitsTurn: Bool {
         shard.hasPendingWork || shard.hasEffects || hasUnfinishedTurn
     }
@@ -178,31 +174,22 @@ public final class ShardCore {
     public func endTurn(at time: ShardTime, effects: inout [ShardEffect]) {
         shard.setTime(time)
         shard.clearPendingWork()
-        runTimers()
+        sweeper.runTimers()
         frontend.resumeLeftovers()
         var rounds = 0
-        while hasUnfinishedTurn, rounds < 8 {
+        while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
             rounds += 1
             for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
             frontend.flushSessions()
         }
         transport.clients.rotateTouched()
         frontend.endTurn()
-        if !stop.isOver { storage.log.submitJobs() }
+        if !shutdown.isOver { storage.log.submitJobs() }
         transport.links.flush()
         storage.log.updateSealDeadline()
         turnCount += 1
         shard.takeEffects(into: &effects)
     }
-
-    private func endTurn(of slot: Int) {
-        replicas.groups[slot].isDirty = false
-        if slot == GroupTable.metaSlot { cluster.endTurn() }
-        broker.endTurn(of: slot)
-        frontend.subscriptions.deliver(slot)
-    }
-
-    private var hasUnfinishedTurn: Bool { replicas.groups.hasDirty || transport.clients.hasTouched }
 
     /// The time at which ``ShardEvent/tick`` is due, if nothing else happens.
     public var nextDeadline: Instant {
@@ -213,4 +200,27 @@ public final class ShardCore {
             min(replicas.consensus.nextDeadline, storage.log.sealAt)
         )
     }
+
+    private func start(_ recovery: Recovery) {
+        storage.connect(to: self)
+        transport.connect(to: self)
+        replicas.connect(to: self)
+        repair.connect(to: self)
+        cluster.connect(to: self)
+        transport.peers.addConfiguredPeers()
+        replicas.lifecycle.load(recovery)
+        repair.begin(impaired: recovery.impaired)
+        replicas.lifecycle.openMetaGroup(recovery)
+        cluster.membership.nodesChanged()
+        replicas.clocks.updateClock()
+    }
+
+    private func endTurn(of slot: Int) {
+        replicas.groups[slot].isDirty = false
+        if slot == GroupTable.metaSlot { cluster.endTurn() }
+        broker.endTurn(of: slot)
+        frontend.subscriptions.deliver(slot)
+    }
+
+    private var hasUnfinishedTurn: Bool { replicas.groups.hasDirty || transport.clients.hasTouched }
 }

@@ -9,33 +9,12 @@ import WiberStorage
 import WiberTransport
 import WiberWire
 
-/// An orderly stop: leadership first, then goodbye, then the log's seal.
-struct ShutdownState {
-    let deadline: Instant
-    var isFarewellSaid = false
-    var isSealed = false
-    /// The batch that the durable mark must cover before the process ends.
-    var lastBatch: UInt64?
-    /// Whether the host was told that it may end: nothing begins any more.
-    var isOver = false
-}
-
-/// A node that is to stop without haste, so that its clients move one after another.
-struct LameDuckState {
-    /// When clients that have not left by themselves begin to be disconnected.
-    let graceEnd: Instant
-    /// When the last of them is.
-    let end: Instant
-    /// When to look again whether something is led here.
-    var nextHandover: Instant
-    /// How many clients there were at the end of the grace period.
-    var clientsAtGraceEnd: Int?
-}
-
-/// Stops the node, at once or in lame duck mode.
+/// Stops the node, at once or after lame duck mode.
 ///
-/// Lame duck mode: nobody new, leadership handed over, clients asked to move and at last
-/// disconnected, spread over the time; then a shutdown.
+/// A shutdown transfers leadership, says goodbye to the peers, and then seals the log.
+///
+/// In lame duck mode, the node first stops accepting clients, transfers leadership and asks its
+/// clients to move. After a grace period, it disconnects the remaining clients gradually.
 final class Shutdown {
     private let shard: ShardContext
     private let storage: Storage
@@ -45,9 +24,33 @@ final class Shutdown {
     private let broker: Broker
     private let frontend: Frontend
 
-    private var shutdown: ShutdownState?
-    /// `nil` unless the node is to stop without haste.
-    private var lameDuck: LameDuckState?
+    /// How long a shutdown waits for leadership transfers and outstanding replies.
+    private static let drainTimeout = Instant.Span.milliseconds(1_000)
+
+    /// `nil` until the shutdown begins.
+    private var progress: Progress?
+    /// `nil` unless the node is in lame duck mode.
+    private var lameDuck: LameDuck?
+
+    private struct Progress {
+        /// The time at which the node stops waiting for transfers and replies.
+        let deadline: Instant
+        var hasSaidGoodbye = false
+        var isSealed = false
+        /// The batch that the durable mark must cover before the process ends.
+        var lastBatch: UInt64?
+        var isOver = false
+    }
+
+    private struct LameDuck {
+        /// The time at which the node begins to disconnect the remaining clients.
+        let graceEnd: Instant
+        /// The time by which all clients are disconnected.
+        let end: Instant
+        /// The time of the next attempt to transfer leadership.
+        var nextHandover: Instant
+        var clientsAtGraceEnd: Int?
+    }
 
     init(_ lower: NodeDependencies) {
         shard = lower.shard
@@ -59,11 +62,19 @@ final class Shutdown {
         frontend = lower.frontend
     }
 
+    /// Whether the host has been told that it may exit.
+    ///
+    /// No disk job starts after that.
+    var isOver: Bool { progress?.isOver == true }
+
+    // MARK: Lame duck mode
+
+    /// Enters lame duck mode, unless the node is already stopping.
     func beginLameDuck() {
-        guard lameDuck == nil, shutdown == nil else { return }
+        guard lameDuck == nil, progress == nil else { return }
         let duration = shard.configuration.lameDuck.duration
         let grace = min(shard.configuration.lameDuck.grace, duration)
-        lameDuck = LameDuckState(
+        lameDuck = LameDuck(
             graceEnd: shard.now + grace,
             end: shard.now + duration,
             nextHandover: shard.now
@@ -79,33 +90,33 @@ final class Shutdown {
         )
         shard.emit(.stopListening)
         frontend.announcer.nodesChanged()
-        // A node without a cluster names no others, but its clients hear of the mode.
+        // A single node has no list of nodes that changes, but its clients must learn of the mode.
         frontend.announcer.announceNow()
         shard.requestSweep()
     }
 
-    /// Goes on with lame duck mode, if this node is in it.
+    /// Disconnects the clients that are due, and begins the shutdown when none are left.
     func advanceLameDuck() {
-        guard let state = lameDuck, shutdown == nil else { return }
-        guard frontend.sessions.count > 0, shard.now < state.end else { return beginShutdown() }
-        if state.nextHandover <= shard.now { handLeadershipOver() }
+        guard let state = lameDuck, progress == nil else { return }
+        guard frontend.sessions.count > 0, shard.now < state.end else { return begin() }
+        if state.nextHandover <= shard.now { transferLeadership() }
         guard shard.now >= state.graceEnd else { return }
-        let first = state.clientsAtGraceEnd ?? frontend.sessions.count
-        lameDuck?.clientsAtGraceEnd = first
-        let passed = shard.now.since(state.graceEnd).nanoseconds
+        let initial = state.clientsAtGraceEnd ?? frontend.sessions.count
+        lameDuck?.clientsAtGraceEnd = initial
+        let elapsed = shard.now.since(state.graceEnd).nanoseconds
         let spread = max(1, state.end.since(state.graceEnd).nanoseconds)
-        // In floating point: this is no matter of one client more or less.
-        let share = max(0, 1 - Double(passed) / Double(spread))
-        let mayStay = Int(Double(first) * share)
-        guard frontend.sessions.count > mayStay else { return }
+        // The number of clients falls linearly to zero. Rounding errors do not matter.
+        let share = max(0, 1 - Double(elapsed) / Double(spread))
+        let allowed = Int(Double(initial) * share)
+        guard frontend.sessions.count > allowed else { return }
         let oldest = frontend.sessions.connections
-        for connection in oldest.prefix(frontend.sessions.count - mayStay) {
+        for connection in oldest.prefix(frontend.sessions.count - allowed) {
             frontend.disconnect(connection)
         }
     }
 
-    /// Lets others lead, also what this node comes to lead in the meantime.
-    private func handLeadershipOver() {
+    /// Hands over every group that this node leads, including any that it has won meanwhile.
+    private func transferLeadership() {
         lameDuck?.nextHandover = shard.now + .seconds(1)
         for slot in replicas.groups.indices
         where replicas.groups[slot].isLeader && cluster.leadership.canOthersLead(slot) {
@@ -113,11 +124,16 @@ final class Shutdown {
         }
     }
 
-    func beginShutdown() {
-        guard shutdown == nil else { return }
+    // MARK: Shutdown
+
+    /// Begins the shutdown.
+    ///
+    /// Further calls do nothing.
+    func begin() {
+        guard progress == nil else { return }
         shard.trace(.info, "shutting down")
         for slot in replicas.groups.indices { broker.commits.seal(slot) }
-        shutdown = ShutdownState(deadline: shard.now + .milliseconds(1_000))
+        progress = Progress(deadline: shard.now + Self.drainTimeout)
         shard.markStopping()
         for slot in replicas.groups.indices
         where replicas.groups[slot].isLeader && replicas.groups[slot].hasOtherVoters {
@@ -126,39 +142,41 @@ final class Shutdown {
         shard.requestSweep()
     }
 
-    /// Goes on with a shutdown, if there is one.
-    func advanceShutdown() {
-        guard let state = shutdown else { return }
-        let leads = replicas.groups.contains { $0.isLeader && $0.hasOtherVoters }
-        let waits = transport.clients.owesReplies
-        guard (!leads && !waits) || shard.now >= state.deadline else { return }
-        guard !state.isFarewellSaid else {
-            // What waits for room need not be waited for.
-            if storage.disk.fullDisk?.isOnlyLow == false { return end() }
-            if storage.log.hasFlushJob { return }
-            if !state.isSealed {
-                shutdown?.isSealed = true
-                return storage.log.store.seal()
-            }
-            guard !storage.log.hasLogJob else { return }
-            // Leaders may go on sending entries, so later batches are not waited for.
-            let batch = state.lastBatch ?? storage.log.store.durableMark.batch
-            shutdown?.lastBatch = batch
-            if storage.log.store.durableMark.syncedBatch >= batch { end() }
-            return
-        }
-        shutdown?.isFarewellSaid = true
+    /// Takes the next step of the shutdown, if one is in progress.
+    func advance() {
+        guard let state = progress else { return }
+        let isLeading = replicas.groups.contains { $0.isLeader && $0.hasOtherVoters }
+        let owesReplies = transport.clients.owesReplies
+        guard (!isLeading && !owesReplies) || shard.now >= state.deadline else { return }
+        if state.hasSaidGoodbye { closeLog(state) } else { sayGoodbye() }
+    }
+
+    private func sayGoodbye() {
+        progress?.hasSaidGoodbye = true
         transport.links.broadcast(.goodbye)
         storage.log.store.flushAll()
         shard.requestSweep()
     }
 
-    private func end() {
-        guard shutdown?.isOver == false else { return }
-        shutdown?.isOver = true
-        shard.emit(.stopped)
+    /// Waits for the last flush, seals the log, and ends once the durable mark covers the seal.
+    private func closeLog(_ state: Progress) {
+        // A job that a full or hung disk blocks may never finish.
+        if storage.disk.fullDisk?.isOnlyLow == false { return end() }
+        if storage.log.hasFlushJob { return }
+        if !state.isSealed {
+            progress?.isSealed = true
+            return storage.log.store.seal()
+        }
+        guard !storage.log.hasLogJob else { return }
+        // Leaders may keep sending entries, so the node does not wait for later batches.
+        let batch = state.lastBatch ?? storage.log.store.durableMark.batch
+        progress?.lastBatch = batch
+        if storage.log.store.durableMark.syncedBatch >= batch { end() }
     }
 
-    /// Whether the host has been told that it may exit. No disk job starts after that.
-    var isOver: Bool { shutdown?.isOver == true }
+    private func end() {
+        guard progress?.isOver == false else { return }
+        progress?.isOver = true
+        shard.emit(.stopped)
+    }
 }

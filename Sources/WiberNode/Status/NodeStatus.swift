@@ -15,8 +15,6 @@ import WiberTransport
 import WiberWire
 
 /// Assembles the status documents and metrics that span several components.
-///
-/// The cluster's health and this node's traffic, for alerts and for the console.
 final class NodeStatus {
     private let shard: ShardContext
     private let storage: Storage
@@ -72,44 +70,68 @@ final class NodeStatus {
         return json.bytes
     }
 
-    private func healthMetrics() -> [Metric] {
-        let totals = topicTotals()
-        let peersUp = transport.peers.present.filter { $0.id != shard.selfID }.map { peer in
-            Metric(
-                name: "wiber_peer_up",
-                help: "1 if this node hears the other node's heartbeats, otherwise 0.",
-                kind: .gauge,
-                labels: [("node", peer.address.name)],
-                value: peer.health == .alive ? 1 : 0
+    /// The JSON of `/api/cluster`.
+    func clusterJSON() -> [UInt8] {
+        let nodes = transport.peers.present.map { peer in
+            var node = ClusterStatus.Node(
+                id: peer.address.name,
+                host: peer.address.host,
+                port: peer.address.port,
+                httpPort: peer.address.httpPort,
+                state: peer.id == shard.selfID ? "alive" : peer.health.rawValue,
+                isDrained: cluster.meta.state.node(peer.id)?.isDrained ?? false,
+                isLeaving: cluster.meta.state.node(peer.id)?.isLeaving ?? false,
+                metaRole: metaRole(of: peer.id),
+                tags: cluster.meta.state.node(peer.id)?.tags ?? [],
+                replicas: replicaCount(peer.id),
+                leaders: replicas.groups.count { $0.id != .meta && $0.leader == peer.id },
+                since: peer.healthSince,
+                roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
+                levels: peer.id == shard.selfID
+                    ? shard.configuration.levels
+                    : peer.levels ?? cluster.meta.state.node(peer.id)?.levels,
+                wire: peer.id == shard.selfID ? shard.configuration.wire : peer.wire,
+                software: software(of: peer)
             )
+            let status = shard.clock.status(of: peer.id, named: node.id)
+            node.advertised = peer.address.advertised
+            node.clock = status.state
+            node.clockOffset = status.reading?.clusterOffset
+            return node
         }
-        let diverged = Metric(
-            name: "wiber_replicas_diverged",
-            help: "Replicas on this node with committed entries that their leader has lost.",
-            kind: .gauge,
-            labels: [],
-            value: Double(storage.log.store.divergences.count)
-        )
-        return peersUp + totals.metrics + [diverged] + replicas.groups.flatMap(lagMetrics)
+        return ClusterStatus(
+            cluster: shard.configuration.cluster,
+            clusterID: storage.log.store.superblock.clusterID,
+            node: shard.configuration.nodeName,
+            metaLeader: replicas.groups.meta.leader.map { transport.peers.name(of: $0) },
+            level: cluster.meta.level,
+            levelWaitsFor: cluster.levels.obstacle,
+            nodes: nodes
+        ).json
     }
 
-    private func lagMetrics(of group: Group) -> [Metric] {
-        guard group.isLeader, group.id != .meta else { return [] }
-        return group.members.filter { $0.node != shard.selfID }.compactMap { member in
-            let match = min(group.raft?.progress(of: member)?.match ?? .zero, group.applied)
-            guard match > .zero || transport.peers.isUp(member) else { return nil }  // Its position is unknown.
-            return Metric(
-                name: "wiber_replica_lag_entries",
-                help: "Committed log entries that a follower has not confirmed to the leader.",
-                kind: .gauge,
-                labels: [
-                    ("topic", group.configuration.name), ("node", transport.peers.name(of: member)),
-                ],
-                value: Double(group.applied.rawValue - match.rawValue)
-            )
-        }
+    /// The release that a node has reported, or else the one that the meta log records.
+    private func software(of peer: Peer) -> String? {
+        if peer.id == shard.selfID { return shard.configuration.version }
+        return peer.software.isEmpty ? cluster.meta.state.node(peer.id)?.software : peer.software
     }
 
+    /// A node's role in the meta group.
+    private func metaRole(of node: NodeID) -> String {
+        guard let configuration = replicas.groups.meta.raft?.configuration else {
+            return "unknown"
+        }
+        if configuration.isVoter(node) { return "voter" }
+        return configuration.learners.contains(node) ? "learner" : "none"
+    }
+
+    /// The number of topics that have a replica on a node.
+    private func replicaCount(_ node: NodeID) -> Int {
+        replicas.groups.count { $0.id != .meta && $0.replicas.contains { $0.node == node } }
+    }
+
+    /// Sums up all topics.
+    ///
     /// Takes O(topics) time, and allocates only for active topics that this node leads.
     private func topicTotals() -> TopicTotals {
         let down = transport.peers.present.filter { $0.id != shard.selfID && $0.health != .alive }
@@ -129,18 +151,21 @@ final class NodeStatus {
         return totals
     }
 
+    /// The leader's view of a topic's replicas; `nil` if the leader has not reported it.
     private func replicaProgress(_ slot: Int) -> [TopicReport.Replica]? {
         guard replicas.groups[slot].isLeader else {
             return cluster.reports.received(slot)?.replicas
         }
         guard transport.peers.count > 1 else { return [] }
-        // A message from a replica or a change of a node's health wakes the topic, and an awake
-        // topic is reported. So the last report of a resting topic is still true.
+        // A message from a replica or a change of a node's health activates the topic, and an
+        // active topic is reported. So the last report of a quiescent topic is still accurate.
         if !replicas.groups.isActive(slot), let last = cluster.reports.lastSent(slot) {
             return last.replicas
         }
         return cluster.reports.current(slot)?.replicas
     }
+
+    // MARK: Metrics
 
     /// All metrics of the shard.
     var metrics: [Metric] {
@@ -191,63 +216,42 @@ final class NodeStatus {
         return metrics.sorted { $0.name < $1.name }
     }
 
-    /// The JSON of `/api/cluster`.
-    func clusterJSON() -> [UInt8] {
-        let nodes = transport.peers.present.map { peer in
-            var node = ClusterStatus.Node(
-                id: peer.address.name,
-                host: peer.address.host,
-                port: peer.address.port,
-                httpPort: peer.address.httpPort,
-                state: peer.id == shard.selfID ? "alive" : peer.health.rawValue,
-                isDrained: cluster.meta.state.node(peer.id)?.isDrained ?? false,
-                isLeaving: cluster.meta.state.node(peer.id)?.isLeaving ?? false,
-                metaRole: metaRole(of: peer.id),
-                tags: cluster.meta.state.node(peer.id)?.tags ?? [],
-                replicas: replicaCount(peer.id),
-                leaders: replicas.groups.count { $0.id != .meta && $0.leader == peer.id },
-                since: peer.healthSince,
-                roundTrip: peer.id == shard.selfID ? nil : peer.roundTrip,
-                levels: peer.id == shard.selfID
-                    ? shard.configuration.levels
-                    : peer.levels ?? cluster.meta.state.node(peer.id)?.levels,
-                wire: peer.id == shard.selfID ? shard.configuration.wire : peer.wire,
-                software: software(of: peer)
+    private func healthMetrics() -> [Metric] {
+        let totals = topicTotals()
+        let peersUp = transport.peers.present.filter { $0.id != shard.selfID }.map { peer in
+            Metric(
+                name: "wiber_peer_up",
+                help: "1 if this node hears the other node's heartbeats, otherwise 0.",
+                kind: .gauge,
+                labels: [("node", peer.address.name)],
+                value: peer.health == .alive ? 1 : 0
             )
-            let status = shard.clock.status(of: peer.id, named: node.id)
-            node.advertised = peer.address.advertised
-            node.clock = status.state
-            node.clockOffset = status.reading?.clusterOffset
-            return node
         }
-        return ClusterStatus(
-            cluster: shard.configuration.cluster,
-            clusterID: storage.log.store.superblock.clusterID,
-            node: shard.configuration.nodeName,
-            metaLeader: replicas.groups.meta.leader.map { transport.peers.name(of: $0) },
-            level: cluster.meta.level,
-            levelWaitsFor: cluster.levels.obstacle,
-            nodes: nodes
-        ).json
+        let diverged = Metric(
+            name: "wiber_replicas_diverged",
+            help: "Replicas on this node with committed entries that their leader has lost.",
+            kind: .gauge,
+            labels: [],
+            value: Double(storage.log.store.divergences.count)
+        )
+        return peersUp + totals.metrics + [diverged] + replicas.groups.flatMap(lagMetrics)
     }
 
-    /// What a node says that it runs, or what the log says of one that is away.
-    private func software(of peer: Peer) -> String? {
-        if peer.id == shard.selfID { return shard.configuration.version }
-        return peer.software.isEmpty ? cluster.meta.state.node(peer.id)?.software : peer.software
-    }
-
-    /// What a node is in the meta group.
-    private func metaRole(of node: NodeID) -> String {
-        guard let configuration = replicas.groups.meta.raft?.configuration else {
-            return "unknown"
+    private func lagMetrics(of group: Group) -> [Metric] {
+        guard group.isLeader, group.id != .meta else { return [] }
+        return group.members.filter { $0.node != shard.selfID }.compactMap { member in
+            let match = min(group.raft?.progress(of: member)?.match ?? .zero, group.applied)
+            // The position of a replica that has been down since the election is unknown.
+            guard match > .zero || transport.peers.isUp(member) else { return nil }
+            return Metric(
+                name: "wiber_replica_lag_entries",
+                help: "Committed log entries that a follower has not confirmed to the leader.",
+                kind: .gauge,
+                labels: [
+                    ("topic", group.configuration.name), ("node", transport.peers.name(of: member)),
+                ],
+                value: Double(group.applied.rawValue - match.rawValue)
+            )
         }
-        if configuration.isVoter(node) { return "voter" }
-        return configuration.learners.contains(node) ? "learner" : "none"
-    }
-
-    /// How many topics a node holds.
-    private func replicaCount(_ node: NodeID) -> Int {
-        replicas.groups.count { $0.id != .meta && $0.replicas.contains { $0.node == node } }
     }
 }

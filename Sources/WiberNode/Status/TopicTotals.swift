@@ -29,27 +29,6 @@ struct TopicTotals {
         self.downNodes = downNodes
     }
 
-    /// The gauges that count topics.
-    var metrics: [Metric] {
-        let counts = [
-            ("wiber_topics", "Topics in the cluster.", topics),
-            (
-                "wiber_topics_under_replicated",
-                "Topics that have a leader, and a replica that is missing, down or behind.",
-                underReplicated
-            ),
-            (
-                "wiber_topics_missing_replicas",
-                "Topics that are placed on too few nodes. `wiber cluster balance` adds replicas.",
-                missingReplicas
-            ),
-            ("wiber_topics_leaderless", "Topics that have no leader.", leaderless),
-        ]
-        return counts.map { name, help, count in
-            Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(count))
-        }
-    }
-
     /// Adds a topic, with the leader's view of its replicas if the leader has reported one.
     mutating func add(_ group: Group, report: TopicReport?, replicas: [TopicReport.Replica]?) {
         topics += 1
@@ -88,11 +67,35 @@ struct TopicTotals {
             if copies > replicas.count / 2 { committed = replica.match }
         }
         for replica in replicas where replica.match < committed {
-            let place = Int(replica.node.rawValue) - 1
-            // A new leader does not know how far a node is that has been down since the election.
+            let nodeIndex = Int(replica.node.rawValue) - 1
+            // A leader does not know the position of a node that has been down since the election.
             let isKnown = replica.match > .zero || !downNodes.contains(replica.node)
-            guard isKnown, lagEntries.indices.contains(place) else { continue }
-            lagEntries[place] = max(lagEntries[place], committed.rawValue - replica.match.rawValue)
+            guard isKnown, lagEntries.indices.contains(nodeIndex) else { continue }
+            lagEntries[nodeIndex] = max(
+                lagEntries[nodeIndex],
+                committed.rawValue - replica.match.rawValue
+            )
+        }
+    }
+
+    /// The gauges that count topics.
+    var metrics: [Metric] {
+        let counts = [
+            ("wiber_topics", "Topics in the cluster.", topics),
+            (
+                "wiber_topics_under_replicated",
+                "Topics that have a leader, and a replica that is missing, down or behind.",
+                underReplicated
+            ),
+            (
+                "wiber_topics_missing_replicas",
+                "Topics that are placed on too few nodes. `wiber cluster balance` adds replicas.",
+                missingReplicas
+            ),
+            ("wiber_topics_leaderless", "Topics that have no leader.", leaderless),
+        ]
+        return counts.map { name, help, count in
+            Metric(name: name, help: help, kind: .gauge, labels: [], value: Double(count))
         }
     }
 }

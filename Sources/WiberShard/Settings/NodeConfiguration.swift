@@ -1,6 +1,5 @@
 public import WiberBase
 public import WiberTime
-import WiberWire
 
 /// The settings with which a node starts.
 ///

@@ -325,6 +325,11 @@ package final class PeerTransport {
         return true
     }
 
+    /// Records that a node has announced its shutdown, so that closing its link is no failure.
+    package func receiveGoodbye(from node: NodeID) {
+        if let index = peers.index(of: node) { peers[index].saidGoodbye = true }
+    }
+
     private func receiveIncoming(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
         guard let link = incoming[connection], !link.isRefused else { return }
         var frames: [Frame] = []

@@ -8,7 +8,6 @@ import WiberConfig
 import WiberConsole
 import WiberHTTP
 import WiberNIO
-import WiberNode
 import WiberShard
 
 /// Runs every node of a cluster as a child process, and reports their state changes.

@@ -1,5 +1,4 @@
 import WiberAdminClient
-import WiberNode
 import WiberShard
 
 /// Polls each node's metrics, and reports changes of availability, role, term and topic leader.

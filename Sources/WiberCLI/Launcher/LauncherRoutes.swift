@@ -7,7 +7,6 @@ import WiberAdminClient
 import WiberConfig
 import WiberConsole
 import WiberHTTP
-import WiberNode
 import WiberShard
 import WiberWire
 

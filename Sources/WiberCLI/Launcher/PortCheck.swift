@@ -1,5 +1,4 @@
 import Glibc
-import WiberNode
 import WiberShard
 
 /// Configured ports that another program is using.

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Foundation
 import WiberConfig
-import WiberNode
 import WiberShard
 
 /// The command `wiber cluster`.

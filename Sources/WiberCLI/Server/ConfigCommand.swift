@@ -1,7 +1,6 @@
 import ArgumentParser
 import WiberBase
 import WiberConfig
-import WiberNode
 import WiberShard
 
 /// The command `wiber config`.

@@ -3,7 +3,6 @@ import CWiber
 import Foundation
 import WiberBase
 import WiberConfig
-import WiberNode
 import WiberServer
 import WiberShard
 

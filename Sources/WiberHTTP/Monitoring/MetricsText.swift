@@ -1,5 +1,4 @@
 import Foundation
-import WiberNode
 import WiberShard
 
 /// Metrics in Prometheus's text form (exposition format 0.0.4).

@@ -1,6 +1,5 @@
 import Foundation
 import Glibc
-import WiberNode
 package import WiberShard
 
 /// The kernel's statistics for this process, under Prometheus's standard metric names.

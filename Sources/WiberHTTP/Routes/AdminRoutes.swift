@@ -4,7 +4,6 @@ import NIOCore
 import WiberBase
 import WiberConfig
 import WiberNIO
-import WiberNode
 package import WiberShard
 
 /// The HTTP routes that change the cluster.

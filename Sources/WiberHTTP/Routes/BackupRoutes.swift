@@ -6,7 +6,6 @@ import WiberBackup
 import WiberBase
 import WiberConfig
 import WiberNIO
-import WiberNode
 import WiberShard
 
 /// The HTTP routes for backup and restore.

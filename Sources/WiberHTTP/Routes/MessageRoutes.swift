@@ -3,7 +3,6 @@ import Hummingbird
 import WiberAdminClient
 import WiberBase
 import WiberNIO
-import WiberNode
 import WiberShard
 
 /// The HTTP routes that read single messages by sequence, subject or time.

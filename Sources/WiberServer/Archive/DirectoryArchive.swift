@@ -2,7 +2,6 @@ import Foundation
 import Glibc
 import Synchronization
 import WiberAdminClient
-import WiberNode
 import WiberShard
 
 /// An archive in a directory, such as a network file system that all nodes mount.

@@ -1,7 +1,6 @@
 import CWiber
 import Logging
 import WiberBase
-import WiberNode
 import WiberShard
 
 /// Writes log lines to a ``LogSink``.

@@ -1,7 +1,6 @@
 import Logging
 import WiberConfig
 import WiberNIO
-import WiberNode
 import WiberShard
 
 /// A request that a running node handles without stopping.

@@ -4,7 +4,6 @@ import WiberAdminClient
 import WiberConfig
 import WiberHTTP
 import WiberNIO
-import WiberNode
 import WiberShard
 
 /// How a node is asked to stop.

@@ -6,9 +6,9 @@ package struct LevelView {
     package struct Node {
         package internal(set) var id: NodeID
         /// The highest level that the node has announced; `nil` if it has announced none.
-        package internal(set) var told: FeatureLevel?
+        package internal(set) var announcedMax: FeatureLevel?
         /// Whether the node's data directory is registered.
-        package internal(set) var hasCome: Bool
+        package internal(set) var hasJoined: Bool
         package internal(set) var isLeaving: Bool
     }
 

@@ -133,8 +133,8 @@ package final class ShardInspector {
             nodes: cluster.meta.state.nodes.map { node in
                 LevelView.Node(
                     id: node.id,
-                    told: node.levels?.max,
-                    hasCome: node.storeID != .zero,
+                    announcedMax: node.levels?.max,
+                    hasJoined: node.storeID != .zero,
                     isLeaving: node.isLeaving
                 )
             }
@@ -159,7 +159,7 @@ package final class ShardInspector {
     package func isMoving(_ group: GroupID) -> Bool { cluster.meta.state.topic(group)?.move != nil }
 
     /// Whether this node is the meta leader and finds no nodes for a new topic.
-    package func waitsForPlace(_ topic: String) -> Bool {
+    package func isUnplaced(_ topic: String) -> Bool {
         replicas.groups.meta.isLeader && cluster.placement.unplacedTopics.contains(topic)
     }
 

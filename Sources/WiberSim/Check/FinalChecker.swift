@@ -208,7 +208,7 @@ extension World {
     /// are available.
     private func waitsForPlacement(_ client: SimClient) -> Bool {
         guard case .publish(let publish) = client.pending.first else { return false }
-        return machines.contains { $0.core?.inspector.waitsForPlace(publish.topic) ?? false }
+        return machines.contains { $0.core?.inspector.isUnplaced(publish.topic) ?? false }
     }
 
     /// Whether a subscription has received every message in its topic.

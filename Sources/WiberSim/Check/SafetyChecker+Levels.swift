@@ -34,14 +34,14 @@ extension SafetyChecker {
     private func raised(to view: LevelView, _ machine: Machine, _ world: World) {
         level = view.applied
         world.trace.record("level", node: machine.name, [("level", "\(level)")], world.now)
-        for node in view.nodes where !node.isLeaving && node.hasCome {
+        for node in view.nodes where !node.isLeaving && node.hasJoined {
             // A machine may have announced its level before it has learned its own node ID.
             let known = world.machine(node.id)?.levelKnown ?? level
             require(
-                node.told ?? .base >= level && known >= level,
+                node.announcedMax ?? .base >= level && known >= level,
                 "levels",
                 "the cluster rises to feature level \(level), but node \(node.id) announced"
-                    + " \(node.told.map { "\($0)" } ?? "nothing") and has supported at most"
+                    + " \(node.announcedMax.map { "\($0)" } ?? "nothing") and has supported at most"
                     + " \(known)"
             )
         }

@@ -194,7 +194,7 @@ extension World {
         guard let id = checker.id(named: topic), let group = checker.groups[id] else {
             // A topic with placement rules is not created until enough matching nodes are
             // available.
-            let isWaiting = machines.contains { $0.core?.inspector.waitsForPlace(topic) ?? false }
+            let isWaiting = machines.contains { $0.core?.inspector.isUnplaced(topic) ?? false }
             return quorum.count == machines.count && !isWaiting
         }
         let committed = LogIndex(UInt64(group.entries.count))

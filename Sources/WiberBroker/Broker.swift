@@ -14,7 +14,7 @@ import WiberWire
 package final class Broker {
     private let groups: GroupTable
     private let commands: CommandRouter
-    private let admission: Admission
+    private let admission: PublishAdmission
     private let restorer: Restorer
 
     package let commits: CommitQueue
@@ -52,7 +52,7 @@ package final class Broker {
         commands = cluster.commands
         commits = CommitQueue(lower)
         idle = IdleExpiry(lower, commits)
-        admission = Admission(lower, commits, idle)
+        admission = PublishAdmission(lower, commits, idle)
         publisher = Publisher(lower, commits, idle, admission)
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)

@@ -3,6 +3,9 @@ package import WiberLog
 package import WiberTopic
 
 /// The time, settings, random source and effect buffer that all components of a shard share.
+///
+/// The properties that every event reads skip the dynamic exclusivity check. They are only assigned,
+/// never passed `inout`, so accesses cannot overlap. The compiler cannot prove that across targets.
 package final class ShardContext {
     package let configuration: NodeConfiguration
     /// Computes the digests for deduplication.
@@ -11,25 +14,25 @@ package final class ShardContext {
     /// The monotonic time at which the shard was created.
     package let startedAt: Instant
 
-    package private(set) var limits: NodeLimits
+    @exclusivity(unchecked) package private(set) var limits: NodeLimits
     /// This node's number, which changes only when a new node joins a cluster.
-    package private(set) var selfID: NodeID
+    @exclusivity(unchecked) package private(set) var selfID: NodeID
     /// The seeded random source, whose draws must keep their order for a simulation to replay.
     package var random: RandomSource
     package var diskPace = DiskPace()
 
     /// The host's clocks at the current event.
-    package private(set) var time: ShardTime
+    @exclusivity(unchecked) package private(set) var time: ShardTime
     /// The monotonic clock at the current event.
-    package private(set) var now: Instant
+    @exclusivity(unchecked) package private(set) var now: Instant
     /// The time of the next sweep, which handles retries and timeouts.
-    package private(set) var nextSweep = Instant.zero
+    @exclusivity(unchecked) package private(set) var nextSweep = Instant.zero
     private var nextTopicSweep = Instant.zero
 
     /// Whether anything other than heartbeats has arrived since the last turn ended.
-    package private(set) var hasPendingWork = false
+    @exclusivity(unchecked) package private(set) var hasPendingWork = false
     /// Whether the shutdown has begun.
-    package private(set) var isStopping = false
+    @exclusivity(unchecked) package private(set) var isStopping = false
     /// Whether the node is in lame duck mode, and asks its clients to move.
     package private(set) var isLameDuck = false
 

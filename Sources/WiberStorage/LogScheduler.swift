@@ -1,8 +1,9 @@
 package import WiberBase
-package import WiberLog
+public import WiberLog
 package import WiberShard
 
 /// Owns the node's ``LogStore``, and hands its jobs to the host's disk threads.
+@usableFromInline
 package final class LogScheduler {
     private let shard: ShardContext
     /// Reads from disk on the calling thread.
@@ -11,7 +12,7 @@ package final class LogScheduler {
     package let readBlocking: (ReadPlan) throws(LogError) -> [Chunk]
 
     /// The logs of all groups on this node.
-    package var store: LogStore
+    @usableFromInline package var store: LogStore
     /// The time at which the next seal or durable mark is due, as of the end of the last turn.
     package private(set) var sealAt = Instant.distantFuture
     /// Whether the log thread is writing a batch.
@@ -40,6 +41,7 @@ package final class LogScheduler {
     }
 
     /// Lends the store to `body` in place, because a call on the property can copy all of it.
+    @inlinable
     package func withStore<Value>(_ body: (inout LogStore) -> Value) -> Value { body(&store) }
 
     /// Whether the current log job has taken longer than `diskStall`.

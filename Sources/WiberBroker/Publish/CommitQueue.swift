@@ -65,9 +65,9 @@ package final class CommitQueue {
     ) {
         if let last = states[slot].waiters.last, last.fence == CommitWaiter.open,
             case .run(connection, let ticket, _) = last.answer,
-            clients[connection]?.replies.isNewest(ticket) == true
+            let channel = clients[connection], channel.replies.isNewest(ticket)
         {
-            clients[connection]?.replies.extend(ticket, byteCount: byteCount)
+            channel.replies.extend(ticket, byteCount: byteCount)
         } else {
             let ticket = clients.reservePublishReply(to: connection, byteCount: byteCount)
             states[slot].waiters.append(

@@ -39,9 +39,11 @@ package struct PublishHeaders {
     }
 
     /// Returns the message's TTL in nanoseconds, or `nil` if it has none.
-    func resolvedTimeToLive(in topic: TopicConfiguration) throws(Refusal) -> UInt64? {
-        guard hasTimeToLive else { return topic.timeToLiveDefault }
-        guard topic.allowsTimeToLive else { throw Refusal(.timeToLiveRefused) }
+    ///
+    /// The arguments are the topic's settings for the `Nats-TTL` header and for messages without it.
+    func resolvedTimeToLive(isAllowed: Bool, default fallback: UInt64?) throws(Refusal) -> UInt64? {
+        guard hasTimeToLive else { return fallback }
+        guard isAllowed else { throw Refusal(.timeToLiveRefused) }
         switch timeToLive {
         case nil: throw Refusal(.timeToLiveInvalid)
         case .never: return nil

@@ -11,7 +11,7 @@ import WiberWire
 
 /// Routes publishes to the leader of their topic, on this node or on another.
 ///
-/// A publish that the local leader can accept at once goes straight to ``Admission``. Every other
+/// A publish that the local leader can accept at once goes straight to ``PublishAdmission``. Every other
 /// publish waits in the topic's outbox until it is admitted, forwarded or refused. The outbox is
 /// drained in order, so the publishes of one connection are stored in the order in which they
 /// arrived.
@@ -26,7 +26,7 @@ package final class Publisher {
     private let topicSync: TopicSync
     let commits: CommitQueue
     private let idle: IdleExpiry
-    private let admission: Admission
+    private let admission: PublishAdmission
 
     /// The size below which a chunk stays open while the log thread is busy.
     private static let smallChunkBytes = 64 << 10
@@ -71,7 +71,7 @@ package final class Publisher {
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
         _ idle: IdleExpiry,
-        _ admission: Admission
+        _ admission: PublishAdmission
     ) {
         shard = lower.shard
         log = lower.storage.log

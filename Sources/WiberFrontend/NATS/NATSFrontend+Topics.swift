@@ -88,6 +88,7 @@ extension NATSFrontend {
             guard let target = acknowledgement.reply else { continue }
             client.replyBytes -= target.count
             var json: [UInt8] = []
+            json.reserveCapacity(96)
             // The topic may have been deleted just now.
             let slot = groups.slotOfGroup[acknowledgement.group]
             let stream = slot.map { groups[$0].configuration.name } ?? ""

@@ -1,13 +1,14 @@
 package import WiberBase
 package import WiberRaft
 package import WiberTime
-package import WiberTopic
+public import WiberTopic
 
 /// A Raft group as this node sees it: its placement, its Raft state and its topic state.
 ///
 /// Every node has a group for each topic, whether or not it has a replica. Only the owning shard
 /// holds a reference. This is a class because reading one field of a struct often copied all 2.5 KB
 /// of it.
+@usableFromInline
 package final class Group {
     package let id: GroupID
     package var configuration: TopicConfiguration
@@ -32,7 +33,7 @@ package final class Group {
     /// The state derived from the log.
     ///
     /// It is empty if this node has no active replica.
-    package var topic: TopicState
+    @usableFromInline package var topic: TopicState
     /// The last entry that ``topic`` has applied.
     package internal(set) var applied = LogIndex.zero
     /// The first entry that activation reads, or zero to read the whole log.
@@ -135,6 +136,13 @@ package final class Group {
 
     /// Whether this node leads the group.
     package var isLeader: Bool { raft?.role == .leader }
+
+    /// Whether this node leads the group, and Raft accepts a new entry now.
+    package var acceptsProposals: Bool {
+        // Reading through `inout` avoids a copy of the whole state.
+        func accepts(_ raft: inout Raft?) -> Bool { raft?.role == .leader && raft?.refusal == nil }
+        return accepts(&raft)
+    }
 
     /// Whether this node is a candidate or a pre-candidate.
     var isCampaigning: Bool {

@@ -2,7 +2,7 @@ package import WiberBase
 import WiberLog
 package import WiberShard
 import WiberStorage
-package import WiberTopic
+public import WiberTopic
 import WiberTransport
 import WiberWire
 
@@ -13,6 +13,7 @@ import WiberWire
 ///
 /// Idle topics cost almost nothing. A sweep visits the groups that were active within the last
 /// second, and a tenth of the others (decision 19).
+@usableFromInline
 package final class GroupTable {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -23,7 +24,9 @@ package final class GroupTable {
     /// The slot of the meta group.
     package static let metaSlot = 0
 
-    private var groups: ContiguousArray<Group> = []
+    /// Groups are references, so no access to this array can overlap another.
+    @usableFromInline @exclusivity(unchecked)
+    private(set) var groups: ContiguousArray<Group> = []
     /// The slot of each group, including the meta group.
     package private(set) var slotOfGroup: [GroupID: Int] = [:]
     /// The slot of each topic, by its name in UTF-8.
@@ -100,6 +103,7 @@ package final class GroupTable {
     /// Lends a topic's state to `body` without copying it.
     ///
     /// `body` must not call another component, because it holds exclusive access.
+    @inlinable
     package func withTopic<Value>(_ slot: Int, _ body: (inout TopicState) -> Value) -> Value {
         body(&groups[slot].topic)
     }
@@ -152,8 +156,9 @@ package final class GroupTable {
     /// Marks a group as active, and as having work to do before the turn ends.
     package func markDirty(_ slot: Int) {
         markActive(slot)
-        guard !groups[slot].isDirty else { return }
-        groups[slot].isDirty = true
+        let group = groups[slot]
+        guard !group.isDirty else { return }
+        group.isDirty = true
         dirtySlots.append(slot)
     }
 
@@ -264,8 +269,8 @@ package final class GroupTable {
 }
 
 extension GroupTable: RandomAccessCollection {
-    package var startIndex: Int { 0 }
-    package var endIndex: Int { groups.count }
+    @inlinable package var startIndex: Int { 0 }
+    @inlinable package var endIndex: Int { groups.count }
 
-    package subscript(slot: Int) -> Group { groups[slot] }
+    @inlinable package subscript(slot: Int) -> Group { groups[slot] }
 }

@@ -6,6 +6,7 @@ package import WiberWire
 /// This node's view of another node.
 ///
 /// Two nodes are joined by two connections. Each node sends its frames on the one that it dialed.
+@usableFromInline
 package final class Peer {
     /// The state of the outgoing link.
     package enum PeerLink: Equatable {

@@ -5,11 +5,14 @@ import WiberShard
 /// The nodes of the cluster and their health, indexed by node number minus one.
 ///
 /// The table includes this node, and has unused entries for nodes that have left.
+@usableFromInline
 package final class PeerTable {
     private let shard: ShardContext
     unowned var delegate: (any TransportDelegate)?
 
-    private var peers: [Peer] = []
+    /// Peers are references, so no access to this array can overlap another.
+    @usableFromInline @exclusivity(unchecked)
+    private(set) var peers: [Peer] = []
     /// The last contact with each node and the state of its disk, which all Raft groups share.
     package internal(set) var liveness = Liveness()
 
@@ -148,8 +151,8 @@ package final class PeerTable {
 }
 
 extension PeerTable: RandomAccessCollection {
-    package var startIndex: Int { 0 }
-    package var endIndex: Int { peers.count }
+    @inlinable package var startIndex: Int { 0 }
+    @inlinable package var endIndex: Int { peers.count }
 
-    package subscript(index: Int) -> Peer { peers[index] }
+    @inlinable package subscript(index: Int) -> Peer { peers[index] }
 }

@@ -13,7 +13,7 @@ import WiberWire
 ///
 /// The checks cover headers, conditions, duplicates and quotas. Replies that depend on the log wait
 /// in the ``CommitQueue``.
-final class Admission {
+final class PublishAdmission {
     private let shard: ShardContext
     private let log: LogScheduler
     private let disk: DiskHealth
@@ -73,14 +73,11 @@ final class Admission {
 
     /// Returns whether this node may append messages to the topic now.
     func mayAdmit(_ slot: Int) -> Bool {
-        guard !shard.isStopping, let raft = groups[slot].raft, raft.role == .leader,
-            !topicSync.mayBeGone(slot)
-        else { return false }
-        let id = groups[slot].id
-        return raft.refusal == nil && !log.withStore { $0.mustWait(id) } && disk.fullDisk == nil
-            && shard.clock.isReady(electedAt: groups[slot].electedAt)
-            && isSafeFromIdleExpiry(slot)
-            && (!groups[slot].configuration.isRestoring || meta.isCurrent)
+        let group = groups[slot]
+        return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeGone(slot)
+            && !log.withStore { $0.mustWait(group.id) } && disk.fullDisk == nil
+            && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
+            && (!group.configuration.isRestoring || meta.isCurrent)
     }
 
     /// Admits one publish from a client of this node.
@@ -150,7 +147,8 @@ final class Admission {
 
     /// Checks a publish of `length` encoded bytes, and adds it to the open chunk if it passes.
     private func decide(_ slot: Int, _ publish: MessageBody, length: Int) -> Decision {
-        guard !groups[slot].configuration.isRestoring else { return .refused(.restoring) }
+        let group = groups[slot]
+        guard !group.configuration.isRestoring else { return .refused(.restoring) }
         guard !shard.clock.refusesPublishes(as: shard.selfID) else {
             return .refused(.clockUntrusted)
         }
@@ -159,18 +157,20 @@ final class Admission {
         do throws(PublishHeaders.Refusal) {
             let headers = try headers(of: body, slot)
             conditions = headers.conditions
-            body.timeToLive = try headers.resolvedTimeToLive(in: groups[slot].configuration)
+            body.timeToLive = try headers.resolvedTimeToLive(
+                isAllowed: group.configuration.allowsTimeToLive,
+                default: group.configuration.timeToLiveDefault
+            )
             try applyTimeHeaders(&body, slot)
         } catch {
             return .refused(error.outcome)
         }
-        let digest = groups[slot].topic.digest(of: body, shard.digester)
+        let digest = groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
         let now = clocks.messageTime(slot)
-        if !groups[slot].topic.fits(length: length + MessageBody.growthMax, wall: now) {
-            commits.seal(slot)
-        }
-        if conditions.lastID != nil, !groups[slot].topic.knowsLastID { findLastID(slot) }
-        let admission = groups[slot].topic.admit(
+        let lengthMax = length + MessageBody.growthMax
+        if !groups.withTopic(slot, { $0.fits(length: lengthMax, wall: now) }) { commits.seal(slot) }
+        if conditions.lastID != nil, !group.topic.knowsLastID { findLastID(slot) }
+        let admission = group.topic.admit(
             body,
             digest: digest,
             wall: now,

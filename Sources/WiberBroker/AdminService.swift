@@ -144,7 +144,7 @@ package final class AdminService {
                 "Node \(node) is drained. Run `wiber cluster drain \(node) --undo` first."
             )
         }
-        guard !shard.clock.shuns(target) else {
+        guard !shard.clock.isUnfitToLead(target) else {
             return shard.refuse(
                 token,
                 "The clock of node \(node) disagrees with the cluster. Run `wiber time`, and"

@@ -86,7 +86,7 @@ package final class Broker {
     }
 
     /// Fails any requests that this node accepted while it led the group.
-    package func isNotLeading(_ slot: Int) {
+    package func didStepWithoutLeading(_ slot: Int) {
         guard commits.hasWaiters(slot) || purger.hasPurges(slot) || restorer.isImporting(slot)
         else { return }
         failAccepted(slot)

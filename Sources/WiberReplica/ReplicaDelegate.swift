@@ -19,7 +19,7 @@ package protocol ReplicaDelegate: AnyObject {
     ///
     /// Requests that wait for a commit must fail here, because a new leader may replace their
     /// entries.
-    func isNotLeading(_ slot: Int)
+    func didStepWithoutLeading(_ slot: Int)
     /// This node's role, the term or the leader has changed.
     func roleChanged(_ change: RoleChange, in slot: Int)
     /// A leadership transfer has succeeded or timed out.

@@ -47,7 +47,11 @@ struct PureTargetTests {
     static let targets =
         otherTargets
         + shardLayers.enumerated().map { index, name in
-            PureTarget(name, foundations.union(shardLayers[..<index]))
+            // The control plane and repair are independent of each other.
+            let lower = shardLayers[..<index].filter {
+                name != "WiberCluster" || $0 != "WiberRepair"
+            }
+            return PureTarget(name, foundations.union(lower))
         }
 
     /// Identifiers that introduce threads, clocks, randomness or output, with their replacements.

@@ -74,7 +74,7 @@ final class PublishAdmission {
     /// Returns whether this node may append messages to the topic now.
     func mayAdmit(_ slot: Int) -> Bool {
         let group = groups[slot]
-        return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeGone(slot)
+        return !shard.isStopping && group.acceptsProposals && !topicSync.mayBeDeleted(slot)
             && !log.withStore { $0.mustWait(group.id) } && disk.fullDisk == nil
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent)
@@ -179,7 +179,7 @@ final class PublishAdmission {
         switch admission {
         case .accepted(let sequence, let timestamp):
             shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
-            clocks.topicClock(slot)
+            clocks.updatedClock(slot)
             return .accepted(sequence)
         case .duplicate(let first, let index): return .duplicate(of: first, at: index)
         case .conflict(let last): return .conflict(with: last, .conflict)

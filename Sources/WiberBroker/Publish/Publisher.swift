@@ -93,7 +93,8 @@ package final class Publisher {
     /// The client receives exactly one reply, through the reply queue of its connection.
     package func publish(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
         counters.publishes += 1
-        // Only the reply to a batch can carry logical clocks.
+        // A publish that wants logical clocks in its acknowledgement always goes into a batch,
+        // because the direct path records only sequences.
         if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
             admission.mayAdmit(slot),
             !body.wantsStamp
@@ -249,7 +250,7 @@ package final class Publisher {
             case .clients(let runs):
                 if idle.needsClaim(slot) {
                     commits.fail(runs, .noLeader, idle.unclaimedText(slot))
-                } else if groups[slot].isLeader, topicSync.mayBeGone(slot) {
+                } else if groups[slot].isLeader, topicSync.mayBeDeleted(slot) {
                     commits.fail(runs, .noLeader, Self.unconfirmedTopicText)
                 } else if groups[slot].isLeader {
                     commits.fail(runs, .overloaded, overloadedText(slot))

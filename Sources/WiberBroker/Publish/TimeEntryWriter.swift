@@ -24,7 +24,7 @@ package final class TimeEntryWriter {
     /// Raises the alarm for timestamps in the future, and proposes a time entry if one is due.
     package func sweep(_ slot: Int) {
         guard groups[slot].raft != nil, slot != GroupTable.metaSlot else { return }
-        let lead = shard.clock.lead(of: clocks.topicClock(slot))
+        let lead = shard.clock.lead(of: clocks.updatedClock(slot))
         if groups[slot].clock.setAlarm(lead != nil), let lead {
             let seconds = lead.nanoseconds / 1_000_000_000
             shard.trace(

@@ -124,7 +124,7 @@ extension CommandRouter {
     }
 
     private func isAbleToLead(_ node: NodeID) -> Bool {
-        guard meta.state.node(node)?.isDrained == false, !shard.clock.shuns(node) else {
+        guard meta.state.node(node)?.isDrained == false, !shard.clock.isUnfitToLead(node) else {
             return false
         }
         guard let peerIndex = peers.index(of: node) else {

@@ -85,7 +85,7 @@ package final class TopicSync {
     ///
     /// After the initial wait, this applies only to topics with a single voter. Any other topic
     /// needs a majority of its replicas, and they would know of the deletion.
-    package func mayBeGone(_ slot: Int) -> Bool {
+    package func mayBeDeleted(_ slot: Int) -> Bool {
         guard !areTopicsKnown else { return false }
         return holdsRequests || groups[slot].raft?.configuration.voters.count == 1
     }

@@ -106,11 +106,11 @@ package final class Leadership {
 
     /// Hands this node's leaderships to nodes with good clocks, if its own is an outlier.
     package func handOverAsOutlier() {
-        guard shard.clock.shuns(shard.selfID), nextHandover <= shard.now else { return }
+        guard shard.clock.isUnfitToLead(shard.selfID), nextHandover <= shard.now else { return }
         nextHandover = shard.now + .seconds(1)
         for slot in groups.indices where groups[slot].isLeader {
             guard let transferee = transferee(slot, among: groups[slot].members),
-                !shard.clock.shuns(transferee.node)
+                !shard.clock.isUnfitToLead(transferee.node)
             else { continue }
             consensus.step(slot, .transfer(to: transferee))
         }
@@ -148,8 +148,8 @@ package final class Leadership {
                 && isCaughtUp(node, slot)
         }
         return candidates.max { first, second in
-            if shard.clock.shuns(first.node) != shard.clock.shuns(second.node) {
-                return shard.clock.shuns(first.node)
+            if shard.clock.isUnfitToLead(first.node) != shard.clock.isUnfitToLead(second.node) {
+                return shard.clock.isUnfitToLead(first.node)
             }
             let firstMatch = raft.progress(of: first)?.match ?? .zero
             let secondMatch = raft.progress(of: second)?.match ?? .zero

@@ -92,8 +92,8 @@ package final class NATSRouter {
         }
         var isRemote = false
         for name in routed.queues {
-            // If the last local worker has just left, forward the message to another node. It
-            // follows the interest change on the link, so it is not routed back.
+            // If the last local worker has just left, forward the message to another node. That
+            // node learns of the worker's departure first, so it will not send the message back.
             guard let queue = matches.queue(named: name),
                 let id = queue.draw(using: &shard.random, where: { hub.isReceiver($0, of: nil) })
                     ?? hub.drawWorker(of: queue, for: nil, peers: peers, using: &shard.random)

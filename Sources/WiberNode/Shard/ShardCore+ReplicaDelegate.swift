@@ -17,7 +17,7 @@ extension ShardCore: ReplicaDelegate {
         broker.publisher.hasQueued(slot) || replicas.readIndex.hasReads(slot)
     }
 
-    package func isNotLeading(_ slot: Int) { broker.isNotLeading(slot) }
+    package func didStepWithoutLeading(_ slot: Int) { broker.didStepWithoutLeading(slot) }
 
     package func roleChanged(_ change: RoleChange, in slot: Int) {
         if change.role != .leader { broker.stopLeading(slot) }

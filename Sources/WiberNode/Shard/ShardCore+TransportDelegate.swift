@@ -85,7 +85,9 @@ extension ShardCore: TransportDelegate {
 
     package func peerRefusedConnection(_ node: NodeID) {
         // This starts elections at once, which a node with an outlier clock leaves to the others.
-        if !shard.clock.shuns(shard.selfID) { replicas.consensus.stepAll(.linkRefused(node)) }
+        if !shard.clock.isUnfitToLead(shard.selfID) {
+            replicas.consensus.stepAll(.linkRefused(node))
+        }
     }
 
     package func peerHealthChanged(to health: PeerHealth) {

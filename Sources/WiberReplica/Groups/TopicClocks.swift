@@ -42,7 +42,7 @@ package final class TopicClocks {
 
     /// The earliest timestamp for a topic's next message.
     package func messageTime(_ slot: Int) -> Timestamp {
-        shard.clock.timestamp(for: topicClock(slot))
+        shard.clock.timestamp(for: updatedClock(slot))
     }
 
     /// The time for an entry without messages.
@@ -51,7 +51,7 @@ package final class TopicClocks {
     /// through a publish to it, and never through an election or a restart.
     package func logTime(_ slot: Int) -> Timestamp {
         let now = agingTime(of: groups.withTopic(slot) { $0.newestTime }, slot)
-        return slot == GroupTable.metaSlot ? now : min(now, topicClock(slot).time(at: shard.now))
+        return slot == GroupTable.metaSlot ? now : min(now, updatedClock(slot).time(at: shard.now))
     }
 
     /// The time against which the oldest message ages.
@@ -64,13 +64,13 @@ package final class TopicClocks {
 
     /// The current time, for measuring the age of a message with the timestamp `stamp`.
     package func agingTime(of stamp: Timestamp, _ slot: Int) -> Timestamp {
-        shard.clock.agingTime(of: stamp, in: topicClock(slot))
+        shard.clock.agingTime(of: stamp, in: updatedClock(slot))
     }
 
     /// Deletes the messages whose TTL has expired, and returns their number.
     package func expireMessages(_ slot: Int) -> Int {
         guard groups[slot].topic.deadlineCount > 0 else { return 0 }
-        let topic = topicClock(slot)
+        let topic = updatedClock(slot)
         let latest = agingTime(of: groups[slot].topic.newestTime, slot)
         return groups[slot].topic.expireMessages(at: latest) { [clock = shard.clock] stamp in
             clock.agingTime(of: stamp, in: topic)
@@ -79,7 +79,7 @@ package final class TopicClocks {
 
     /// Brings a topic's clock up to date with its log.
     @discardableResult
-    package func topicClock(_ slot: Int) -> TopicClock {
+    package func updatedClock(_ slot: Int) -> TopicClock {
         let newest = groups.withTopic(slot) { $0.newestTime }
         let group = groups[slot]
         group.clock.follow(newest, at: shard.now)
@@ -90,7 +90,7 @@ package final class TopicClocks {
     func mergeLogEnd(_ slot: Int) {
         let tail = groups[slot].topic.tail
         shard.clock.merge(LogicalTime(hlc: tail.lastTime, lamport: tail.nextLamport &- 1))
-        topicClock(slot)
+        updatedClock(slot)
     }
 
     /// The state of every node's clock, and the topics whose time is ahead of cluster time.
@@ -102,7 +102,7 @@ package final class TopicClocks {
             }
         )
         for slot in groups.indices where slot != GroupTable.metaSlot && groups[slot].raft != nil {
-            guard let lead = shard.clock.lead(of: topicClock(slot)) else { continue }
+            guard let lead = shard.clock.lead(of: updatedClock(slot)) else { continue }
             status.topicsAhead.append((groups[slot].configuration.name, lead))
         }
         return status

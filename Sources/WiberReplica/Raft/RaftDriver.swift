@@ -87,7 +87,7 @@ package final class RaftDriver {
             setDeadline(slot, groups[slot].step(input, shard.now, peers.liveness, &effects))
         }
         // Waiters must fail first, because the effects may replace their entries.
-        if !groups[slot].isLeader { delegate?.isNotLeading(slot) }
+        if !groups[slot].isLeader { delegate?.didStepWithoutLeading(slot) }
         for effect in effects { perform(effect, slot, chunks) }
         if !effects.isEmpty { groups.markDirty(slot) }
     }
@@ -210,10 +210,14 @@ package final class RaftDriver {
     /// Consensus must not depend on clocks. The node therefore waits only if a voter with a good
     /// clock is up, and only before its first attempt.
     private func abstains(_ slot: Int) -> Bool {
-        guard shard.clock.shuns(shard.selfID), !groups[slot].isCampaigning else { return false }
+        guard shard.clock.isUnfitToLead(shard.selfID), !groups[slot].isCampaigning else {
+            return false
+        }
         if let leader = groups[slot].leader, peers.isUp(leader) { return false }
         let voters = groups[slot].raft?.configuration.voters ?? []
-        let hasBetterCandidate = voters.contains { peers.isUp($0) && !shard.clock.shuns($0.node) }
+        let hasBetterCandidate = voters.contains {
+            peers.isUp($0) && !shard.clock.isUnfitToLead($0.node)
+        }
         return hasBetterCandidate && shard.now < deadlines[slot] + Self.outlierPatience
     }
 
@@ -330,7 +334,7 @@ package final class RaftDriver {
             counters.truncations += 1
         }
         for chunk in accepted { groups[slot].topic.appended(chunk, digester: shard.digester) }
-        clocks.topicClock(slot)
+        clocks.updatedClock(slot)
         if let last = accepted.last?.header, last.kind == .messages {
             delegate?.didAcceptMessages(at: last.index, in: slot)
         }

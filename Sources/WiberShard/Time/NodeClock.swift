@@ -138,13 +138,13 @@ package final class NodeClock {
     }
 
     /// Whether a node should not lead because of its clock.
-    package func shuns(_ node: NodeID) -> Bool {
+    package func isUnfitToLead(_ node: NodeID) -> Bool {
         policy != .observe && cluster.state(of: node) == .outlier
     }
 
     /// Whether the strict policy forbids this node to stamp messages.
     package func refusesPublishes(as selfID: NodeID) -> Bool {
-        policy == .strict && (cluster.quality != .synchronized || shuns(selfID))
+        policy == .strict && (cluster.quality != .synchronized || isUnfitToLead(selfID))
     }
 
     // MARK: Status

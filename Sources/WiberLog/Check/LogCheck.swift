@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// Verifies every checksum of a data directory, offline, and changes nothing.
 public struct LogCheck {
@@ -36,11 +36,16 @@ public struct LogCheck {
 
     /// Checks the directory of one node; no other process may be writing to it.
     ///
+    /// A directory at a feature level outside `levels` is reported and not read.
+    ///
     /// - Throws: ``DiskError`` if a file cannot be read at all.
-    public static func run(_ disk: any Disk) throws(DiskError) -> Report {
+    public static func run(
+        _ disk: any Disk,
+        levels: LevelRange = .supported
+    ) throws(DiskError) -> Report {
         var check = LogCheck(disk)
         do throws(LogError) {
-            try check.run()
+            try check.run(levels)
         } catch .disk(let error) {
             throw error
         } catch .damaged(let list) {
@@ -51,7 +56,7 @@ public struct LogCheck {
         return check.report
     }
 
-    private mutating func run() throws(LogError) {
+    private mutating func run(_ levels: LevelRange) throws(LogError) {
         var slots = SlotRecovery(disk)
         guard let superblock = try slots.superblock() else {
             let missing = Damage(
@@ -61,7 +66,7 @@ public struct LogCheck {
             report.add(slots.damages.isEmpty ? [missing] : slots.damages)
             return
         }
-        if let refusal = LevelRefusal(superblock) { throw .level(refusal) }
+        if let refusal = LevelRefusal(superblock, levels) { throw .level(refusal) }
         try slots.readGroups()
         report.files += 3
         report.add(slots.damages)

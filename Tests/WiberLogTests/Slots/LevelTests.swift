@@ -52,7 +52,7 @@ struct LevelTests {
         #expect(text.contains("feature_level_max to 2 or higher"), "\(text)")
         let (again, _) = try LogStore.open(disk, identity: new)
         #expect(again.superblock.level == .test)
-        #expect(findings(disk) == [])
+        #expect(try LogCheck.run(disk, levels: new.levels).findings.isEmpty)
     }
 
     @Test func `a directory of an unreleased format is refused`() throws {

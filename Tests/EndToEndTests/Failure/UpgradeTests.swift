@@ -78,7 +78,8 @@ extension EndToEnd {
             #expect(try wiber(first, "cluster", "status").output.contains("feature level 2"))
         }
 
-        @Test func `feature_level_max on one node holds the level, and allows a downgrade`() throws {
+        @Test func `feature_level_max on one node holds the level, and allows a downgrade`() throws
+        {
             let held = "feature_level_max: 1\n"
             let cluster = try start(more: held)
             try Load.run("A rolling upgrade and back", on: cluster) { load in

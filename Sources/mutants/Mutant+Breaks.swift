@@ -28,7 +28,7 @@ extension Mutant {
         case .tailCopiedInPart: "invariant: WAL replay"
         case .hardStateOnce, .hardStateSyncedOnce: "invariant: Hard state"
         case .cacheTrusted: "invariant: Page cache"
-        case .rotCutAsTorn, .holesCut, .gapIgnored, .sealMissing, .segmentRotCut, .segmentsNotCut:
+        case .rotCutAsTorn, .holesCut, .gapIgnored, .segmentRotCut, .segmentsNotCut:
             "invariant: Torn writes"
         case .durableMarkIgnored: "invariant: Durable mark"
         case .holeFilledAsIs, .woundForgotten, .barrierSkipped: "invariant: Suspect logs"

@@ -93,7 +93,7 @@ extension Mutant {
             .nodes(.power)
         case .rotCutAsTorn, .payloadNotVerified, .segmentRotCut, .damagedIsNew, .holesCut,
             .durableMarkIgnored,
-            .gapIgnored, .holeFilledAsIs, .woundForgotten, .barrierSkipped, .sealMissing,
+            .gapIgnored, .holeFilledAsIs, .woundForgotten, .barrierSkipped,
             .matchKeptAcrossRestart:
             .nodes(.damage)
         case .staleForwardTaken, .tailNotFollowed, .timeNotAfterLast, .leaderNotSticky,

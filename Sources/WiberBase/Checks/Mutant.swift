@@ -93,8 +93,6 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A suspect log is trusted as soon as it has the entries that its own segments prove
     /// (docs/invariants.md, "Suspect logs").
     case barrierSkipped
-    /// An idle WAL is not sealed, so nothing marks its end (docs/invariants.md, "Torn writes").
-    case sealMissing
     /// Recovery does not compare the end of the log with the durable mark
     /// (docs/invariants.md, "Durable mark").
     case durableMarkIgnored

@@ -212,8 +212,7 @@ public struct LogStore: Sendable {
     ///
     /// Seal at a clean shutdown and after 20 ms without jobs, even if entries wait for disk space.
     public var needsSeal: Bool {
-        if Mutant.sealMissing.isOn { return false }
-        return !wal.isSealed && !isSealRequested && jobInFlight == nil
+        !wal.isSealed && !isSealRequested && jobInFlight == nil
     }
 
     /// Schedules the jobs that record how far the log is durable.

@@ -78,6 +78,8 @@ let package = Package(
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
         pure("WiberMeta", ["WiberBase"]),
         pure("WiberWire", ["WiberBase", "WiberTime"]),
+        pure("WiberConsumer", ["WiberBase"]),
+        pure("WiberJetStream", ["WiberWire"]),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         pure(
             "WiberShard",
@@ -127,6 +129,20 @@ let package = Package(
                 "WiberBackup", "WiberBase", "WiberCluster", "WiberLog", "WiberMeta",
                 "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
                 "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberDelivery",
+            [
+                "WiberConsumer", "WiberWire",
+            ]
+        ),
+        pure(
+            "WiberStreams",
+            [
+                "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberDelivery",
+                "WiberJetStream", "WiberReplica", "WiberShard", "WiberStorage",
+                "WiberTransport", "WiberWire",
             ]
         ),
         pure(

@@ -44,7 +44,7 @@ package final class AdminService {
                 || command.isRead
         else {
             let text = "Too many admin commands are in progress. Try again in a moment."
-            return shard.emit(.adminDone(token, .busy(text)))
+            return shard.finishCommand(token, .busy(text))
         }
         // This node's metadata may be stale, so confirm it before reporting a missing topic.
         let isUnknown = command.topic.map { groups.slotOfName[Array($0.utf8)] == nil } ?? false
@@ -52,8 +52,8 @@ package final class AdminService {
         lookups.lookUp(isCommand: !command.isRead) { [unowned self] result in
             switch result {
             case .current: perform(token, command)
-            case .busy(let text): shard.emit(.adminDone(token, .busy(text)))
-            case .late(let text): shard.emit(.adminDone(token, .late(text)))
+            case .busy(let text): shard.finishCommand(token, .busy(text))
+            case .late(let text): shard.finishCommand(token, .late(text))
             }
         }
     }
@@ -101,13 +101,14 @@ package final class AdminService {
         case .readBackup(let session): backups.read(token, session)
         case .endBackup(let session):
             backups.end(session)
-            shard.emit(.adminDone(token, .done))
+            shard.finishCommand(token, .done)
         case .importBlock(let name, let block): send(token, name, .importBlock(block))
         case .finishRestore(let name):
             guard let topic = topicID(name, token) else { return }
             commands.begin(token, .restored(topic))
         case .readMessage(let name, let query): messages.begin(token, name, query)
-        case .confirmState: shard.emit(.adminDone(token, .done))
+        case .confirmState: shard.finishCommand(token, .done)
+        case .jetStream: invariant(false, "the JetStream API takes this command")
         case .drain(let node, let isDrained):
             guard let nodes = nodeIDs([node], token) else { return }
             commands.begin(token, .drain(nodes[0], isDrained))

@@ -37,6 +37,7 @@ package final class ShardContext {
     package private(set) var isLameDuck = false
 
     private var pendingEffects: [ShardEffect] = []
+    private var commandCompletions: [UInt64: (AdminOutcome) -> Void] = [:]
     private var nextToken: UInt64
     private var nextDialedConnection: UInt64 = 1
 
@@ -139,8 +140,23 @@ package final class ShardContext {
     }
 
     /// Ends the admin command with this token as refused.
-    package func refuse(_ token: UInt64, _ text: String) {
-        emit(.adminDone(token, .refused(text)))
+    package func refuse(_ token: UInt64, _ text: String) { finishCommand(token, .refused(text)) }
+
+    /// Returns the token for an admin command that a component of this shard submits.
+    ///
+    /// The outcome goes to `completion` instead of to the host.
+    package func commandToken(completion: @escaping (AdminOutcome) -> Void) -> UInt64 {
+        let token = token() | 1 << 63  // The host counts its tokens from zero.
+        commandCompletions[token] = completion
+        return token
+    }
+
+    /// Reports the outcome of the admin command with this token.
+    package func finishCommand(_ token: UInt64, _ outcome: AdminOutcome) {
+        guard let completion = commandCompletions.removeValue(forKey: token) else {
+            return emit(.adminDone(token, outcome))
+        }
+        completion(outcome)
     }
 
     /// Moves the effects of this turn to `effects`, whose storage is reused for the next turn.

@@ -25,7 +25,15 @@ struct PureTargetTests {
         PureTarget("WiberMeta", ["WiberBase"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         PureTarget("WiberWire", ["WiberBase", "WiberTime", "WiberSubject"]),
-        PureTarget("WiberFuzz", ["WiberBase", "WiberSubject", "WiberWire"]),
+        PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
+        PureTarget(
+            "WiberJetStream",
+            ["WiberBase", "WiberTime", "WiberSubject", "WiberWire", "WiberConsumer"]
+        ),
+        PureTarget(
+            "WiberFuzz",
+            ["WiberBase", "WiberSubject", "WiberWire", "WiberConsumer", "WiberJetStream"]
+        ),
         PureTarget("WiberSim", foundations.union(["WiberShard", "WiberReplica", "WiberNode"])),
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
     ]
@@ -33,7 +41,7 @@ struct PureTargetTests {
     /// The targets below the shard, which every layer of the shard may import.
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
-        "WiberMeta", "WiberBackup", "WiberWire",
+        "WiberMeta", "WiberBackup", "WiberWire", "WiberConsumer", "WiberJetStream",
     ]
 
     /// The layers of a shard, from the bottom up.
@@ -41,7 +49,8 @@ struct PureTargetTests {
     /// Each may import the layers before it.
     static let shardLayers = [
         "WiberShard", "WiberStorage", "WiberTransport", "WiberReplica", "WiberRepair",
-        "WiberCluster", "WiberBroker", "WiberFrontend", "WiberNode",
+        "WiberCluster", "WiberBroker", "WiberDelivery", "WiberStreams", "WiberFrontend",
+        "WiberNode",
     ]
 
     static let targets =

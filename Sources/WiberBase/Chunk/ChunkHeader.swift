@@ -12,6 +12,8 @@ public enum ChunkKind: UInt16, Sendable {
     case trim = 5
     /// Advances log time on an idle topic, so that event-time readers release buffered messages.
     case time = 6
+    /// Changes to the topic's consumers, or a part of a checkpoint of their state.
+    case state = 7
 }
 
 /// The fixed part of a chunk, which is identical in the WAL, in peer frames and in segments.
@@ -37,7 +39,7 @@ public enum ChunkKind: UInt16, Sendable {
 ///     84    2     kind              see ``ChunkKind``
 ///     86    2     flags             1: a message has an ID, 2: a message has a TTL, 4: a removal
 ///                                   requests erasure, 8: a message has an event time, 16: a `time`
-///                                   entry must still follow
+///                                   entry must still follow, 32: the topic has consumer state
 ///     88    8     liveMessages      from firstSequence on, once this chunk is applied
 ///     96    12·n  table             length u32, time - baseTime u32, CRC-32C of the body u32; the
 ///                                   highest bit of the length marks an erased body
@@ -69,6 +71,7 @@ public struct ChunkHeader: Equatable, Sendable {
     static let erasingFlag: UInt16 = 4
     static let hasEventTimesFlag: UInt16 = 8
     static let awaitsTimeEntryFlag: UInt16 = 16
+    static let hasStateFlag: UInt16 = 32
 
     /// The checksum of the header and table, which identifies the chunk's content.
     public var checksum: UInt32 = 0
@@ -112,6 +115,8 @@ public struct ChunkHeader: Equatable, Sendable {
     public var hasEventTimes = false
     /// Whether a message with an event time, here or earlier, has no `time` entry after it yet.
     public var awaitsTimeEntry = false
+    /// Whether the topic has consumers in its log once this chunk is applied.
+    public var hasState = false
     /// The number of messages in the topic after this chunk is applied.
     public var liveMessages: UInt64 = 0
     /// Whether any body is erased; if so, the original ``length`` must be computed from the table.
@@ -174,6 +179,7 @@ public struct ChunkHeader: Equatable, Sendable {
         header.isErasing = flags & erasingFlag != 0
         header.hasEventTimes = flags & hasEventTimesFlag != 0
         header.awaitsTimeEntry = flags & awaitsTimeEntryFlag != 0
+        header.hasState = flags & hasStateFlag != 0
         try header.checkRanges()
         return header
     }
@@ -229,6 +235,7 @@ public struct ChunkHeader: Equatable, Sendable {
         if isErasing { flags |= Self.erasingFlag }
         if hasEventTimes { flags |= Self.hasEventTimesFlag }
         if awaitsTimeEntry { flags |= Self.awaitsTimeEntryFlag }
+        if hasState { flags |= Self.hasStateFlag }
         bytes.appendInteger(flags)
         bytes.appendInteger(liveMessages)
     }

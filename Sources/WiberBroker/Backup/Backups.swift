@@ -68,8 +68,9 @@ package final class Backups {
             )
         }
         guard !groups[slot].proxiesReads else {
-            return shard.emit(
-                .adminDone(token, groups.redirect(slot) ?? .refused(groups.unreadableText(slot)))
+            return shard.finishCommand(
+                token,
+                groups.redirect(slot) ?? .refused(groups.unreadableText(slot))
             )
         }
         let session = shard.token()
@@ -168,7 +169,7 @@ package final class Backups {
         sessions[session]?.cursor = cursor
         sessions[session]?.pendingToken = nil
         sessions[session]?.lastUse = shard.now
-        shard.emit(.adminDone(token, .block(session: session, block, isLast: false)))
+        shard.finishCommand(token, .block(session: session, block, isLast: false))
     }
 
     /// Fills the next block until it can be sent or needs a disk read.
@@ -224,7 +225,7 @@ package final class Backups {
         sessions[session]?.pendingToken = nil
         sessions[session]?.cursor = cursor
         if isLast { end(session) }
-        shard.emit(.adminDone(token, .block(session: session, block, isLast: isLast)))
+        shard.finishCommand(token, .block(session: session, block, isLast: isLast))
     }
 
     // MARK: - Metrics

@@ -64,18 +64,19 @@ package final class MessageReader {
     func begin(_ token: UInt64, _ name: String, _ query: MessageQuery) {
         guard let slot = groups.slotOfName[Array(name.utf8)] else {
             let text = "Topic '\(name)' does not exist. Run `wiber topic ls` to list the topics."
-            return shard.emit(.adminDone(token, .missing(text)))
+            return shard.finishCommand(token, .missing(text))
         }
         if let text = query.refusal { return shard.refuse(token, text) }
         guard lookups.count < Self.lookupsMax else {
             let text =
                 "This node already has \(lookups.count) message lookups in progress."
                 + " Try again in a moment, or use another node."
-            return shard.emit(.adminDone(token, .busy(text)))
+            return shard.finishCommand(token, .busy(text))
         }
         guard !groups[slot].proxiesReads else {
-            return shard.emit(
-                .adminDone(token, groups.redirect(slot) ?? .late(groups.unreadableText(slot)))
+            return shard.finishCommand(
+                token,
+                groups.redirect(slot) ?? .late(groups.unreadableText(slot))
             )
         }
         let id = shard.token()
@@ -153,7 +154,7 @@ package final class MessageReader {
 
     private func finish(_ id: UInt64, _ outcome: AdminOutcome) {
         guard let lookup = lookups.removeValue(forKey: id) else { return }
-        shard.emit(.adminDone(lookup.command, outcome))
+        shard.finishCommand(lookup.command, outcome)
     }
 
     /// Returns the topic's slot, or `nil` unless the local replica has applied the lookup's read

@@ -119,7 +119,7 @@ package final class CommandRouter {
     func finish(_ token: UInt64, _ outcome: AdminOutcome) {
         guard let task = adminTasks.removeValue(forKey: token) else { return }
         if case .sent(let request?) = task.stage { tokenOfRequest[request] = nil }
-        shard.emit(.adminDone(token, outcome))
+        shard.finishCommand(token, outcome)
     }
 
     private func advance(_ token: UInt64) {

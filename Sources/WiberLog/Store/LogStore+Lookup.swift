@@ -58,6 +58,21 @@ extension LogStore {
         return nil
     }
 
+    /// The first index of the segment that contains `index`, or of the entries after all segments.
+    public func segmentStart(_ group: GroupID, containing index: LogIndex) -> LogIndex? {
+        guard let slot = slots[group], !groups[slot].isEmpty else { return nil }
+        let log = groups[slot]
+        guard index <= log.flushed else { return max(log.firstIndex, log.flushed.next) }
+        let position = partition(log.closed) { $0.trailer.lastIndex < index }
+        let start =
+            position < log.closed.count
+            ? log.closed[position].trailer.baseIndex : log.active?.header.baseIndex
+        return start ?? log.firstIndex
+    }
+
+    /// The size at which a segment is closed, in bytes.
+    public var segmentSize: Int { options.segmentSize }
+
     /// The last entry's index, or `nil` if the log is empty.
     public func lastIndex(_ group: GroupID) -> LogIndex? {
         guard let slot = slots[group], !groups[slot].isEmpty else { return nil }

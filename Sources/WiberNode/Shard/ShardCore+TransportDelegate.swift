@@ -52,6 +52,7 @@ extension ShardCore: TransportDelegate {
         case .topicUse(let group): broker.idle.noteUse(of: group)
         case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
         case .interest(let changes): frontend.router.receiveInterest(changes, from: node)
+        case .consumerCopies, .gatewayResponse: break
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
         }
     }

@@ -60,6 +60,10 @@ public enum AdminCommand: Equatable, Sendable {
     case readMessage(topic: String, MessageQuery)
     /// Waits until this node has applied all metadata that was committed before the request.
     case confirmState
+    /// Sends a request to the JetStream API, such as `CONSUMER.INFO.orders.billing`.
+    ///
+    /// The outcome is the JSON response, which may describe an error.
+    case jetStream(subject: String, payload: [UInt8])
 
     /// The existing topic that the command applies to; `nil` if it needs none.
     package var topic: String? {
@@ -71,7 +75,7 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState:
+            .readBackup, .endBackup, .confirmState, .jetStream:
             nil
         }
     }

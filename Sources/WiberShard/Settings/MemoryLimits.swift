@@ -10,7 +10,9 @@ public struct MemoryLimits: Equatable, Sendable {
     public var subjects = SubjectBudget.limitDefault
     /// Bytes for the expiry times of messages with a TTL (`ttl_memory`).
     public var timesToLive = DeadlineBudget.limitDefault
+    /// Bytes for the consumers of the topics that the node leads (`consumer_memory`).
+    public var consumers = 256 << 20
 
-    /// Creates the defaults: 256 MiB, 1 GiB and 256 MiB.
+    /// Creates the defaults: 1 GiB for the subject index, and 256 MiB for each of the others.
     public init() {}
 }

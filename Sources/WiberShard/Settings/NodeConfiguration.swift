@@ -39,6 +39,8 @@ public struct NodeConfiguration: Sendable {
     public var clock = ClockSettings()
     /// The memory limits for the indexes of topics.
     public var memory = MemoryLimits()
+    /// The settings of the JetStream API.
+    public var jetStream = JetStreamSettings()
     /// Whether the node has an archive, in which expired messages stay readable.
     public var hasArchive = false
     /// The node's tags for replica placement, in the syntax of `NodeTag`.

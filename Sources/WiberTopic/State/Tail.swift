@@ -18,6 +18,8 @@ public struct Tail: Equatable, Sendable {
     public var checksum: UInt32 = 0
     /// Whether a message with an event time is not yet followed by a `time` entry (decision 24).
     public var awaitsTimeEntry = false
+    /// Whether the log has state entries that describe consumers.
+    public var hasState = false
 
     /// Creates the state of an empty log.
     public init() {}
@@ -32,5 +34,6 @@ public struct Tail: Equatable, Sendable {
         liveBytes = header.liveBytes
         checksum = header.checksum
         awaitsTimeEntry = header.awaitsTimeEntry
+        hasState = header.hasState
     }
 }

@@ -165,16 +165,18 @@ extension TopicState {
     /// Builds a chunk without messages for the end of the log.
     ///
     /// Its timestamp does not advance while messages are open or a restore runs, because those
-    /// messages follow it and already have their timestamps.
+    /// messages follow it and already have their timestamps. A state entry passes `hasState`.
     public func control(
         _ kind: ChunkKind,
         _ bytes: [UInt8],
         group: GroupID,
         entry: EntryID,
-        wall: Timestamp
+        wall: Timestamp,
+        hasState: Bool? = nil
     ) -> Chunk {
         var header = header(group: group, entry: entry)
         header.kind = kind
+        header.hasState = hasState ?? header.hasState
         if kind == .time { header.awaitsTimeEntry = false }
         let mayMove = builder.isEmpty && !configuration.isRestoring
         header.baseTime = mayMove ? max(wall, tail.lastTime.next) : tail.lastTime
@@ -193,6 +195,7 @@ extension TopicState {
         header.liveBytes = tail.liveBytes
         header.liveMessages = tail.liveMessages
         header.awaitsTimeEntry = tail.awaitsTimeEntry
+        header.hasState = tail.hasState
         return header
     }
 }

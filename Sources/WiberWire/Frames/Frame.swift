@@ -46,6 +46,10 @@ public enum Frame: Sendable, Equatable {
     case interest([InterestChange])
     /// NATS messages for the receiver's clients, each encoded as a ``RoutedMessage``.
     case routed([UInt8])
+    /// Changes to a topic's volatile consumers, from its leader.
+    case consumerCopies(ConsumerCopies)
+    /// The response to a JetStream request of the receiver's HTTP API.
+    case gatewayResponse(GatewayResponse)
 }
 
 /// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").
@@ -119,6 +123,8 @@ public struct ForwardPublish: Sendable, Equatable {
     public var count: UInt32
     /// The messages, each as a 32-bit length and a `MessageBody`.
     public var bodies: [UInt8]
+    /// Whether the bodies are JetStream requests, each with its reply subject in place of an ID.
+    public var isRequests = false
     /// Creates a batch.
     public init(request: UInt64, group: GroupID, term: Term, count: UInt32, bodies: [UInt8]) {
         self.request = request

@@ -90,6 +90,9 @@ enum FrameKind: UInt8 {
     case commandReply = 21
     case topicUse = 22
     case catchUpOffer = 23
+    case forwardRequests = 24
+    case consumerCopies = 25
+    case gatewayResponse = 26
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isHandshake: Bool { self == .hello || self == .helloReply }

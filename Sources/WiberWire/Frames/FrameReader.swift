@@ -123,16 +123,16 @@ public struct FrameReader: Sendable {
         case .raft:
             let group: GroupID = try reader.identifier()
             return .raft(group, [UInt8](try reader.slice(reader.remaining)))
-        case .forwardPublish:
-            return .forwardPublish(
-                ForwardPublish(
-                    request: try reader.integer(),
-                    group: try reader.identifier(),
-                    term: try reader.identifier(),
-                    count: try reader.integer(),
-                    bodies: try reader.blob()
-                )
+        case .forwardPublish, .forwardRequests:
+            var forward = ForwardPublish(
+                request: try reader.integer(),
+                group: try reader.identifier(),
+                term: try reader.identifier(),
+                count: try reader.integer(),
+                bodies: try reader.blob()
             )
+            forward.isRequests = kind == .forwardRequests
+            return .forwardPublish(forward)
         case .forwardReply: return .forwardReply(try forwardReply(&reader))
         case .readIndexRequest:
             return .readIndexRequest(
@@ -156,6 +156,8 @@ public struct FrameReader: Sendable {
         case .topicUse: return .topicUse(try reader.identifier())
         case .catchUpOffer: return .catchUpOffer(try CatchUpOffer.decode(&reader))
         case .routed: return .routed(try reader.blob())
+        case .consumerCopies: return .consumerCopies(try ConsumerCopies.decode(&reader))
+        case .gatewayResponse: return .gatewayResponse(try GatewayResponse.decode(&reader))
         }
     }
 

@@ -80,7 +80,7 @@ public enum FrameWriter {
         case .goodbye: .goodbye
         case .heartbeat: .heartbeat
         case .raft: .raft
-        case .forwardPublish: .forwardPublish
+        case .forwardPublish(let forward): forward.isRequests ? .forwardRequests : .forwardPublish
         case .forwardReply: .forwardReply
         case .readIndexRequest: .readIndexRequest
         case .readIndexReply: .readIndexReply
@@ -97,6 +97,8 @@ public enum FrameWriter {
         case .commandReply: .commandReply
         case .topicUse: .topicUse
         case .catchUpOffer: .catchUpOffer
+        case .consumerCopies: .consumerCopies
+        case .gatewayResponse: .gatewayResponse
         }
     }
 
@@ -141,6 +143,8 @@ public enum FrameWriter {
             bytes.appendInteger(UInt32(changes.count))
             for change in changes { change.encode(into: &bytes) }
         case .routed(let messages): bytes.appendBlob(messages)
+        case .consumerCopies(let copies): copies.encode(into: &bytes)
+        case .gatewayResponse(let response): response.encode(into: &bytes)
         }
     }
 

@@ -1,0 +1,79 @@
+public import WiberBase
+
+/// A position in a consumer's deliveries and in its topic.
+public struct ConsumerPosition: Equatable, Sendable {
+    /// The number of a delivery attempt; 0 before the first.
+    public var consumer: UInt64
+    /// The sequence of a message.
+    public var stream: Sequence
+
+    /// Creates a position.
+    public init(consumer: UInt64 = 0, stream: Sequence = .zero) {
+        self.consumer = consumer
+        self.stream = stream
+    }
+}
+
+/// The reason why a consumer is or is not delivering.
+///
+/// If several apply, the first in this list is reported.
+public enum ConsumerCondition: Equatable, Sendable {
+    /// The consumer is paused until this time.
+    case paused(until: Timestamp)
+    /// The leader is still reading the topic to find the messages that match the filters.
+    case scanning
+    /// No client subscribes to the deliver subject of a push consumer.
+    case noSubscriber
+    /// As many messages wait for an acknowledgement as `max_ack_pending` allows.
+    case ackPendingFull
+    /// The node has reached `consumer_memory`.
+    case memoryFull
+    /// No message is due, and this many are held until the event-time window has passed.
+    case reordering(held: UInt64)
+    /// No message is due. Unacknowledged ones are due again in `nextRedelivery` nanoseconds.
+    case caughtUp(nextRedelivery: UInt64?)
+    /// Messages are available, but no pull request is waiting.
+    case noPullRequest
+    /// The client has not answered a flow control request.
+    case flowControlStalled
+    /// The connection to the client, or to its node, is full.
+    case congested
+    /// The rate limit or the replay policy delays the next message.
+    case throttled
+    /// Messages are being sent.
+    case delivering
+}
+
+/// A consumer's settings and state, as its leader reports them.
+public struct ConsumerInfo: Equatable, Sendable {
+    /// The settings.
+    public var configuration: ConsumerConfiguration
+    /// The cluster time at which the consumer was created.
+    public var created: Timestamp
+    /// The last delivery attempt, and the highest sequence that was delivered.
+    public var delivered = ConsumerPosition()
+    /// The position up to which all deliveries are done.
+    public var ackFloor = ConsumerPosition()
+    /// The time of the last delivery by this leader.
+    public var lastDelivery: Timestamp?
+    /// The time of the last acknowledgement that this leader received.
+    public var lastAck: Timestamp?
+    /// The number of messages that are delivered and not acknowledged.
+    public var ackPending: UInt64 = 0
+    /// The number of unacknowledged messages that were delivered more than once.
+    public var redelivered: UInt64 = 0
+    /// The number of pull requests that wait for messages.
+    public var waiting: UInt64 = 0
+    /// The number of matching messages that have not been delivered yet.
+    public var pending: UInt64 = 0
+    /// Whether a client subscribes to the deliver subject of a push consumer.
+    public var isPushBound = false
+    /// The reason why the consumer is or is not delivering.
+    public var condition = ConsumerCondition.caughtUp(nextRedelivery: nil)
+
+    /// Creates the state of a consumer that has delivered nothing.
+    public init(configuration: ConsumerConfiguration, created: Timestamp) {
+        self.configuration = configuration
+        self.created = created
+    }
+}

@@ -1,0 +1,18 @@
+/// A client's request for messages from a pull consumer.
+///
+/// Durations are in nanoseconds. A duration or a limit of 0 means that there is none.
+public struct PullRequest: Equatable, Sendable {
+    /// The number of messages, at least 1.
+    public var batch: UInt64 = 1
+    /// The maximum total size of the messages, with their subjects and headers, in bytes.
+    public var bytesMax: UInt64 = 0
+    /// The time after which the request ends.
+    public var expiry: UInt64 = 0
+    /// Whether the request ends as soon as the consumer has no more messages.
+    public var isNoWait = false
+    /// The time without a delivery after which a heartbeat is sent.
+    public var heartbeat: UInt64 = 0
+
+    /// Creates a request for one message that never expires.
+    public init() {}
+}

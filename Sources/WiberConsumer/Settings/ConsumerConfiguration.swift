@@ -1,0 +1,142 @@
+public import WiberBase
+
+/// A consumer's settings, with all defaults applied.
+///
+/// Durations are in nanoseconds. A duration or a limit of 0 means that there is none.
+public struct ConsumerConfiguration: Equatable, Sendable {
+    /// The first message that a consumer delivers.
+    public enum DeliverPolicy: UInt8, Sendable, CaseIterable {
+        /// The oldest message of the topic.
+        case all
+        /// The newest message that matches the filters.
+        case last
+        /// The first message that is published after the consumer was created.
+        case new
+        /// The message at ``ConsumerConfiguration/startSequence``.
+        case byStartSequence
+        /// The first message at or after ``ConsumerConfiguration/startTime``.
+        case byStartTime
+        /// The newest message of each subject that matches the filters.
+        case lastPerSubject
+    }
+
+    /// The meaning of an acknowledgement.
+    public enum AckPolicy: UInt8, Sendable, CaseIterable {
+        /// A message is done as soon as it is sent.
+        case none
+        /// An acknowledgement also covers all earlier messages.
+        case all
+        /// Each message needs its own acknowledgement.
+        case explicit
+    }
+
+    /// The pace of first deliveries.
+    public enum ReplayPolicy: UInt8, Sendable, CaseIterable {
+        /// As fast as the client reads.
+        case instant
+        /// With the intervals at which the messages were stored.
+        case original
+    }
+
+    /// The limits on the requests to a pull consumer.
+    public struct Pull: Equatable, Sendable {
+        /// The maximum number of requests that wait for messages.
+        public var waitingMax: UInt64 = 0
+        /// The maximum number of messages in one request.
+        public var batchMax: UInt64 = 0
+        /// The longest time for which a request may wait.
+        public var expiryMax: UInt64 = 0
+        /// The maximum number of bytes in one request.
+        public var bytesMax: UInt64 = 0
+
+        /// Creates the settings of a consumer that takes no pull requests.
+        public init() {}
+    }
+
+    /// The settings of a push consumer.
+    public struct Push: Equatable, Sendable {
+        /// The subject to which messages are sent; empty for a pull consumer.
+        public var subject = ""
+        /// The queue group that must subscribe to ``subject``; empty for a plain subscription.
+        public var group = ""
+        /// The time without a delivery after which a heartbeat is sent.
+        public var heartbeat: UInt64 = 0
+        /// Whether delivery waits for the client's replies to flow control requests.
+        public var hasFlowControl = false
+        /// The maximum rate of delivery, in bits per second.
+        public var rateMax: UInt64 = 0
+
+        /// Creates the settings of a consumer that does not push.
+        public init() {}
+    }
+
+    /// The name, which is unique within the topic.
+    public var name = ""
+    /// Whether the client gave a `durable_name`.
+    public var isDurable = false
+    /// Free text for operators.
+    public var description = ""
+    /// The first message to deliver.
+    public var deliverPolicy = DeliverPolicy.all
+    /// The start for ``DeliverPolicy/byStartSequence``, and otherwise 0.
+    public var startSequence: UInt64 = 0
+    /// The start for ``DeliverPolicy/byStartTime``.
+    public var startTime: Timestamp?
+    /// The meaning of an acknowledgement.
+    public var ackPolicy = AckPolicy.none
+    /// The time after which an unacknowledged message is delivered again.
+    public var ackWait: UInt64 = 0
+    /// The maximum number of deliveries of one message.
+    public var deliveriesMax: UInt64 = 0
+    /// Replaces ``ackWait`` for the first delivery, the second and so on; the last value repeats.
+    public var backoff: [UInt64] = []
+    /// The maximum number of messages that are delivered and not acknowledged.
+    public var ackPendingMax: UInt64 = 0
+    /// The value of `filter_subject`, or empty.
+    public var filterSubject = ""
+    /// The values of `filter_subjects`.
+    public var filterSubjects: [String] = []
+    /// The pace of first deliveries.
+    public var replayPolicy = ReplayPolicy.instant
+    /// The share of acknowledgements that are reported as metrics, as the client wrote it: `10%`.
+    public var sampleFrequency = ""
+    /// Whether the payload is replaced with a `Nats-Msg-Size` header.
+    public var sendsHeadersOnly = false
+    /// The limits on pull requests.
+    public var pull = Pull()
+    /// The settings for pushing.
+    public var push = Push()
+    /// The time without a client after which the consumer is deleted.
+    public var inactiveThreshold: UInt64 = 0
+    /// The requested number of replicas; 0 means as many as the topic has.
+    public var replicas: UInt64 = 0
+    /// The value of `mem_storage`, which is only echoed.
+    public var usesMemoryStorage = false
+    /// The application's keys and values.
+    public var metadata: [String: String] = [:]
+    /// The cluster time before which nothing is delivered.
+    public var pauseUntil: Timestamp?
+    /// The window within which messages are sorted by event time; 0 for log order.
+    ///
+    /// It comes from the metadata keys `wiber.order` and `wiber.order.window`.
+    public var reorderWindow: UInt64 = 0
+
+    /// Creates the settings of an empty request, without defaults.
+    public init() {}
+
+    /// The patterns of which a message's subject must match one; empty if all messages match.
+    public var filters: [String] { filterSubject.isEmpty ? filterSubjects : [filterSubject] }
+
+    /// Whether the consumer sends messages without pull requests.
+    public var isPush: Bool { !push.subject.isEmpty }
+
+    /// Whether the consumer lives in the memory of the replicas instead of in the topic's log.
+    ///
+    /// Such a consumer takes no acknowledgements, so it has no promise to keep.
+    public var isVolatile: Bool { !isDurable && ackPolicy == .none && replicas <= 1 }
+
+    /// The share of acknowledgements that are reported as metrics, from 0 to 100.
+    public var samplePercent: UInt64 {
+        min(100, UInt64(sampleFrequency.prefix { $0 != "%" }) ?? 0)
+    }
+}

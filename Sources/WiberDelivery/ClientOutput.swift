@@ -1,0 +1,42 @@
+package import WiberConsumer
+import WiberWire
+
+/// Sends replies and statuses to NATS clients through the frontend's ``MessageOutlet``.
+package final class ClientOutput {
+    /// The frontend, which is built after this layer and connected before any event.
+    package unowned var outlet: (any MessageOutlet)?
+
+    package init() {}
+
+    /// Returns how well a subject's subscribers can be reached.
+    package func reach(of subject: [UInt8], _ audience: Audience = .anyone) -> Reach {
+        outlet?.reach(of: subject, audience) ?? .none
+    }
+
+    /// Sends a message whose subject is `target`.
+    package func send(
+        headers: [UInt8]? = nil,
+        payload: [UInt8] = [],
+        reply: [UInt8]? = nil,
+        to target: [UInt8]
+    ) {
+        let (headerCount, replyCount) = (headers?.count ?? 0, reply?.count ?? 0)
+        (target + (reply ?? []) + (headers ?? [])).withUnsafeBytes { parts in
+            payload.withUnsafeBytes { payload in
+                var message = NATSPublish(
+                    subject: UnsafeRawBufferPointer(rebasing: parts[..<target.count]),
+                    payload: payload
+                )
+                let rest = parts[target.count...]
+                if reply != nil { message.reply = .init(rebasing: rest.prefix(replyCount)) }
+                if headers != nil { message.headers = .init(rebasing: rest.suffix(headerCount)) }
+                outlet?.send(message, to: message.subject)
+            }
+        }
+    }
+
+    /// Publishes a message of this node, which a topic may capture.
+    package func publish(_ payload: [UInt8], to subject: [UInt8]) {
+        outlet?.publish(payload, to: subject)
+    }
+}

@@ -1,0 +1,19 @@
+package import WiberConsumer
+package import WiberWire
+
+/// The way from a topic's leader to NATS clients, which the frontend provides.
+///
+/// Replies, messages and statuses all take this one path, so they arrive in the order in which they
+/// were sent.
+package protocol MessageOutlet: AnyObject {
+    /// Returns how well a subject's subscribers can be reached, on any node.
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach
+    /// Sends a message to the subscribers of `target`. They see the message's own subject.
+    func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer)
+    /// Publishes a message of this node, which a topic may capture.
+    func publish(_ payload: [UInt8], to subject: [UInt8])
+    /// Returns the subjects that gained or lost a subscriber since the last call.
+    ///
+    /// The result is `nil` if any subject may be affected.
+    func takeInterestChanges() -> [[UInt8]]?
+}

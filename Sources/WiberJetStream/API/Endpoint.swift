@@ -1,0 +1,91 @@
+/// A subject of the JetStream protocol that a node answers.
+public enum Endpoint: Sendable, CaseIterable {
+    case accountInfo
+    case streamCreate, streamUpdate, streamDelete, streamNames, streamList, streamPeerRemove
+    case streamInfo, streamPurge, streamStepDown, messageGet, messageDelete
+    case consumerCreate, consumerDurableCreate, consumerDelete, consumerInfo, consumerNames
+    case consumerList, consumerPause, consumerReset, consumerStepDown
+    case pull, acknowledge, flowControl
+    case directGet, streamSnapshot, streamRestore, consumerUnpin
+
+    /// The node that carries out a request.
+    public enum Performer: Sendable {
+        /// The node that has the client's connection.
+        case entryNode
+        /// The leader of the stream.
+        case leader
+        /// No node: the feature does not exist, and the entry node refuses the request.
+        case unsupported
+    }
+
+    /// The tokens that follow an endpoint's fixed prefix.
+    public enum Arguments: Sendable {
+        /// No tokens.
+        case none
+        /// A stream.
+        case stream
+        /// A stream and a consumer.
+        case consumer
+        /// A stream, and any number of further tokens.
+        case streamAndMore
+    }
+
+    /// The description of an endpoint.
+    public struct Row: Sendable {
+        /// The fixed tokens after `$JS.API.`, or after `$JS.` for `ACK` and `FC`.
+        public let prefix: String
+        /// The tokens after the prefix.
+        public let arguments: Arguments
+        /// The node that carries out a request.
+        public let performer: Performer
+        /// The response's `type`, between `io.nats.jetstream.api.v1.` and `_response`.
+        public let response: String
+
+        init(_ prefix: String, _ arguments: Arguments, _ performer: Performer, _ response: String) {
+            self.prefix = prefix
+            self.arguments = arguments
+            self.performer = performer
+            self.response = response
+        }
+    }
+
+    /// The endpoint's subject, performer and response type.
+    public var row: Row {
+        switch self {
+        case .accountInfo: Row("INFO", .none, .entryNode, "account_info")
+        case .streamCreate: Row("STREAM.CREATE", .stream, .entryNode, "stream_create")
+        case .streamUpdate: Row("STREAM.UPDATE", .stream, .entryNode, "stream_update")
+        case .streamDelete: Row("STREAM.DELETE", .stream, .entryNode, "stream_delete")
+        case .streamNames: Row("STREAM.NAMES", .none, .entryNode, "stream_names")
+        case .streamList: Row("STREAM.LIST", .none, .entryNode, "stream_list")
+        case .streamPeerRemove: Row("STREAM.PEER.REMOVE", .stream, .entryNode, "stream_remove_peer")
+        case .streamInfo: Row("STREAM.INFO", .stream, .leader, "stream_info")
+        case .streamPurge: Row("STREAM.PURGE", .stream, .leader, "stream_purge")
+        case .streamStepDown:
+            Row("STREAM.LEADER.STEPDOWN", .stream, .leader, "stream_leader_stepdown")
+        case .messageGet: Row("STREAM.MSG.GET", .stream, .leader, "stream_msg_get")
+        case .messageDelete: Row("STREAM.MSG.DELETE", .stream, .leader, "stream_msg_delete")
+        case .consumerCreate: Row("CONSUMER.CREATE", .streamAndMore, .leader, "consumer_create")
+        case .consumerDurableCreate:
+            Row("CONSUMER.DURABLE.CREATE", .consumer, .leader, "consumer_create")
+        case .consumerDelete: Row("CONSUMER.DELETE", .consumer, .leader, "consumer_delete")
+        case .consumerInfo: Row("CONSUMER.INFO", .consumer, .leader, "consumer_info")
+        case .consumerNames: Row("CONSUMER.NAMES", .stream, .leader, "consumer_names")
+        case .consumerList: Row("CONSUMER.LIST", .stream, .leader, "consumer_list")
+        case .consumerPause: Row("CONSUMER.PAUSE", .consumer, .leader, "consumer_pause")
+        case .consumerReset: Row("CONSUMER.RESET", .consumer, .leader, "consumer_reset")
+        case .consumerStepDown:
+            Row("CONSUMER.LEADER.STEPDOWN", .consumer, .leader, "consumer_leader_stepdown")
+        case .pull: Row("CONSUMER.MSG.NEXT", .consumer, .leader, "")
+        case .acknowledge: Row("ACK", .streamAndMore, .leader, "")
+        case .flowControl: Row("FC", .streamAndMore, .leader, "")
+        case .directGet: Row("DIRECT.GET", .streamAndMore, .unsupported, "")
+        case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .unsupported, "stream_snapshot")
+        case .streamRestore: Row("STREAM.RESTORE", .stream, .unsupported, "stream_restore")
+        case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .unsupported, "consumer_unpin")
+        }
+    }
+
+    /// Whether the replies are messages and statuses instead of JSON.
+    public var isDataPath: Bool { self == .pull || self == .acknowledge || self == .flowControl }
+}

@@ -1,0 +1,12 @@
+/// The settings of the JetStream API, which should be the same on all nodes.
+public struct JetStreamSettings: Equatable, Sendable {
+    /// Whether the node answers the subjects below `$JS.` (`jetstream.enabled`).
+    public var isEnabled = true
+    /// The domain under which the API is also served (`jetstream.domain`); empty for none.
+    public var domain = ""
+    /// The number of replicas of a stream that asks for none (`jetstream.default_replicas`).
+    public var defaultReplicas = 1
+
+    /// Creates the defaults.
+    public init() {}
+}

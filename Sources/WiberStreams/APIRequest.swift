@@ -1,0 +1,30 @@
+import WiberBase
+import WiberJetStream
+import WiberWire
+
+/// A JSON request to the JetStream API, copied from the client's input.
+struct APIRequest {
+    let endpoint: Endpoint
+    /// The stream in the subject, or empty.
+    let stream: String
+    /// The consumer in the subject, or empty.
+    let consumer: String
+    /// The filter in the subject of a request to create a consumer, or empty.
+    let filter: String
+    /// The subject for the response; `nil` if the client wants none.
+    let reply: [UInt8]?
+    let payload: [UInt8]
+    /// On the leader, the topic's next sequence when the request arrived.
+    ///
+    /// Messages from this sequence on were published after the request.
+    var horizon = Sequence.zero
+
+    init(_ subject: JetStreamSubject, _ message: NATSPublish) {
+        endpoint = subject.endpoint
+        stream = String(decoding: subject.stream, as: UTF8.self)
+        consumer = String(decoding: subject.consumer, as: UTF8.self)
+        filter = String(decoding: subject.rest, as: UTF8.self)
+        reply = message.reply.map { Array($0) }
+        payload = Array(message.payload)
+    }
+}

@@ -1,0 +1,53 @@
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberWire
+
+/// Sends the responses of the JetStream API, and counts them.
+final class Responder {
+    private let output: ClientOutput
+    private let gateway: APIGateway
+
+    /// The number of requests that this node has answered.
+    private(set) var requestCount: UInt64 = 0
+    /// The number of those that ended with an error.
+    private(set) var errorCount: UInt64 = 0
+
+    init(_ output: ClientOutput, _ gateway: APIGateway) {
+        self.output = output
+        self.gateway = gateway
+    }
+
+    /// Answers a request with the fields that `body` writes.
+    func respond(to request: APIRequest, _ body: (inout JSONWriter) -> Void) {
+        respond(to: request, json: APIResponse.success(request.endpoint, body))
+    }
+
+    /// Answers a request with a complete response.
+    func respond(to request: APIRequest, json: [UInt8]) {
+        requestCount += 1
+        send(json, to: request.reply)
+    }
+
+    /// Answers a request with an error.
+    func fail(_ request: APIRequest, _ error: APIError) {
+        fail(request.endpoint, reply: request.reply, error)
+    }
+
+    /// Sends an error to `reply`; `endpoint` is `nil` if the subject addressed none.
+    func fail(_ endpoint: Endpoint?, reply: [UInt8]?, _ error: APIError) {
+        requestCount += 1
+        errorCount += 1
+        send(APIResponse.failure(endpoint, error), to: reply)
+    }
+
+    /// Publishes an advisory, at most once.
+    func announce(_ json: [UInt8], on subject: String) {
+        output.publish(json, to: Array(subject.utf8))
+    }
+
+    private func send(_ json: [UInt8], to reply: [UInt8]?) {
+        guard let reply, !gateway.takeResponse(json, to: reply) else { return }
+        output.send(payload: json, to: reply)
+    }
+}

@@ -49,6 +49,7 @@ extension ShardCore: TransportDelegate {
         case .transferLeadership(let request): cluster.leadership.receive(request)
         case .commandRequest(let request): cluster.commands.receive(request, from: node)
         case .commandReply(let reply): cluster.commands.receive(reply, from: node)
+        case .appliedRequest: break
         case .topicUse(let group): broker.idle.noteUse(of: group)
         case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
         case .interest(let changes): frontend.router.receiveInterest(changes, from: node)

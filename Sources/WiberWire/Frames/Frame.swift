@@ -50,6 +50,8 @@ public enum Frame: Sendable, Equatable {
     case consumerCopies(ConsumerCopies)
     /// The response to a JetStream request of the receiver's HTTP API.
     case gatewayResponse(GatewayResponse)
+    /// Asks for a ``commandReply(_:)`` once the receiver has applied the meta log up to an index.
+    case appliedRequest(request: UInt64, index: LogIndex)
 }
 
 /// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").

@@ -93,6 +93,7 @@ enum FrameKind: UInt8 {
     case forwardRequests = 24
     case consumerCopies = 25
     case gatewayResponse = 26
+    case appliedRequest = 27
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isHandshake: Bool { self == .hello || self == .helloReply }

@@ -158,6 +158,8 @@ public struct FrameReader: Sendable {
         case .routed: return .routed(try reader.blob())
         case .consumerCopies: return .consumerCopies(try ConsumerCopies.decode(&reader))
         case .gatewayResponse: return .gatewayResponse(try GatewayResponse.decode(&reader))
+        case .appliedRequest:
+            return .appliedRequest(request: try reader.integer(), index: try reader.identifier())
         }
     }
 

@@ -54,7 +54,7 @@ package enum FrameWalk {
             .readIndexReply, .createTopic, .topicReport, .repairRequest,
             .repairReply, .lostEntriesRequest, .interest, .routed,
             .transferLeadership, .commandRequest, .commandReply, .topicUse,
-            .catchUpOffer:
+            .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:
             .other
         }
     }

@@ -99,6 +99,7 @@ public enum FrameWriter {
         case .catchUpOffer: .catchUpOffer
         case .consumerCopies: .consumerCopies
         case .gatewayResponse: .gatewayResponse
+        case .appliedRequest: .appliedRequest
         }
     }
 
@@ -145,6 +146,9 @@ public enum FrameWriter {
         case .routed(let messages): bytes.appendBlob(messages)
         case .consumerCopies(let copies): copies.encode(into: &bytes)
         case .gatewayResponse(let response): response.encode(into: &bytes)
+        case .appliedRequest(let request, let index):
+            bytes.appendInteger(request)
+            bytes.appendInteger(index.rawValue)
         }
     }
 

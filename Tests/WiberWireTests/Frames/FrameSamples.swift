@@ -47,6 +47,7 @@ enum FrameSamples {
         .commandReply(CommandReply(request: 20, status: .done, index: LogIndex(8))),
         .commandReply(CommandReply(request: 20, status: .refused, text: "no – and why")),
         .topicUse(GroupID(9)),
+        .appliedRequest(request: 21, index: LogIndex(22)),
         .catchUpOffer(
             CatchUpOffer(
                 group: GroupID(7),

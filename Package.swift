@@ -79,7 +79,12 @@ let package = Package(
         pure("WiberMeta", ["WiberBase"]),
         pure("WiberWire", ["WiberBase", "WiberTime"]),
         pure("WiberConsumer", ["WiberBase"]),
-        pure("WiberJetStream", ["WiberWire"]),
+        pure(
+            "WiberJetStream",
+            [
+                "WiberBase", "WiberWire",
+            ]
+        ),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         pure(
             "WiberShard",
@@ -388,6 +393,7 @@ let package = Package(
                 "WiberBase", "WiberWire",
             ]
         ),
+        tests("WiberJetStreamTests", ["WiberBase", "WiberJetStream", "WiberWire"]),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests(
             "WiberBackupTests",

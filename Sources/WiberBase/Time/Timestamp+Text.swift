@@ -4,23 +4,20 @@ extension Timestamp {
     /// Examples are `2026-11-23T00:36:04Z` and `2026-11-23T01:36:04.5+01:00`. Returns `nil` for
     /// other text, and for times outside the years 1970 to 2553.
     public init?(rfc3339 text: String) {
-        var reader = DateReader(rest: Array(text.utf8)[...])
-        guard let year = reader.number(4), reader.take("-"), let month = reader.number(2),
-            reader.take("-"), let day = reader.number(2), reader.take("T") || reader.take("t"),
-            let hour = reader.number(2), reader.take(":"), let minute = reader.number(2),
-            reader.take(":"), let second = reader.number(2), let fraction = reader.fraction(),
-            let offset = reader.offset(), reader.rest.isEmpty,
-            year >= 1970, (1...12).contains(month),
-            (1...Self.length(of: month, in: year)).contains(day),
-            hour < 24, minute < 60, second < 60
-        else { return nil }
-        let days = Self.days(before: year, month) + day - 1
-        let seconds = days * 86_400 + hour * 3_600 + minute * 60 + second - offset
-        guard seconds >= 0 else { return nil }
+        guard let (seconds, fraction) = Self.parse(text), seconds >= 0 else { return nil }
         let (whole, isOver) = UInt64(seconds).multipliedReportingOverflow(by: 1_000_000_000)
         let (sum, isSumOver) = whole.addingReportingOverflow(fraction)
         guard !isOver, !isSumOver else { return nil }
         self.init(rawValue: sum)
+    }
+
+    /// Parses an RFC 3339 time of any year, and clamps it to 0 through `Int64.max` nanoseconds.
+    ///
+    /// Go's zero time, `0001-01-01T00:00:00Z`, becomes 0.
+    public init?(clampingRFC3339 text: String) {
+        guard let (seconds, fraction) = Self.parse(text) else { return nil }
+        let whole = UInt64(min(max(seconds, 0), 10_000_000_000)) * 1_000_000_000
+        self.init(rawValue: seconds < 0 ? 0 : min(whole + fraction, UInt64(Int64.max)))
     }
 
     /// Reads a producer's event time: RFC 3339, or nanoseconds since 1970 in decimal.
@@ -31,6 +28,22 @@ extension Timestamp {
         }
         guard let nanoseconds = UInt64(text) else { return nil }
         self.init(rawValue: nanoseconds)
+    }
+
+    /// Returns the seconds since 1970, which may be negative, and the nanoseconds after them.
+    private static func parse(_ text: String) -> (seconds: Int, fraction: UInt64)? {
+        var reader = DateReader(rest: Array(text.utf8)[...])
+        guard let year = reader.number(4), reader.take("-"), let month = reader.number(2),
+            reader.take("-"), let day = reader.number(2), reader.take("T") || reader.take("t"),
+            let hour = reader.number(2), reader.take(":"), let minute = reader.number(2),
+            reader.take(":"), let second = reader.number(2), let fraction = reader.fraction(),
+            let offset = reader.offset(), reader.rest.isEmpty,
+            (1...12).contains(month),
+            (1...Self.length(of: month, in: year)).contains(day),
+            hour < 24, minute < 60, second < 60
+        else { return nil }
+        let days = Self.days(before: year, month) + day - 1
+        return (days * 86_400 + hour * 3_600 + minute * 60 + second - offset, fraction)
     }
 
     private static func isLeap(_ year: Int) -> Bool {

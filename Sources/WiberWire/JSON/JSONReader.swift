@@ -28,15 +28,63 @@ public struct JSONReader {
     public mutating func object(
         _ field: (String, inout JSONReader) throws(JSONError) -> Void
     ) throws(JSONError) {
-        try expect(UInt8(ascii: "{"), "an object")
-        guard try !take(UInt8(ascii: "}")) else { return }
-        repeat {
-            let name = try string()
-            try expect(UInt8(ascii: ":"), "a colon")
-            try field(name, &self)
-        } while try take(UInt8(ascii: ","))
-        try expect(UInt8(ascii: "}"), "the end of an object")
+        guard try openObject() else { return }
+        repeat { try field(name(), &self) } while try nextField()
     }
+
+    /// Reads an array; `element` must read or skip one value.
+    public mutating func array(
+        _ element: (inout JSONReader) throws(JSONError) -> Void
+    ) throws(JSONError) {
+        guard try openArray() else { return }
+        repeat { try element(&self) } while try nextElement()
+    }
+
+    /// Reads the start of an object, and returns whether it has a field.
+    public mutating func openObject() throws(JSONError) -> Bool {
+        try expect(UInt8(ascii: "{"), "an object")
+        return try !take(UInt8(ascii: "}"))
+    }
+
+    /// Reads a field's name and the colon after it.
+    public mutating func name() throws(JSONError) -> String {
+        let name = try string()
+        try expect(UInt8(ascii: ":"), "a colon")
+        return name
+    }
+
+    /// Reads a field's name like ``name()``, but borrows it and leaves its escapes as they are.
+    public mutating func rawName() throws(JSONError) -> UnsafeRawBufferPointer {
+        skipSpace()
+        let start = offset
+        try skipString()
+        let name = UnsafeRawBufferPointer(rebasing: bytes[(start + 1)..<(offset - 1)])
+        try expect(UInt8(ascii: ":"), "a colon")
+        return name
+    }
+
+    /// Moves on after a field's value, and returns `false` at the end of the object.
+    public mutating func nextField() throws(JSONError) -> Bool {
+        if try take(UInt8(ascii: ",")) { return true }
+        try expect(UInt8(ascii: "}"), "the end of an object")
+        return false
+    }
+
+    /// Reads the start of an array, and returns whether it has an element.
+    public mutating func openArray() throws(JSONError) -> Bool {
+        try expect(UInt8(ascii: "["), "an array")
+        return try !take(UInt8(ascii: "]"))
+    }
+
+    /// Moves on after an element, and returns `false` at the end of the array.
+    public mutating func nextElement() throws(JSONError) -> Bool {
+        if try take(UInt8(ascii: ",")) { return true }
+        try expect(UInt8(ascii: "]"), "the end of an array")
+        return false
+    }
+
+    /// Reads `null` if that is the next value, and returns whether it was.
+    public mutating func takeNull() -> Bool { takeWord("null") }
 
     /// Checks that only whitespace remains.
     public mutating func end() throws(JSONError) {
@@ -55,18 +103,19 @@ public struct JSONReader {
     /// Reads an integer, or returns `nil` for `null`.
     public mutating func integer() throws(JSONError) -> Int64? {
         if takeWord("null") { return nil }
-        let start = offset
-        guard (try? skipNumber()) != nil else { throw error("a whole number") }
-        var value: Int64 = 0
-        let isNegative = bytes[start] == UInt8(ascii: "-")
-        for byte in bytes[(isNegative ? start + 1 : start)..<offset] {
-            guard Self.isDigit(byte) else { throw error("a whole number") }
-            let (product, isOver) = value.multipliedReportingOverflow(by: 10)
-            let (sum, isFar) = product.addingReportingOverflow(Int64(byte - UInt8(ascii: "0")))
-            guard !isOver, !isFar else { throw error("a smaller number") }
-            value = sum
+        let (magnitude, isNegative) = try wholeNumber()
+        guard magnitude <= (isNegative ? Int64.min : Int64.max).magnitude else {
+            throw error("a smaller number")
         }
-        return isNegative ? -value : value
+        return Int64(truncatingIfNeeded: isNegative ? 0 &- magnitude : magnitude)
+    }
+
+    /// Reads an integer that is not negative, or returns `nil` for `null`.
+    public mutating func unsigned() throws(JSONError) -> UInt64? {
+        if takeWord("null") { return nil }
+        let (magnitude, isNegative) = try wholeNumber()
+        guard !isNegative else { throw error("a number that is not negative") }
+        return magnitude
     }
 
     /// Reads a string, or returns `nil` for `null`.
@@ -78,20 +127,63 @@ public struct JSONReader {
     /// Skips the next value, whatever its type.
     public mutating func skip() throws(JSONError) { try skip(depth: 0) }
 
+    /// Checks the syntax of the next value, whatever its type, and borrows its text.
+    public mutating func rawValue() throws(JSONError) -> UnsafeRawBufferPointer {
+        skipSpace()
+        let start = offset
+        try skip()
+        var end = offset
+        while Self.isSpace(bytes[end - 1]) { end -= 1 }
+        return UnsafeRawBufferPointer(rebasing: bytes[start..<end])
+    }
+
+    /// Returns an error at the current position.
+    public func error(_ expected: String) -> JSONError {
+        JSONError(expected: expected, offset: offset)
+    }
+
     // MARK: Parts
+
+    private mutating func wholeNumber() throws(JSONError) -> (magnitude: UInt64, isNegative: Bool) {
+        let start = offset
+        guard (try? skipNumber()) != nil else { throw error("a whole number") }
+        var value: UInt64 = 0
+        let isNegative = bytes[start] == UInt8(ascii: "-")
+        for byte in bytes[(isNegative ? start + 1 : start)..<offset] {
+            guard Self.isDigit(byte) else { throw error("a whole number") }
+            let (product, isOver) = value.multipliedReportingOverflow(by: 10)
+            let (sum, isFar) = product.addingReportingOverflow(UInt64(byte - UInt8(ascii: "0")))
+            guard !isOver, !isFar else { throw error("a smaller number") }
+            value = sum
+        }
+        return (value, isNegative)
+    }
+
+    /// Skips a string, and allocates nothing unless it has an escape.
+    private mutating func skipString() throws(JSONError) {
+        let start = offset
+        try expect(UInt8(ascii: "\""), "a string")
+        while let byte = peek, byte >= 32, byte != UInt8(ascii: "\\") {
+            offset += 1
+            if byte == UInt8(ascii: "\"") { return }
+        }
+        offset = start
+        _ = try string()
+    }
 
     private mutating func skip(depth: Int) throws(JSONError) {
         guard depth < Self.depthMax else { throw error("fewer levels of nesting") }
         skipSpace()
         switch peek {
         case UInt8(ascii: "{"):
-            try object { (_, reader) throws(JSONError) in try reader.skip(depth: depth + 1) }
+            guard try openObject() else { return }
+            repeat {
+                _ = try rawName()
+                try skip(depth: depth + 1)
+            } while try nextField()
         case UInt8(ascii: "["):
-            offset += 1
-            guard try !take(UInt8(ascii: "]")) else { return }
-            repeat { try skip(depth: depth + 1) } while try take(UInt8(ascii: ","))
-            try expect(UInt8(ascii: "]"), "the end of an array")
-        case UInt8(ascii: "\""): _ = try string()
+            try array { (reader) throws(JSONError) in try reader.skip(depth: depth + 1) }
+        case UInt8(ascii: "\""): try skipString()
         case UInt8(ascii: "t"), UInt8(ascii: "f"), UInt8(ascii: "n"): _ = try flag()
         default: try skipNumber()
         }
@@ -189,7 +281,11 @@ public struct JSONReader {
     private var peek: UInt8? { offset < bytes.count ? bytes[offset] : nil }
 
     private mutating func skipSpace() {
-        while let byte = peek, byte == 32 || byte == 9 || byte == 10 || byte == 13 { offset += 1 }
+        while let byte = peek, Self.isSpace(byte) { offset += 1 }
+    }
+
+    private static func isSpace(_ byte: UInt8) -> Bool {
+        byte == 32 || byte == 9 || byte == 10 || byte == 13
     }
 
     private mutating func take(_ byte: UInt8) throws(JSONError) -> Bool {
@@ -215,9 +311,5 @@ public struct JSONReader {
         else { return false }
         offset += count
         return true
-    }
-
-    private func error(_ expected: String) -> JSONError {
-        JSONError(expected: expected, offset: offset)
     }
 }

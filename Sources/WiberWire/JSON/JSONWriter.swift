@@ -71,6 +71,12 @@ public struct JSONWriter: Sendable {
         if let number { field(name, number) } else { field(name, String?.none) }
     }
 
+    /// Writes a number field that may be negative.
+    public mutating func field(_ name: String, signed number: Int64) {
+        key(name)
+        self.number(signed: number)
+    }
+
     /// Writes `thousandths / 1000` as a number field with three decimals.
     public mutating func field(_ name: String, thousandths: UInt64, isNegative: Bool = false) {
         key(name)
@@ -110,6 +116,25 @@ public struct JSONWriter: Sendable {
 
     /// Writes a number value.
     public mutating func number(_ number: UInt64) { value { $0.bytes.appendDecimal(number) } }
+
+    /// Writes a number value that may be negative.
+    public mutating func number(signed number: Int64) {
+        value { writer in
+            if number < 0 { writer.bytes.append(UInt8(ascii: "-")) }
+            writer.bytes.appendDecimal(number.magnitude)
+        }
+    }
+
+    /// Writes a Boolean value.
+    public mutating func flag(_ flag: Bool) { raw(flag ? "true" : "false") }
+
+    /// Writes `null` as a value.
+    public mutating func null() { raw("null") }
+
+    /// Writes a value that is already encoded, and must be valid JSON.
+    public mutating func rawValue(_ json: some Collection<UInt8>) {
+        value { $0.bytes.append(contentsOf: json) }
+    }
 
     /// Writes microseconds as a value in seconds, without trailing zeros: `0.00025`, `10`.
     public mutating func seconds(microseconds: UInt64) {

@@ -1,13 +1,13 @@
-import WiberBase
+public import WiberBase
 
 /// Durations in Go's notation, which NATS uses: `250ms`, `1.5s` or `1h30m`.
-enum DurationText {
+public enum DurationText {
     private static let second: UInt64 = 1_000_000_000
 
     static func isDigit(_ byte: UInt8) -> Bool { (48...57).contains(byte) }
 
     /// Returns `nil` if the text is not a duration, or if the value overflows.
-    static func parse(_ text: some Collection<UInt8>) -> Instant.Span? {
+    public static func parse(_ text: some Collection<UInt8>) -> Instant.Span? {
         guard !text.isEmpty else { return nil }
         var rest = ArraySlice(text)
         var sum: UInt64 = 0
@@ -29,6 +29,28 @@ enum DurationText {
             sum = total
         }
         return Instant.Span(nanoseconds: sum)
+    }
+
+    /// Formats a duration as Go does: `0s`, `250ms`, `1.5s` or `1h30m0s`.
+    public static func format(nanoseconds: UInt64) -> String {
+        switch nanoseconds {
+        case 0: return "0s"
+        case ..<1_000: return "\(nanoseconds)ns"
+        case ..<1_000_000: return decimal(nanoseconds, unit: 1_000) + "\u{b5}s"
+        case ..<second: return decimal(nanoseconds, unit: 1_000_000) + "ms"
+        case _:
+            let minutes = nanoseconds / (60 * second)
+            return (minutes >= 60 ? "\(minutes / 60)h" : "")
+                + (minutes > 0 ? "\(minutes % 60)m" : "")
+                + decimal(nanoseconds % (60 * second), unit: second) + "s"
+        }
+    }
+
+    /// Divides by a power of ten, and leaves out trailing zeros.
+    private static func decimal(_ number: UInt64, unit: UInt64) -> String {
+        var fraction = String(unit + number % unit).dropFirst()
+        while fraction.last == "0" { fraction.removeLast() }
+        return "\(number / unit)" + (fraction.isEmpty ? "" : ".\(fraction)")
     }
 
     private static func unit(_ name: ArraySlice<UInt8>) -> UInt64? {

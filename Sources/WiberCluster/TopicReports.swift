@@ -22,6 +22,10 @@ package final class TopicReports {
         var received: TopicReport?
         /// The last report that this node sent as the leader, and its time.
         var sent: (report: TopicReport, at: Instant)?
+        /// The number of consumers, while this node leads the topic.
+        var consumerCount: UInt32 = 0
+        /// The time of a message that is or was the oldest one.
+        var first: (sequence: Sequence, time: Timestamp)?
     }
 
     init(_ lower: ClusterDependencies, _ leadership: Leadership) {
@@ -57,6 +61,37 @@ package final class TopicReports {
 
     /// The last report that this node has sent as the leader.
     package func lastSent(_ slot: Int) -> TopicReport? { states[slot].sent?.report }
+
+    /// Sets the number of consumers that this node reports as the topic's leader.
+    package func setConsumerCount(_ count: Int, _ slot: Int) {
+        states[slot].consumerCount = UInt32(clamping: count)
+        // Report the change without delay, also if the topic is quiescent.
+        if let sent = states[slot].sent, sent.report.consumers != states[slot].consumerCount {
+            states[slot].sent?.at = .zero
+        }
+    }
+
+    /// Remembers the time of the oldest message, which `chunk` contains.
+    package func noteFirstTime(in chunk: Chunk, _ slot: Int) {
+        let first = groups[slot].topic.firstSequence
+        chunk.forEachMessage(from: first) { message in
+            if message.sequence == first { states[slot].first = (first, message.time) }
+            return false
+        }
+    }
+
+    /// Returns the time of the local replica's oldest message, if it is known without a disk read.
+    package func firstTime(_ slot: Int) -> Timestamp? {
+        guard groups[slot].topic.liveMessages > 0 else { return nil }
+        if let time = groups[slot].topic.firstTime { return time }
+        let first = groups[slot].topic.firstSequence
+        if states[slot].first?.sequence != first,
+            case .chunk(let chunk) = groups.locate(of: first, slot)
+        {
+            noteFirstTime(in: chunk, slot)
+        }
+        return states[slot].first.flatMap { $0.sequence == first ? $0.time : nil }
+    }
 
     // MARK: Receiving
 
@@ -96,15 +131,18 @@ package final class TopicReports {
             let isCurrent = isAlive && (match ?? .zero) >= needed
             return TopicReport.Replica(node: node.node, match: match ?? .zero, isCurrent: isCurrent)
         }
-        return TopicReport(
+        var report = TopicReport(
             group: group.id,
             term: group.raft?.currentTerm ?? .zero,
             first: group.topic.firstSequence,
             next: group.topic.appliedNextSequence,
             messages: group.topic.liveMessages,
-            bytes: group.topic.liveBytes,
+            bytes: group.topic.countedBytes,
             lastTime: group.lastMessageTime ?? .zero,
             replicas: Array(replicas.prefix(TopicReport.replicasMax))
         )
+        report.firstTime = firstTime(slot) ?? .zero
+        report.consumers = states[slot].consumerCount
+        return report
     }
 }

@@ -54,7 +54,7 @@ public struct TopicConfiguration: Equatable, Sendable {
         case count(Int)
     }
 
-    /// The topic's name: 1 to 255 of `A-Z a-z 0-9 _ -`.
+    /// The topic's name, which ``isValidName(_:)`` accepts.
     public var name: String
     /// Free text for operators.
     public var description: String
@@ -102,6 +102,8 @@ public struct TopicConfiguration: Equatable, Sendable {
     public var compression = Compression.none
     /// Whether messages are archived before retention deletes them.
     public var isArchived = false
+    /// The settings of the JetStream API.
+    public var stream = Stream()
 
     /// Creates a topic with the subjects `name` and `name.>`, and deduplication by ID for two
     /// minutes.
@@ -124,8 +126,20 @@ public struct TopicConfiguration: Equatable, Sendable {
         }
     }
 
-    /// Whether `name` has 1 to 255 of `A-Z a-z 0-9 _ -`.
+    /// Whether `name` has 1 to 255 bytes and no space, control character or any of `. * > / \`.
     public static func isValidName(_ name: some Collection<UInt8>) -> Bool {
+        !name.isEmpty && name.count <= 255
+            && name.allSatisfy { $0 > 0x20 && $0 != 0x7f && !#".*>/\"#.utf8.contains($0) }
+    }
+
+    /// Returns the start of a topic's name, with `_` for each byte that is not safe in a path.
+    public static func pathComponent(for name: String) -> String {
+        let bytes = name.utf8.prefix(200).map { isPlainName([$0]) ? $0 : UInt8(ascii: "_") }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// Whether `name` has 1 to 255 of `A-Z a-z 0-9 _ -`.
+    public static func isPlainName(_ name: some Collection<UInt8>) -> Bool {
         !name.isEmpty && name.count <= 255
             && name.allSatisfy { byte in
                 switch byte {

@@ -3,8 +3,15 @@ import WiberShard
 
 /// A request for a single message.
 struct MessageLookup {
-    /// The token of the admin command.
-    let command: UInt64
+    /// The receiver of a lookup's outcome.
+    enum Requester {
+        /// The admin command with this token.
+        case command(UInt64)
+        /// A component of this node.
+        case component((MessageLookupResult) -> Void)
+    }
+
+    let requester: Requester
     let group: GroupID
     let query: MessageQuery
     let deadline: Instant

@@ -28,8 +28,10 @@ package final class MessageReader {
     private let readIndex: ReadIndex
     private let archive: ArchiveReader
 
-    /// The maximum number of lookups in progress.
+    /// The maximum number of lookups in progress for admin commands.
     static let lookupsMax = 64
+    /// The maximum number of lookups in progress for components.
+    private static let findsMax = 1_024
 
     /// The time allowed for a lookup, including an election, loading the subject index and a
     /// repair.
@@ -47,6 +49,8 @@ package final class MessageReader {
 
     /// The lookups in progress, by token.
     private var lookups: [UInt64: MessageLookup] = [:]
+    /// The number of those that components have started.
+    private var findCount = 0
     private var lookupCount: UInt64 = 0
 
     init(_ lower: BrokerDependencies, _ archive: ArchiveReader) {
@@ -67,7 +71,7 @@ package final class MessageReader {
             return shard.finishCommand(token, .missing(text))
         }
         if let text = query.refusal { return shard.refuse(token, text) }
-        guard lookups.count < Self.lookupsMax else {
+        guard lookups.count - findCount < Self.lookupsMax else {
             let text =
                 "This node already has \(lookups.count) message lookups in progress."
                 + " Try again in a moment, or use another node."
@@ -81,7 +85,7 @@ package final class MessageReader {
         }
         let id = shard.token()
         lookups[id] = MessageLookup(
-            command: token,
+            requester: .command(token),
             group: groups[slot].id,
             query: query,
             deadline: shard.now + Self.timeout
@@ -93,6 +97,27 @@ package final class MessageReader {
             case .timedOut: finish(id, .late(groups.unreadableText(slot)))
             }
         }
+    }
+
+    /// Looks up a message in the state that this node has applied, without a read index.
+    ///
+    /// `completion` is called once, possibly before this function returns. The archive is not read.
+    package func find(
+        _ query: MessageQuery,
+        _ slot: Int,
+        completion: @escaping (MessageLookupResult) -> Void
+    ) {
+        guard findCount < Self.findsMax else { return completion(.failed) }
+        let id = shard.token()
+        lookups[id] = MessageLookup(
+            requester: .component(completion),
+            group: groups[slot].id,
+            query: query,
+            deadline: shard.now + Self.timeout
+        )
+        findCount += 1
+        lookupCount += 1
+        didConfirm(id, groups[slot].applied)
     }
 
     /// Whether any lookup is in progress.
@@ -133,7 +158,9 @@ package final class MessageReader {
         guard let lookup = lookups[id], lookup.reading == nil, let slot = slot(for: lookup) else {
             return
         }
-        if case .at(let sequence) = lookup.query, archive.mayBeArchived(sequence, slot) {
+        if case .at(let sequence) = lookup.query, case .command = lookup.requester,
+            archive.mayBeArchived(sequence, slot)
+        {
             lookups[id]?.reading = sequence
             return readArchived(sequence, slot, for: id)
         }
@@ -154,7 +181,12 @@ package final class MessageReader {
 
     private func finish(_ id: UInt64, _ outcome: AdminOutcome) {
         guard let lookup = lookups.removeValue(forKey: id) else { return }
-        shard.finishCommand(lookup.command, outcome)
+        switch lookup.requester {
+        case .command(let token): shard.finishCommand(token, outcome)
+        case .component(let completion):
+            findCount -= 1
+            if case .missing = outcome { completion(.missing) } else { completion(.failed) }
+        }
     }
 
     /// Returns the topic's slot, or `nil` unless the local replica has applied the lookup's read
@@ -264,6 +296,13 @@ package final class MessageReader {
     }
 
     private func deliver(_ id: UInt64, _ sequence: Sequence, _ chunks: [Chunk], _ slot: Int) {
+        if case .component(let completion) = lookups[id]?.requester,
+            let chunk = chunks.first(where: { TopicState.length(of: sequence, in: $0) != nil })
+        {
+            lookups[id] = nil
+            findCount -= 1
+            return completion(.found(chunk, sequence))
+        }
         let defaultSubject =
             groups[slot].configuration.ownSubject ?? groups[slot].configuration.name
         var json: [UInt8]?
@@ -381,7 +420,10 @@ package final class MessageReader {
     // MARK: - Metrics
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("message lookups", lookups.count, limit: Self.lookupsMax)]
+        [
+            QueueLimit("message lookups", lookups.count - findCount, limit: Self.lookupsMax),
+            QueueLimit("message lookups for streams", findCount, limit: Self.findsMax),
+        ]
     }
 
     var metrics: [Metric] {

@@ -14,10 +14,21 @@ struct BatchState {
         ///
         /// They are zero until the message is committed.
         var stamp: LogicalTime?
+        /// The value that the error quotes, if the outcome has one.
+        var detail = ""
     }
 
     let target: PublishBatch.Target
     var outcomes: [Outcome] = []
+
+    /// The number of outcomes beyond which details are dropped, so that the reply fits a frame.
+    private static let detailsMax = 1_024
+
+    /// Adds the outcome of one publish that was not stored.
+    mutating func record(_ refusal: Outcome) {
+        outcomes.append(refusal)
+        if outcomes.count > Self.detailsMax { outcomes[outcomes.count - 1].detail = "" }
+    }
 
     /// Adds the outcome of one publish, and merges consecutive stored publishes into one outcome.
     mutating func record(_ sequence: Sequence, _ kind: PublishOutcome, wantsStamp: Bool = false) {

@@ -1,5 +1,6 @@
 import WiberBase
 import WiberReplica
+import WiberTopic
 import WiberTransport
 import WiberWire
 
@@ -10,8 +11,9 @@ extension CommitQueue {
         + " Publish without a message ID, or wait for the deduplication window to pass."
 
     private static let badSubjectText =
-        "Nats-Expected-Last-Subject-Sequence-Subject must be one subject without wildcards, and"
-        + " requires Nats-Expected-Last-Subject-Sequence. The message was not stored."
+        "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"
+        + " Nats-Expected-Last-Subject-Sequence. Wildcards work only in topics with at most"
+        + " \(TopicState.wildcardSubjectsMax) subjects. The message was not stored."
 
     private static let invalidTimeToLiveText =
         "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"
@@ -30,6 +32,15 @@ extension CommitQueue {
         switch outcome.kind {
         case .stored: return .stored(first: outcome.first, count: count)
         case .duplicate: return .duplicate(first: outcome.first, count: count)
+        case .sealed:
+            return .failed(
+                .sealed,
+                "Topic \(name) is sealed, and accepts no messages.",
+                count: count
+            )
+        case .overSizeLimit: return .failed(.messageSize, sizeLimitText(slot), count: count)
+        case .rollupInvalid:
+            return .failed(.rollup, "rollup value invalid: \"\(outcome.detail)\"", count: count)
         case .eventTimeInvalid: return .failed(.badTime, TimeHeaders.eventTimeText, count: count)
         case .afterInvalid: return .failed(.badTime, TimeHeaders.afterText, count: count)
         case .lamportInvalid: return .failed(.badTime, TimeHeaders.lamportText, count: count)
@@ -44,8 +55,7 @@ extension CommitQueue {
             let text = "wrong last sequence: \(outcome.first)"
             return .failed(.conflict, text, count: count)
         case .idConflict:
-            let text = "wrong last msg ID: message \(outcome.first) is the last one"
-            return .failed(.idConflict, text, count: count)
+            return .failed(.idConflict, "wrong last msg ID: \(outcome.detail)", count: count)
         case .subjectsFull:
             let text =
                 "The subject index (subject_memory) is full. The message was not stored."
@@ -69,12 +79,7 @@ extension CommitQueue {
         case .timesToLiveFull: return .failed(.limit, Self.timeToLiveTableFullText, count: count)
         case .kept:
             return .failed(.kept, retentionHoldText(groups[slot].configuration), count: count)
-        case .rollupRefused:
-            let text =
-                "Topic \(name) does not allow rollups, or Nats-Rollup is neither `sub` nor"
-                + " `all`. The message was not stored. To allow rollups, run `wiber topic edit"
-                + " \(name) --rollup`."
-            return .failed(.rollup, text, count: count)
+        case .rollupRefused: return .failed(.rollup, rollupRefusedText(name), count: count)
         case .wrongTopic:
             let text =
                 "The subject belongs to topic \(name), which does not match"
@@ -85,7 +90,7 @@ extension CommitQueue {
                 "Topic \(name) is being restored from a backup. The message was not stored."
                 + " Wait for `wiber restore` to finish, or run it again if it was interrupted."
             return .failed(.restoring, text, count: count)
-        case .quotaOfMessages, .quotaOfBytes:
+        case .quotaOfMessages, .quotaOfBytes, .quotaOfSubject:
             return .failed(.quota, quotaText(outcome.kind, slot), count: count)
         }
     }
@@ -94,6 +99,10 @@ extension CommitQueue {
     /// expect.
     private func quotaText(_ kind: PublishOutcome, _ slot: Int) -> String {
         let (name, quota) = (groups[slot].configuration.name, groups[slot].configuration.quota)
+        guard kind != .quotaOfSubject else {
+            return "maximum messages per subject exceeded: topic \(name) has"
+                + " discard_new_per_subject set. The message was not stored. Purge the subject."
+        }
         let (unit, maximum) =
             kind == .quotaOfMessages ? ("messages", quota.messages) : ("bytes", quota.bytes)
         let limit = maximum.map { "at most \($0) \(unit)" } ?? "no more \(unit)"
@@ -101,6 +110,17 @@ extension CommitQueue {
             "maximum \(unit) exceeded: the quota of topic \(name) allows \(limit). The"
             + " message was not stored. Purge messages, or raise the quota with `wiber topic"
             + " edit \(name) --quota-\(unit)`."
+    }
+
+    private func sizeLimitText(_ slot: Int) -> String {
+        let topic = groups[slot].configuration
+        return "Topic \(topic.name) accepts messages of at most \(topic.stream.messageSizeMax)"
+            + " bytes (max_msg_size). The message was not stored."
+    }
+
+    private func rollupRefusedText(_ topic: String) -> String {
+        "Topic \(topic) does not allow rollups. The message was not stored. To allow them, run"
+            + " `wiber topic edit \(topic) --rollup`."
     }
 
     private func timeToLiveRefusedText(_ topic: String) -> String {

@@ -141,8 +141,7 @@ package final class CommitQueue {
                 clients.complete(connection, ticket, storedFrom: first)
             case .duplicate(let connection, let ticket, let first):
                 clients.complete(connection, ticket, [.duplicate(first: first, count: 1)])
-            case .conflict(let connection, let ticket, let last, let kind):
-                let outcome = BatchState.Outcome(first: last, count: 1, kind: kind)
+            case .conflict(let connection, let ticket, let outcome):
                 clients.complete(connection, ticket, [reply(outcome, 1, slot)])
             case .batch(let id): finishBatch(id, slot)
             case .command(let origin): commands.answer(origin, .done, at: waiter.fence)
@@ -157,7 +156,7 @@ package final class CommitQueue {
             switch waiter.answer {
             case .run(let connection, let ticket, _),
                 .duplicate(let connection, let ticket, _),
-                .conflict(let connection, let ticket, _, _):
+                .conflict(let connection, let ticket, _):
                 var code = LineErrorCode.unknown
                 if Mutant.unknownCalledRefused.isOn { code = .noLeader }
                 clients.fail(connection, ticket, code, Self.outcomeUnknown)
@@ -219,7 +218,14 @@ package final class CommitQueue {
     ) {
         guard let peerIndex = peers.index(of: node) else { return }
         let runs = outcomes.map {
-            ForwardRun(first: $0.first, count: $0.count, outcome: $0.kind, stamp: $0.stamp)
+            var run = ForwardRun(
+                first: $0.first,
+                count: $0.count,
+                outcome: $0.kind,
+                stamp: $0.stamp
+            )
+            run.detail = $0.detail
+            return run
         }
         let body = ForwardReply(request: request, status: status, text: text, runs: runs)
         links.send(.forwardReply(body), to: peerIndex)

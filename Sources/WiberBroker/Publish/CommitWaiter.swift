@@ -11,7 +11,7 @@ struct CommitWaiter {
         /// A duplicate of a message that is already in the log.
         case duplicate(ConnectionID, ticket: UInt64, of: Sequence)
         /// A publish whose condition failed against entries that may be uncommitted.
-        case conflict(ConnectionID, ticket: UInt64, with: Sequence, PublishOutcome)
+        case conflict(ConnectionID, ticket: UInt64, BatchState.Outcome)
         /// A batch, identified by the token under which ``CommitQueue`` keeps its outcomes.
         case batch(UInt64)
         /// An admin command from this node or another.

@@ -50,9 +50,13 @@ final class PublishAdmission {
         /// A condition failed.
         ///
         /// The reply must wait until the log and the open chunk are committed.
-        case conflict(with: Sequence, PublishOutcome)
+        case conflict(BatchState.Outcome)
         /// The publish is refused, and the reply does not wait for a commit.
-        case refused(PublishOutcome)
+        case refusal(BatchState.Outcome)
+
+        static func refused(_ kind: PublishOutcome, detail: String = "") -> Decision {
+            .refusal(BatchState.Outcome(first: .zero, count: 1, kind: kind, detail: detail))
+        }
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ idle: IdleExpiry) {
@@ -94,14 +98,13 @@ final class PublishAdmission {
             var fence = index
             if Mutant.duplicateBeforeCommit.isOn { fence = .zero }
             commits.wait(slot, .duplicate(connection, ticket: ticket, of: first), fence)
-        case .conflict(let last, let kind):
+        case .conflict(let outcome):
             let ticket = clients.reserveReply(for: connection)
-            let answer = CommitWaiter.Answer.conflict(connection, ticket: ticket, with: last, kind)
+            let answer = CommitWaiter.Answer.conflict(connection, ticket: ticket, outcome)
             commits.wait(slot, answer, commits.logEnd(slot))
-        case .refused(let kind):
+        case .refusal(let outcome):
             counters.refusedPublishes += 1
             let ticket = clients.reserveReply(for: connection)
-            let outcome = BatchState.Outcome(first: .zero, count: 1, kind: kind)
             clients.complete(connection, ticket, [commits.reply(outcome, 1, slot)])
         }
         groups.markDirty(slot)
@@ -124,12 +127,12 @@ final class PublishAdmission {
                 state.record(first, .duplicate, wantsStamp: body.wantsStamp)
                 if Mutant.duplicateBeforeCommit.isOn { break }
                 fence = max(fence, stored)
-            case .conflict(let last, let kind):
-                state.record(last, kind)
+            case .conflict(let outcome):
+                state.record(outcome)
                 fence = max(fence, commits.logEnd(slot))
-            case .refused(let kind):
+            case .refusal(let outcome):
                 counters.refusedPublishes += 1
-                state.record(.zero, kind)
+                state.record(outcome)
             }
         }
         if fence == CommitWaiter.open, groups[slot].topic.isBuilderEmpty {
@@ -149,6 +152,11 @@ final class PublishAdmission {
     private func decide(_ slot: Int, _ publish: MessageBody, length: Int) -> Decision {
         let group = groups[slot]
         guard !group.configuration.isRestoring else { return .refused(.restoring) }
+        guard !group.configuration.stream.isSealed else { return .refused(.sealed) }
+        let sizeMax = group.configuration.stream.messageSizeMax
+        guard
+            sizeMax == 0 || UInt64(publish.payload.count + (publish.headers?.count ?? 0)) <= sizeMax
+        else { return .refused(.overSizeLimit) }
         guard !shard.clock.refusesPublishes(as: shard.selfID) else {
             return .refused(.clockUntrusted)
         }
@@ -163,7 +171,7 @@ final class PublishAdmission {
             )
             try applyTimeHeaders(&body, slot)
         } catch {
-            return .refused(error.outcome)
+            return .refused(error.outcome, detail: error.detail)
         }
         let digest = groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
         let now = clocks.messageTime(slot)
@@ -182,10 +190,17 @@ final class PublishAdmission {
             clocks.updatedClock(slot)
             return .accepted(sequence)
         case .duplicate(let first, let index): return .duplicate(of: first, at: index)
-        case .conflict(let last): return .conflict(with: last, .conflict)
-        case .otherID(let last): return .conflict(with: last, .idConflict)
+        case .conflict(let last):
+            return .conflict(BatchState.Outcome(first: last, count: 1, kind: .conflict))
+        case .otherID(let last):
+            let id = PublishHeaders.detail(group.topic.lastID.utf8)
+            return .conflict(
+                BatchState.Outcome(first: last, count: 1, kind: .idConflict, detail: id)
+            )
         case .refused(let reason):
-            if [.quotaOfBytes, .quotaOfMessages].contains(reason) { counters.refusedQuota += 1 }
+            if [.quotaOfBytes, .quotaOfMessages, .quotaOfSubject].contains(reason) {
+                counters.refusedQuota += 1
+            }
             return .refused(reason.outcome)
         }
     }
@@ -201,11 +216,7 @@ final class PublishAdmission {
         {
             throw PublishHeaders.Refusal(.wrongTopic)
         }
-        let parsed = try PublishHeaders(headers)
-        guard parsed.conditions.rollup == nil || groups[slot].configuration.allowsRollup else {
-            throw PublishHeaders.Refusal(.rollupRefused)
-        }
-        return parsed
+        return try PublishHeaders(headers, allowsRollup: groups[slot].configuration.allowsRollup)
     }
 
     /// Sets a message's event time, and advances the logical clocks past its publisher's values.
@@ -298,6 +309,8 @@ extension AdmissionRefusal {
         case .kept: .kept
         case .quotaOfMessages: .quotaOfMessages
         case .quotaOfBytes: .quotaOfBytes
+        case .quotaOfSubject: .quotaOfSubject
+        case .wildcardTooCostly: .subjectInvalid
         case .tooLarge, .fieldTooLong: .tooLarge
         }
     }

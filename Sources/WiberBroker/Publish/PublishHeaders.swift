@@ -8,7 +8,13 @@ package struct PublishHeaders {
     /// The reason why a publish is not stored.
     struct Refusal: Error {
         let outcome: PublishOutcome
-        init(_ outcome: PublishOutcome) { self.outcome = outcome }
+        /// The header value that the error quotes.
+        let detail: String
+
+        init(_ outcome: PublishOutcome, detail: String = "") {
+            self.outcome = outcome
+            self.detail = detail
+        }
     }
 
     private(set) var conditions = PublishConditions()
@@ -21,7 +27,7 @@ package struct PublishHeaders {
     init() {}
 
     /// Parses a header block.
-    init(_ headers: UnsafeRawBufferPointer) throws(Refusal) {
+    init(_ headers: UnsafeRawBufferPointer, allowsRollup: Bool) throws(Refusal) {
         conditions.lastSequence = Self.number(
             NATSHeaders.value(of: "Nats-Expected-Last-Sequence", in: headers)
         )
@@ -31,7 +37,7 @@ package struct PublishHeaders {
         conditions.subject = try Self.subject(headers, conditions)
         conditions.lastID = NATSHeaders.value(of: "Nats-Expected-Last-Msg-Id", in: headers)
             .map { Array($0) }
-        conditions.rollup = try Self.rollup(headers)
+        conditions.rollup = try Self.rollup(headers, isAllowed: allowsRollup)
         if let text = NATSHeaders.value(of: "Nats-TTL", in: headers) {
             hasTimeToLive = true
             timeToLive = NATSTimeToLive(text)
@@ -80,14 +86,23 @@ package struct PublishHeaders {
 
     /// Returns the scope of the `Nats-Rollup` header, or `nil` if it is absent.
     static func rollup(
-        _ headers: UnsafeRawBufferPointer
+        _ headers: UnsafeRawBufferPointer,
+        isAllowed: Bool = true
     ) throws(Refusal) -> PublishConditions.Rollup? {
         guard let rollup = NATSHeaders.value(of: "Nats-Rollup", in: headers) else { return nil }
+        guard isAllowed else { throw Refusal(.rollupRefused) }
         switch String(decoding: rollup, as: UTF8.self).lowercased() {
         case "sub": return .subject
         case "all": return .all
-        case _: throw Refusal(.rollupRefused)
+        case _: throw Refusal(.rollupInvalid, detail: detail(rollup))
         }
+    }
+
+    /// Shortens a value for an error message, and leaves out its control characters.
+    static func detail(_ value: some Collection<UInt8>) -> String {
+        // An invalid byte becomes a replacement character of three bytes.
+        let start = value.prefix(ForwardRun.detailLengthMax / 3)
+        return String(decoding: start.filter { $0 >= 0x20 }, as: UTF8.self)
     }
 
     /// Returns the subject whose last sequence is checked, or `nil` for the message's own subject.
@@ -97,8 +112,7 @@ package struct PublishHeaders {
     ) throws(Refusal) -> [UInt8]? {
         let key: StaticString = "Nats-Expected-Last-Subject-Sequence-Subject"
         guard let subject = NATSHeaders.value(of: key, in: headers) else { return nil }
-        guard conditions.lastSubjectSequence != nil, Subject.isValid(subject),
-            Subject.isLiteral(subject)
+        guard conditions.lastSubjectSequence != nil, Subject.isValid(subject)
         else { throw Refusal(.subjectInvalid) }
         return Array(subject)
     }

@@ -82,7 +82,8 @@ extension Publisher {
                     first: $0.first,
                     count: $0.count,
                     kind: $0.outcome,
-                    stamp: $0.stamp
+                    stamp: $0.stamp,
+                    detail: $0.detail
                 )
             }
             let total = outcomes.reduce(0) { $0 + UInt64($1.count) }

@@ -13,14 +13,14 @@ struct ProtocolToken: ExpressibleByArgument, CustomStringConvertible {
     var isSubject: Bool { text.contains(".") || text == "*" || text == ">" }
 
     /// Whether it is a valid topic name.
-    var isName: Bool { TopicConfiguration.isValidName(text.utf8) }
+    var isName: Bool { TopicConfiguration.isPlainName(text.utf8) }
 
     /// Whether the text protocol accepts it as a topic or subject.
     ///
     /// NATS allows more characters.
     var fitsTextProtocol: Bool {
         let tokens = text.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-        return text.utf8.count <= 255 && tokens.allSatisfy { TopicConfiguration.isValidName($0) }
+        return text.utf8.count <= 255 && tokens.allSatisfy { TopicConfiguration.isPlainName($0) }
     }
 
     init?(argument: String) {

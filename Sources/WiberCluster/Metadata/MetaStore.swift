@@ -116,7 +116,7 @@ package final class MetaStore {
         // The applied index does not change during the replay at startup, so it cannot invalidate
         // the cache.
         cachedStateInLog = nil
-        return state.apply(command, at: index)
+        return state.apply(command, at: index, time: chunk.header.baseTime)
     }
 
     /// Discards the cached ``stateInLog``, because a log has been replaced.

@@ -210,7 +210,7 @@ struct ConfigurationParser {
             )
         }
         let name = reader.text(fields["id"], "id")
-        if let name, name.utf8.count > 63 || !TopicConfiguration.isValidName(Array(name.utf8)) {
+        if let name, name.utf8.count > 63 || !TopicConfiguration.isPlainName(Array(name.utf8)) {
             reader.error(fields["id"], "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`.")
         }
         let host = reader.host(fields["host"], "host")

@@ -103,9 +103,9 @@ package final class TopicListing {
             status.firstSequence = group.topic.firstSequence.rawValue
             status.lastSequence = group.topic.appliedNextSequence.previous.rawValue
             status.messages = group.topic.liveMessages
-            status.bytes = group.topic.liveBytes
+            status.bytes = group.topic.countedBytes
             status.lastTime = group.lastMessageTime
-            status.firstTime = group.topic.liveMessages > 0 ? firstTime(slot) : nil
+            status.firstTime = reports.firstTime(slot)
         }
         let span = status.lastSequence &+ 1 &- status.firstSequence
         status.removed = span > status.messages ? span - status.messages : 0
@@ -114,19 +114,6 @@ package final class TopicListing {
         status.subscribers = UInt64(subscriptions.subscribers(slot).count)
         status.publishRateThousandths = groups[slot].topic.publishRate(now: shard.now)
         return status
-    }
-
-    private func firstTime(_ slot: Int) -> Timestamp? {
-        if let time = groups[slot].topic.firstTime { return time }
-        let first = groups[slot].topic.firstSequence
-        guard case .chunk(let chunk) = groups.locate(of: first, slot) else { return nil }
-        var found: Timestamp?
-        chunk.forEachMessage { message in
-            guard message.sequence >= first else { return true }
-            found = message.time
-            return false
-        }
-        return found
     }
 
     private func replica(

@@ -11,14 +11,13 @@ extension NATSFrontend {
     /// Passes a publish to the topic that captures it, or refuses it if its headers are invalid.
     func store(_ publish: NATSPublish, in group: GroupID, from client: NATSClient) {
         guard let slot = groups.slotOfGroup[group] else { return }
+        let reply = groups[slot].configuration.stream.sendsNoAcks ? nil : publish.reply
         client.acknowledgements.append(
-            NATSAcknowledgement(group: group, reply: publish.reply.map { Array($0) })
+            NATSAcknowledgement(group: group, reply: reply.map { Array($0) })
         )
-        client.replyBytes += publish.reply?.count ?? 0
+        client.replyBytes += reply?.count ?? 0
         var body = MessageBody(payload: publish.payload)
-        if !publish.subject.elementsEqual(groups[slot].ownSubject) {
-            body.subject = publish.subject
-        }
+        if groups[slot].stores(publish.subject) { body.subject = publish.subject }
         body.headers = publish.headers
         body.id = publish.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
         if body.headers?.count ?? 0 > NATSHeaders.lengthMax {
@@ -79,6 +78,7 @@ extension NATSFrontend {
     }
 
     private func acknowledge(_ reply: PublishReply, from first: Int, _ client: NATSClient) {
+        let domain = shard.configuration.jetStream.domain
         for offset in 0..<UInt64(reply.count) {
             let index = first + Int(offset)
             guard index < client.acknowledgements.count,
@@ -95,15 +95,28 @@ extension NATSFrontend {
             switch reply {
             case .stored(let first, _):
                 let sequence = Sequence(first.rawValue &+ offset)
-                NATSWriter.acknowledgement(stream, sequence, isDuplicate: false, into: &json)
+                NATSWriter.acknowledgement(
+                    stream,
+                    sequence,
+                    isDuplicate: false,
+                    domain: domain,
+                    into: &json
+                )
             case .duplicate(let first, _):
                 let sequence = Sequence(first.rawValue &+ offset)
-                NATSWriter.acknowledgement(stream, sequence, isDuplicate: true, into: &json)
+                NATSWriter.acknowledgement(
+                    stream,
+                    sequence,
+                    isDuplicate: true,
+                    domain: domain,
+                    into: &json
+                )
             case .stamped(let sequence, let isDuplicate, let stamp):
                 NATSWriter.acknowledgement(
                     stream,
                     sequence,
                     isDuplicate: isDuplicate,
+                    domain: domain,
                     stamp: stamp,
                     into: &json
                 )

@@ -98,10 +98,7 @@ final class LineRequests {
         body.eventTime = publish.eventTime
         if let slot = cachedSlot(publish.topic, connection) {
             router.routeTextPublish(publish, connection)
-            // The subject is stored unless it is the topic's default, which is usually its name.
-            if !publish.topic.elementsEqual(groups[slot].ownSubject) {
-                body.subject = publish.topic
-            }
+            if groups[slot].stores(publish.topic) { body.subject = publish.topic }
             return publisher.publish(slot, body, from: connection)
         }
         guard !publish.topicIsSubject else {
@@ -303,7 +300,7 @@ final class LineRequests {
         at ticket: UInt64
     ) {
         guard let slot = topic.withUnsafeBytes({ slot(named: $0) }) else {
-            if case .subscribe(let options) = request, TopicConfiguration.isValidName(topic) {
+            if case .subscribe(let options) = request, TopicConfiguration.isPlainName(topic) {
                 return subscribeLater(topic, options, connection, at: ticket)
             }
             return clients.fail(connection, ticket, .noTopic, noTopicText(topic))
@@ -319,7 +316,7 @@ final class LineRequests {
     private func noTopicText(_ topic: [UInt8]) -> String {
         let name = String(decoding: topic, as: UTF8.self)
         let canAutoCreate =
-            shard.configuration.autoCreateTopics && TopicConfiguration.isValidName(topic)
+            shard.configuration.autoCreateTopics && TopicConfiguration.isPlainName(topic)
         let how = canAutoCreate ? "PUB \(name) <text>" : "`wiber topic add`"
         return "Topic '\(name)' does not exist. List the topics with TOPICS, or create it with"
             + " \(how)."

@@ -26,20 +26,18 @@ struct GroupSlot: SlotRecord {
     var name: String
     var since = LogIndex.zero
 
-    /// Whether `name` is a valid topic name, or empty for the meta group, and so is safe in a path.
+    /// Whether `name` is a valid topic name, or empty for the meta group.
     static func isValidName(_ name: String, of group: GroupID) -> Bool {
         group == .meta ? name.isEmpty : TopicConfiguration.isValidName(name.utf8)
     }
 
-    private static let nameInPathMax = 200
-
     /// The directory of the group's segments, which changes with each installed snapshot.
     ///
-    /// The group ID identifies the directory. The name only helps operators, and is truncated to
-    /// fit file system limits.
+    /// The group ID identifies the directory. The name only helps operators, and is filtered and
+    /// truncated to suit every file system.
     func directory(_ epoch: UInt16) -> String {
         if group == .meta { return "meta" }
-        let directory = "topics/\(group)-\(name.prefix(Self.nameInPathMax))"
+        let directory = "topics/\(group)-\(TopicConfiguration.pathComponent(for: name))"
         return epoch == 0 ? directory : directory + "/\(epoch)"
     }
 

@@ -4,7 +4,7 @@ import WiberBase
 extension MetaState {
     func refusal(ofAdd record: NodeRecord, replacing replaced: NodeID?) -> String? {
         let name = record.name
-        guard name.utf8.count <= 63, TopicConfiguration.isValidName(Array(name.utf8)) else {
+        guard name.utf8.count <= 63, TopicConfiguration.isPlainName(Array(name.utf8)) else {
             return "Invalid node ID: use 1 to 63 letters, digits, `_` or `-`."
         }
         guard record.hasAddress, record.port > 0, record.httpPort > 0,

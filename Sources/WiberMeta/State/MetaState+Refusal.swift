@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// The error messages for an operator whose command would have no effect.
 extension MetaState {
@@ -22,6 +22,11 @@ extension MetaState {
         }
     }
 
+    /// Whether a topic other than `group` captures a subject that one of the patterns matches.
+    public func overlaps(_ patterns: [String], except group: GroupID?) -> Bool {
+        patterns.contains { overlapping($0, except: group) != nil }
+    }
+
     private func refusal(ofUnknown group: GroupID) -> String? {
         topic(group) == nil
             ? "The topic no longer exists. Run `wiber topic ls` to list topics." : nil
@@ -29,7 +34,7 @@ extension MetaState {
 
     private func refusal(ofNew topic: TopicConfiguration) -> String? {
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
-            return "Invalid topic name: use 1 to 255 letters, digits, `_` or `-`."
+            return "Invalid topic name: use 1 to 255 bytes without spaces or any of . * > / \\"
         }
         let existing = group(named: topic.name)
         if let other = existing.flatMap({ self.topic($0) }), !other.isLost || !topic.isRestoring {
@@ -102,6 +107,7 @@ extension MetaState {
         guard before.replicas == topic.replicas else {
             return "To change the number of replicas, use `wiber topic replicas`."
         }
+        if let refusal = Self.refusal(ofProtected: before, changedTo: topic) { return refusal }
         if before.placement != topic.placement,
             let refusal = refusal(ofPlacing: topic.replicas, topic.placement)
         {
@@ -109,6 +115,20 @@ extension MetaState {
         }
         // Check only new subjects, because an auto-created topic may already overlap another.
         return refusal(ofSubjects: topic.subjects.filter { !before.subjects.contains($0) }, group)
+    }
+
+    /// Refuses the changes that would get around `sealed` or `deny_purge`.
+    private static func refusal(
+        ofProtected before: TopicConfiguration,
+        changedTo topic: TopicConfiguration
+    ) -> String? {
+        if before.stream.isSealed,
+            before.retention != topic.retention || before.deleteAfterIdle != topic.deleteAfterIdle
+        {
+            return "Topic \(topic.name) is sealed, so its limits cannot be changed."
+        }
+        return topic.stream.deniesPurge && topic.allowsRollup
+            ? "Topic \(topic.name) has deny_purge set, so it cannot allow rollups." : nil
     }
 
     private func refusal(ofMove group: GroupID, _ target: [NodeID]) -> String? {

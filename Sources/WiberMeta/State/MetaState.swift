@@ -143,6 +143,17 @@ public struct MetaState: Sendable {
         }
     }
 
+    /// Applies a command like ``apply(_:at:)``, and records `time` as a new topic's creation time.
+    public mutating func apply(
+        _ command: MetaCommand,
+        at index: LogIndex,
+        time: Timestamp
+    ) -> [MetaChange] {
+        let changes = apply(command, at: index)
+        for case .topicCreated(let group) in changes { topics[group]?.created = time }
+        return changes
+    }
+
     private mutating func recovered(from former: UniqueID) -> [MetaChange] {
         if former != .zero, former != clusterID { formerClusters.append(former) }
         return []

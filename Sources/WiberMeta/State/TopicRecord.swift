@@ -36,6 +36,8 @@ public struct TopicRecord: Equatable, Sendable {
     public var move: Move?
     /// The latest claim, which a leader must hold to store messages if idle deletion is enabled.
     public var claim = TopicClaim()
+    /// The time of the meta entry that created the topic.
+    public var created = Timestamp.zero
 
     /// A change of a topic's replica set.
     public struct Move: Equatable, Sendable {

@@ -206,7 +206,7 @@ final class NodeStatus {
             )
             guard group.id != .meta else { continue }
             add("wiber_stream_messages", "Messages in the topic.", group.topic.liveMessages)
-            add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.liveBytes)
+            add("wiber_stream_bytes", "Bytes of messages in the topic.", group.topic.countedBytes)
             add(
                 "wiber_topic_subscribers",
                 "Connections on this node that are subscribed to the topic.",

@@ -34,7 +34,7 @@ struct TopicTotals {
         topics += 1
         let isHere = group.memberID != nil
         messages &+= isHere ? group.topic.liveMessages : report?.messages ?? 0
-        bytes &+= isHere ? group.topic.liveBytes : report?.bytes ?? 0
+        bytes &+= isHere ? group.topic.countedBytes : report?.bytes ?? 0
         let wanted = group.configuration.wantedReplicas(default: defaultReplicas)
         let isShort = wanted > group.configuration.replicas
         if isShort { missingReplicas += 1 }

@@ -93,6 +93,11 @@ package final class Group {
     /// The subject of messages that were published without one.
     package var ownSubject: [UInt8] { configuration.ownSubject.map { Array($0.utf8) } ?? nameBytes }
 
+    /// Whether a message must store its subject, which it need not if that is the topic's own.
+    package func stores(_ subject: UnsafeRawBufferPointer) -> Bool {
+        configuration.stream.storesSubjects || !subject.elementsEqual(ownSubject)
+    }
+
     /// Whether this is the placeholder in the slot of a deleted topic.
     package var isVacant: Bool { nameBytes.isEmpty }
 

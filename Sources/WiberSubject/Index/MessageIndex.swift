@@ -141,7 +141,11 @@ public struct MessageIndex: Sendable {
         rows(number, from: start, before: end).first { !isGone($0.sequence) }
     }
 
-    private func rows(
+    /// The subject with this number.
+    public func subject(_ number: Int) -> [UInt8] { entries.key(number) }
+
+    /// A subject's rows in `start..<end`, which may include deleted messages.
+    public func rows(
         _ number: Int,
         from start: Sequence,
         before end: Sequence

@@ -15,10 +15,22 @@ extension TopicState {
     /// The maximum number of subjects that a purge visits per call.
     private static let purgedSubjectsMax = 4_096
 
+    /// The size up to which a topic's index takes only milliseconds to build.
+    private static let small: (messages: UInt64, bytes: UInt64) = (10_000, 16 << 20)
+    /// The maximum number of subjects against which a publish may check a wildcard condition.
+    public static let wildcardSubjectsMax = 65_536
+
+    /// How long requests need the index, if no limit does.
+    enum IndexRequest {
+        case none
+        case whileSmall
+        case lasting
+    }
+
     /// Whether the topic needs a subject index.
     public var wantsIndex: Bool {
         !configuration.isRestoring
-            && (configuration.retention.maxPerSubject != nil || isIndexRequested)
+            && (configuration.retention.maxPerSubject != nil || indexRequest != .none)
     }
     /// Whether a request needed the index, but it did not fit the ``SubjectBudget``.
     public var isIndexTooLarge: Bool { !wantsIndex && wasIndexOverBudget }
@@ -28,7 +40,15 @@ extension TopicState {
     public var subjectCount: Int? { isIndexComplete ? index?.subjectCount : nil }
 
     /// Requests the index, unless it has already proved too large.
-    public mutating func askForIndex() { isIndexRequested = !wasIndexOverBudget }
+    public mutating func askForIndex() { indexRequest = wasIndexOverBudget ? .none : .lasting }
+
+    /// Requests the index of a small topic, which is dropped again once the topic has grown.
+    public mutating func askForIndexIfSmall() {
+        guard indexRequest == .none, !wasIndexOverBudget, liveMessages <= Self.small.messages,
+            liveBytes <= Self.small.bytes
+        else { return }
+        indexRequest = .whileSmall
+    }
 
     /// Whether the topic needs to read its messages, for the subject index or for TTLs.
     public var readsMessages: Bool { wantsIndex || wantsDeadlines }
@@ -209,6 +229,7 @@ extension TopicState {
             progress.left = left
             found.sort { $0.sequence < $1.sequence }
             for row in found { removals.add(row) }
+            progress.count += UInt64(found.count)
             progress.last = found.last?.sequence ?? progress.last
             progress.fence = (openFirst, removals.lastOpen)
         }
@@ -217,10 +238,23 @@ extension TopicState {
     /// The sequence of a subject's newest message that is not being deleted, or 0 if it has none.
     ///
     /// - Precondition: ``isIndexComplete``.
-    func newestSequence(of subject: [UInt8]? = nil, or body: MessageBody) -> Sequence {
-        let found = if let subject { number(of: subject) } else { number(of: body) }
-        guard let number = found else { return .zero }
-        return index?.newest(number) { !isLive($0) }?.sequence ?? .zero
+    func newestSequence(of body: MessageBody) -> Sequence { newestSequence(number(of: body)) }
+
+    /// The same for all subjects that match a pattern; `nil` if there are too many to check.
+    func newestSequence(matching pattern: [UInt8]) -> Sequence? {
+        pattern.withUnsafeBytes { pattern in
+            guard let index, !Subject.isLiteral(pattern) else {
+                return newestSequence(index?.number(of: pattern))
+            }
+            guard index.subjectCount <= Self.wildcardSubjectsMax else { return nil }
+            return (0..<index.subjectCount).reduce(.zero) { newest, number in
+                index.matches(number, pattern) ? max(newest, newestSequence(number)) : newest
+            }
+        }
+    }
+
+    private func newestSequence(_ number: Int?) -> Sequence {
+        number.flatMap { index?.newest($0) { !isLive($0) } }?.sequence ?? .zero
     }
 
     func number(of body: MessageBody) -> Int? {
@@ -239,16 +273,18 @@ extension TopicState {
         let bytes = index?.byteCount ?? 0
         subjects.change(from: indexBytes, to: bytes)
         indexBytes = bytes
-        guard isIndexRequested, configuration.retention.maxPerSubject == nil,
-            subjects.used > subjects.limit
-        else { return }
-        wasIndexOverBudget = true
-        dropIndex()
+        guard indexRequest != .none, configuration.retention.maxPerSubject == nil else { return }
+        if subjects.used > subjects.limit {
+            wasIndexOverBudget = indexRequest == .lasting
+            dropIndex()
+        } else if indexRequest == .whileSmall, tail.liveMessages > 2 * Self.small.messages {
+            dropIndex()
+        }
     }
 
     mutating func dropIndex() {
         index = nil
-        isIndexRequested = false
+        indexRequest = .none
         subjects.change(from: indexBytes, to: 0)
         indexBytes = 0
     }
@@ -262,6 +298,8 @@ public struct SubjectPurge: Equatable, Sendable {
         var left: Int?
         /// The last message that the purge has queued for removal, or 0 if there is none.
         public internal(set) var last = Sequence.zero
+        /// The number of messages that the purge has queued for removal.
+        public internal(set) var count: UInt64 = 0
         /// The first retained sequence and the last pending removal after the latest batch.
         ///
         /// The purge must wait for both, because it skips messages that other pending deletions

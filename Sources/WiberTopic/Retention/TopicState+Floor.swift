@@ -29,7 +29,7 @@ extension TopicState {
         switch rollup {
         case nil: false
         case .all: openNext > floor
-        case .subject: newestSequence(or: body) >= floor
+        case .subject: newestSequence(of: body) >= floor
         }
     }
 }

@@ -132,7 +132,11 @@ extension TopicState {
         guard row.sequence < floor, !limitsWait else { return false }
         let retention = configuration.retention
         if let most = retention.maxMessages, header.liveMessages > most { return true }
-        if let most = retention.maxBytes, header.liveBytes > most { return true }
+        let bytes = configuration.stream.size(
+            messages: header.liveMessages,
+            bodies: header.liveBytes
+        )
+        if let most = retention.maxBytes, bytes > most { return true }
         guard let age = retention.maxAge, expiry.rawValue > age else { return false }
         return row.time.rawValue < expiry.rawValue - age
     }

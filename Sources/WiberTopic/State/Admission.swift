@@ -41,6 +41,10 @@ public enum AdmissionRefusal: Equatable, Sendable {
     case quotaOfMessages
     /// The topic would exceed its quota of bytes.
     case quotaOfBytes
+    /// The subject has reached its limit, and the topic refuses further messages for it.
+    case quotaOfSubject
+    /// The condition has a wildcard, and the topic has too many subjects to check them all.
+    case wildcardTooCostly
     /// The subject or the message ID is longer than 65,535 bytes.
     case fieldTooLong
 }
@@ -60,6 +64,8 @@ public struct PublishConditions: Equatable, Sendable {
     /// The expected sequence of the subject's newest message, where 0 means that it has none.
     public var lastSubjectSequence: UInt64?
     /// The subject to which `lastSubjectSequence` applies, or `nil` for the message's own.
+    ///
+    /// It may contain wildcards.
     public var subject: [UInt8]?
     /// The expected ID of the topic's last message.
     public var lastID: [UInt8]?
@@ -69,5 +75,6 @@ public struct PublishConditions: Equatable, Sendable {
     /// Creates the conditions of an unconditional publish.
     public init() {}
 
-    var needsIndex: Bool { lastSubjectSequence != nil || rollup == .subject }
+    /// Whether the conditions can be checked only with a complete subject index.
+    public var needsIndex: Bool { lastSubjectSequence != nil || rollup == .subject }
 }

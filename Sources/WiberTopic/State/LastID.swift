@@ -20,6 +20,8 @@ struct LastID {
         if let id { bytes.append(contentsOf: id) }
     }
 
+    var text: String { String(decoding: bytes, as: UTF8.self) }
+
     /// Marks the ID as unknown.
     mutating func forget() { sequence = Sequence(.max) }
 }
@@ -44,6 +46,9 @@ extension Chunk {
 extension TopicState {
     /// Whether the ID of the last message, including the open chunk, is known.
     public var knowsLastID: Bool { openID.sequence == openNext.previous }
+
+    /// The ID of the last message, including the open chunk; empty if it has none.
+    public var lastID: String { openID.text }
 
     /// Learns the last message's ID from the chunk that contains the message.
     ///

@@ -24,6 +24,12 @@ public struct Tail: Equatable, Sendable {
     /// Creates the state of an empty log.
     public init() {}
 
+    /// Creates the state of an empty log, for a topic whose sequences may not start at 1.
+    init(_ configuration: TopicConfiguration) {
+        nextSequence = Sequence(max(1, configuration.stream.firstSequence))
+        firstSequence = nextSequence
+    }
+
     /// Creates the state after a chunk whose latest timestamp is `lastTime`.
     init(after header: ChunkHeader, lastTime: Timestamp) {
         nextSequence = header.nextSequence

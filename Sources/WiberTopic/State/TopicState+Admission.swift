@@ -84,7 +84,8 @@ extension TopicState {
     /// Checks the conditions of a publish, and returns the outcome if one of them fails.
     private mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission?
     {
-        if conditions.needsIndex, !isIndexComplete {
+        if conditions.needsIndex, indexRequest == .whileSmall { askForIndex() }
+        if conditions.needsIndex || configuration.stream.discardsNewPerSubject, !isIndexComplete {
             askForIndex()
             beginIndexIfEmpty()
             guard isIndexComplete else {
@@ -92,7 +93,13 @@ extension TopicState {
             }
         }
         if let expected = conditions.lastSubjectSequence {
-            let newest = newestSequence(of: conditions.subject, or: body)
+            let newest =
+                if let pattern = conditions.subject {
+                    newestSequence(matching: pattern)
+                } else {
+                    Optional(newestSequence(of: body))
+                }
+            guard let newest else { return .refused(.wildcardTooCostly) }
             if newest.rawValue != expected { return .conflict(actual: newest) }
         }
         var last = openNext.previous

@@ -38,7 +38,7 @@ extension TopicState {
         forgetIDs(from: index)
         head.reset()
         removals.truncated(from: index)
-        tail = last.map { Tail(after: $0.header, lastTime: $0.lastTime) } ?? Tail()
+        tail = last.map { Tail(after: $0.header, lastTime: $0.lastTime) } ?? Tail(configuration)
         truncateLastID(last)
         lastEventStamp = nil
         deadlines?.truncate(from: tail.nextSequence)

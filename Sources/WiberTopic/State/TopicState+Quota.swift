@@ -28,6 +28,11 @@ extension TopicState {
         isIndexed: Bool
     ) -> AdmissionRefusal? {
         if Mutant.quotaIgnored.isOn { return nil }
+        if configuration.stream.discardsNewPerSubject, rollup == nil, isIndexed,
+            !replacedMessages(by: body, nil).isEmpty
+        {
+            return .quotaOfSubject
+        }
         guard !configuration.quota.isUnlimited else { return nil }
         let length = UInt64(body.encodedLength)
         if rollup == .all { return excess(Usage(messages: 1, bytes: length)) }
@@ -53,7 +58,7 @@ extension TopicState {
         let limits = configuration.retention
         for position in 0..<head.count {
             guard
-                usage.messages > limits.maxMessages ?? .max || usage.bytes > limits.maxBytes ?? .max
+                usage.messages > limits.maxMessages ?? .max || size(usage) > limits.maxBytes ?? .max
             else { return }
             let row = head[position]
             guard isLive(row.sequence), !gone.contains(row.sequence) else { continue }
@@ -75,18 +80,22 @@ extension TopicState {
         )
     }
 
+    private func size(_ usage: Usage) -> UInt64 {
+        configuration.stream.size(messages: usage.messages, bodies: usage.bytes)
+    }
+
     private func excess(_ usage: Usage) -> AdmissionRefusal? {
         let quota = configuration.quota
         // Retention frees nothing under a retention hold, or while the configuration may be stale.
         let isKept = configuration.keepFrom != nil || limitsWait
         let retention = isKept ? TopicConfiguration.Retention() : configuration.retention
         var messages = min(usage.messages, retention.maxMessages ?? .max)
-        var bytes = min(usage.bytes, retention.maxBytes ?? .max)
+        var bytes = min(size(usage), retention.maxBytes ?? .max)
         if configuration.isArchived {
             // Messages that wait for the archive count, except for one run. A message is archived
             // only once it exceeds a limit, which it cannot do unless a newer one is admitted.
             messages = max(messages, usage.messages - min(usage.messages, Self.archiveRunMessages))
-            bytes = max(bytes, usage.bytes - min(usage.bytes, Self.archiveRunBytes))
+            bytes = max(bytes, size(usage) - min(size(usage), Self.archiveRunBytes))
         }
         if messages > quota.messages ?? .max { return .quotaOfMessages }
         return bytes > quota.bytes ?? .max ? .quotaOfBytes : nil

@@ -21,12 +21,12 @@ public struct TopicState {
     /// The topic's settings, as this node last learned them.
     public internal(set) var configuration: TopicConfiguration
     /// The state after the last appended chunk.
-    public internal(set) var tail = Tail()
+    public internal(set) var tail: Tail
     /// The state after the last applied chunk.
-    public internal(set) var committed = Tail()
+    public internal(set) var committed: Tail
     var builder = ChunkBuilder()
     /// The next sequence, after the messages in the open chunk.
-    var openNext = Sequence(1)
+    var openNext: Sequence
     var openTime = Timestamp.zero
     var openBytes: UInt64 = 0
     /// The open message that rolls up the entire topic, and the size of the open messages before
@@ -49,7 +49,7 @@ public struct TopicState {
     var unfinishedRollups = UnfinishedRollups()
     /// The messages by subject, if a limit or a request needs them.
     var index: MessageIndex?
-    var isIndexRequested = false
+    var indexRequest = IndexRequest.none
     /// Whether a requested index was dropped for lack of memory since the last ``configure(_:)``.
     var wasIndexOverBudget = false
     /// The bytes charged to ``subjects`` for the index.
@@ -91,6 +91,9 @@ public struct TopicState {
         deadlineBudget = deadlines
         nameBytes = Array((configuration.ownSubject ?? configuration.name).utf8)
         dedup = DedupTable(budget: budget)
+        tail = Tail(configuration)
+        committed = tail
+        openNext = tail.nextSequence
     }
 
     /// Applies new settings, or ignores them if they would change the deduplication key.
@@ -144,6 +147,10 @@ public struct TopicState {
     public var liveMessages: UInt64 { committed.liveMessages }
     /// The total size of the retained messages' bodies, in bytes.
     public var liveBytes: UInt64 { committed.liveBytes }
+    /// The total size of the retained messages as limits count it, in bytes.
+    public var countedBytes: UInt64 {
+        configuration.stream.size(messages: liveMessages, bodies: liveBytes)
+    }
     /// The timestamp of the last committed message or control entry.
     public var lastTime: Timestamp { committed.lastTime }
     /// The latest timestamp assigned so far, including the open chunk.

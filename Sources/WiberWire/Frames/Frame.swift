@@ -169,6 +169,12 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case rollupRefused = 7
     /// Not stored: the publisher expects another topic.
     case wrongTopic = 8
+    /// Not stored: `Nats-Rollup` is neither `sub` nor `all`.
+    case rollupInvalid = 9
+    /// Not stored: the topic is sealed.
+    case sealed = 10
+    /// Not stored: the message is larger than the topic allows.
+    case overSizeLimit = 11
     /// Not stored: the last message's ID is not the one that the publisher expects.
     case idConflict = 20
     /// Not stored: the last message's ID is still being loaded.
@@ -189,6 +195,8 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case quotaOfMessages = 50
     /// Not stored: the topic would exceed its byte quota.
     case quotaOfBytes = 51
+    /// Not stored: the subject has reached its limit, and the topic refuses further messages.
+    case quotaOfSubject = 52
     /// Not stored: `Wiber-Event-Time` is not a time.
     case eventTimeInvalid = 60
     /// Not stored: `Wiber-After` is not a number, or is too far ahead.
@@ -197,6 +205,9 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case lamportInvalid = 62
     /// Not stored: the clock policy is strict, and the clocks do not agree.
     case clockUntrusted = 63
+
+    /// Whether the error quotes a value, which ``ForwardRun/detail`` carries.
+    public var hasDetail: Bool { self == .idConflict || self == .rollupInvalid }
 }
 
 /// Consecutive publishes of a batch with the same outcome and consecutive sequences.
@@ -209,6 +220,10 @@ public struct ForwardRun: Sendable, Equatable {
     public var outcome: PublishOutcome
     /// The clocks of a single message whose publisher asked for them.
     public var stamp: LogicalTime?
+    /// The last message's ID or the invalid header value, if the outcome has such a detail.
+    public var detail = ""
+    /// The maximum length of ``detail``, in bytes.
+    public static let detailLengthMax = 1_024
     /// Creates a run.
     public init(first: Sequence, count: UInt32, outcome: PublishOutcome, stamp: LogicalTime? = nil)
     {

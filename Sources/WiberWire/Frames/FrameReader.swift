@@ -219,7 +219,11 @@ public struct FrameReader: Sendable {
             guard stamp == nil || count == 1 else {
                 throw .invalid(field: "count", value: UInt64(count))
             }
-            runs.append(ForwardRun(first: first, count: count, outcome: outcome, stamp: stamp))
+            var run = ForwardRun(first: first, count: count, outcome: outcome, stamp: stamp)
+            if outcome.hasDetail {
+                run.detail = try reader.string(limit: ForwardRun.detailLengthMax)
+            }
+            runs.append(run)
         }
         return ForwardReply(request: request, status: status, text: text, runs: runs)
     }

@@ -181,6 +181,7 @@ public enum FrameWriter {
             bytes.append(run.outcome.rawValue)
             bytes.append(run.stamp == nil ? 0 : 1)
             if let stamp = run.stamp { write(stamp, &bytes) }
+            if run.outcome.hasDetail { bytes.appendString(run.detail) }
         }
     }
 }

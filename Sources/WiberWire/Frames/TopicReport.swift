@@ -32,10 +32,14 @@ public struct TopicReport: Sendable, Equatable {
     public var next: Sequence
     /// The number of messages.
     public var messages: UInt64
-    /// The total size of the message bodies, in bytes.
+    /// The total size of the messages, in bytes, as the topic's limits count it.
     public var bytes: UInt64
     /// The last message's time.
     public var lastTime: Timestamp
+    /// The oldest retained message's time; zero if the leader has not read it.
+    public var firstTime = Timestamp.zero
+    /// The number of consumers.
+    public var consumers: UInt32 = 0
     /// The status of each replica.
     public var replicas: [Replica]
 
@@ -68,6 +72,8 @@ public struct TopicReport: Sendable, Equatable {
         bytes.appendInteger(messages)
         bytes.appendInteger(self.bytes)
         bytes.appendInteger(lastTime.rawValue)
+        bytes.appendInteger(firstTime.rawValue)
+        bytes.appendInteger(consumers)
         bytes.append(UInt8(clamping: replicas.count))
         for replica in replicas {
             bytes.appendInteger(replica.node.rawValue)
@@ -87,6 +93,8 @@ public struct TopicReport: Sendable, Equatable {
             lastTime: try reader.identifier(),
             replicas: []
         )
+        report.firstTime = try reader.identifier()
+        report.consumers = try reader.integer()
         let count = try reader.integer(UInt8.self)
         guard count <= replicasMax else { throw .invalid(field: "replicas", value: UInt64(count)) }
         for _ in 0..<count {

@@ -48,6 +48,10 @@ public enum LineErrorCode: String, Sendable, CaseIterable {
     case schedule = "SCHEDULE"
     /// The publisher expects another topic; nothing was stored.
     case wrongTopic = "WRONG_TOPIC"
+    /// The topic is sealed; nothing was stored.
+    case sealed = "SEALED"
+    /// The message is larger than the topic allows; nothing was stored.
+    case messageSize = "MESSAGE_SIZE"
     /// The topic is being restored; nothing was stored.
     case restoring = "RESTORING"
     /// The topic was lost in a recovery of the cluster; nothing was stored.

@@ -101,12 +101,14 @@ public enum NATSWriter {
         _ stream: String,
         _ sequence: Sequence,
         isDuplicate: Bool,
+        domain: String = "",
         stamp: LogicalTime? = nil,
         into bytes: inout [UInt8]
     ) {
         var json = JSONWriter()
         json.object { json in
             json.field("stream", stream)
+            if !domain.isEmpty { json.field("domain", domain) }
             json.field("seq", sequence.rawValue)
             if isDuplicate { json.field("duplicate", true) }
             if let stamp {
@@ -133,12 +135,27 @@ public enum NATSWriter {
             json.object("error") { json in
                 json.field("code", status)
                 json.field("err_code", number)
-                json.field("description", text)
+                json.field("description", jetStreamText(code, text))
             }
             json.field("stream", stream)
             json.field("seq", UInt64(0))
         }
         bytes += json.bytes
+    }
+
+    /// Returns nats-server's description of an error, or `text` if nats-server has no such error.
+    private static func jetStreamText(_ code: LineErrorCode, _ text: String) -> String {
+        switch code {
+        case .wrongTopic: "expected stream does not match"
+        case .timeToLive: "per-message TTL is disabled"
+        case .timeToLiveInvalid: "invalid per-message TTL"
+        case .sealed: "invalid operation on sealed stream"
+        case .messageSize: "message size exceeds maximum allowed"
+        case .rollup: text.hasPrefix("rollup value invalid") ? text : "rollup not permitted"
+        // These texts start with nats-server's description.
+        case .quota, .batch, .counter, .schedule: String(text.prefix { $0 != ":" })
+        case _: text
+        }
     }
 
     /// The `code` and `err_code` of an error; `nil` if it does not rule out a stored message.
@@ -158,7 +175,9 @@ public enum NATSWriter {
         case .badArguments: (400, 10_193)
         case .timeToLive: (400, 10_166)
         case .timeToLiveInvalid: (400, 10_165)
-        case .kept, .rollup: (400, 10_111)
+        case .kept, .rollup: (500, 10_111)
+        case .sealed: (400, 10_109)
+        case .messageSize: (400, 10_054)
         case .wrongTopic: (400, 10_060)
         case .batch: (400, 10_174)
         case .counter: (400, 10_168)

@@ -13,12 +13,12 @@ struct TopicConfigurationTests {
 
     @Test(arguments: ["a", "A-Z_09", String(repeating: "x", count: 255)])
     func `a name of letters, digits, dash and underscore is valid`(name: String) {
-        #expect(TopicConfiguration.isValidName(Array(name.utf8)))
+        #expect(TopicConfiguration.isPlainName(Array(name.utf8)))
     }
 
     @Test(arguments: ["", "a b", "a.b", "größe", "a/b", "a\0", String(repeating: "x", count: 256)])
     func `any other name is invalid`(name: String) {
-        #expect(!TopicConfiguration.isValidName(Array(name.utf8)))
+        #expect(!TopicConfiguration.isPlainName(Array(name.utf8)))
     }
 
     @Test func `a single limit makes retention limited`() {

@@ -108,7 +108,7 @@ enum LineModel {
     private static func isName(_ name: [UInt8]) -> Bool {
         name.count <= 255
             && name.split(separator: 46, omittingEmptySubsequences: false).allSatisfy {
-                TopicConfiguration.isValidName($0)
+                TopicConfiguration.isPlainName($0)
             }
     }
 

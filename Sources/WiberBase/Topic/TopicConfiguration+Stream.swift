@@ -1,0 +1,48 @@
+extension TopicConfiguration {
+    /// The settings that only the JetStream API can change.
+    ///
+    /// A topic that was created in another way has the defaults.
+    public struct Stream: Equatable, Sendable {
+        /// Whether the client asked for memory storage; the messages are on disk nevertheless.
+        public var isMemory = false
+        /// Whether the API's limits on messages and bytes are the quota instead of the retention.
+        public var discardsNew = false
+        /// Whether a publish to a subject that is at its limit is refused.
+        public var discardsNewPerSubject = false
+        /// The maximum size of a message's headers and payload, in bytes; 0 for no limit.
+        public var messageSizeMax: UInt64 = 0
+        /// Whether NATS clients get no reply to a publish.
+        public var sendsNoAcks = false
+        /// Whether no message can be added or deleted any more.
+        public var isSealed = false
+        /// Whether single messages cannot be deleted.
+        public var deniesDelete = false
+        /// Whether the topic cannot be purged.
+        public var deniesPurge = false
+        /// The sequence of the topic's first message; 0 means 1.
+        public var firstSequence: UInt64 = 0
+        /// Keys and values for the application.
+        public var metadata: [String: String] = [:]
+        /// The bytes that each message counts in addition to its body, as in nats-server.
+        public var overhead: UInt64 = 0
+        /// Whether a subject is stored even if it is the topic's name.
+        public var storesSubjects = false
+        /// The maximum number of consumers; 0 for no limit.
+        public var consumersMax: UInt64 = 0
+        /// The default and maximum inactive threshold of consumers, in nanoseconds; 0 for none.
+        public var consumerInactiveThreshold: UInt64 = 0
+        /// The default and maximum number of a consumer's unacknowledged messages; 0 for none.
+        public var consumerAckPendingMax: UInt64 = 0
+
+        /// The highest value of ``firstSequence``, which leaves space for all later sequences.
+        public static let firstSequenceMax = UInt64.max / 4 - 1
+
+        /// Creates the defaults.
+        public init() {}
+
+        /// Returns the size that limits and reports count for messages with `bodies` bytes in all.
+        public func size(messages: UInt64, bodies: UInt64) -> UInt64 {
+            bodies &+ messages &* overhead
+        }
+    }
+}

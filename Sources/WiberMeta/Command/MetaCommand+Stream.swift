@@ -1,0 +1,81 @@
+import WiberBase
+
+/// The encoding of a topic's JetStream settings, in which a setting with its default is left out.
+///
+///     byte  size  field
+///     0     4     count   of the settings that follow
+///     …     1     tag
+///     …     4     length  of the value, in bytes
+///     …     n     value   nothing for a flag, 64 bits for a number, two strings for metadata
+extension MetaCommand {
+    typealias Stream = TopicConfiguration.Stream
+
+    private static var flags: [(tag: UInt8, path: WritableKeyPath<Stream, Bool>)] {
+        [
+            (1, \.isMemory), (2, \.discardsNew), (3, \.discardsNewPerSubject), (4, \.sendsNoAcks),
+            (5, \.isSealed), (6, \.deniesDelete), (7, \.deniesPurge), (8, \.storesSubjects),
+        ]
+    }
+
+    private static var numbers: [(tag: UInt8, path: WritableKeyPath<Stream, UInt64>)] {
+        [
+            (64, \.messageSizeMax), (65, \.firstSequence), (66, \.overhead), (67, \.consumersMax),
+            (68, \.consumerInactiveThreshold), (69, \.consumerAckPendingMax),
+        ]
+    }
+
+    /// The tag of one key and its value, which repeats for each key.
+    private static let metadataTag: UInt8 = 128
+    private static let overheadMax: UInt64 = 1 << 10
+
+    static func encode(_ stream: Stream, into bytes: inout [UInt8]) {
+        var settings: [(tag: UInt8, value: [UInt8])] = []
+        for (tag, path) in flags where stream[keyPath: path] { settings.append((tag, [])) }
+        for (tag, path) in numbers where stream[keyPath: path] != 0 {
+            var value: [UInt8] = []
+            value.appendInteger(stream[keyPath: path])
+            settings.append((tag, value))
+        }
+        for (key, text) in stream.metadata.sorted(by: { $0.key < $1.key }) {
+            var value: [UInt8] = []
+            value.appendString(key)
+            value.appendString(text)
+            settings.append((metadataTag, value))
+        }
+        bytes.appendInteger(UInt32(settings.count))
+        for (tag, value) in settings {
+            bytes.append(tag)
+            bytes.appendInteger(UInt32(value.count))
+            bytes += value
+        }
+    }
+
+    /// Decodes the settings, and refuses an unknown one, which this release could not enforce.
+    static func decodeStream(_ reader: inout ByteReader) throws(CodecError) -> Stream {
+        var stream = Stream()
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            let tag = try reader.integer(UInt8.self)
+            var value = ByteReader(try reader.slice(Int(try reader.integer(UInt32.self))))
+            if tag == metadataTag {
+                let key = try value.string(limit: value.remaining)
+                stream.metadata[key] = try value.string(limit: value.remaining)
+            } else if let flag = flags.first(where: { $0.tag == tag }) {
+                stream[keyPath: flag.path] = true
+            } else if let number = numbers.first(where: { $0.tag == tag }) {
+                stream[keyPath: number.path] = try value.integer()
+            } else {
+                throw .invalid(field: "setting", value: UInt64(tag))
+            }
+            guard value.remaining == 0 else {
+                throw .invalid(field: "length", value: UInt64(value.remaining))
+            }
+        }
+        guard stream.firstSequence <= Stream.firstSequenceMax else {
+            throw .invalid(field: "first sequence", value: stream.firstSequence)
+        }
+        guard stream.overhead <= overheadMax else {
+            throw .invalid(field: "overhead", value: stream.overhead)
+        }
+        return stream
+    }
+}

@@ -153,9 +153,10 @@ let package = Package(
         pure(
             "WiberFrontend",
             [
-                "WiberBase", "WiberBroker", "WiberCluster", "WiberLog", "WiberMeta",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
-                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberBase", "WiberBroker", "WiberCluster", "WiberJetStream", "WiberLog",
+                "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
+                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberWire",
             ]
         ),
         pure(

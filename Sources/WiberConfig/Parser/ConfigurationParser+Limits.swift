@@ -25,6 +25,7 @@ extension ConfigurationParser {
         var memory = MemoryLimits()
         let parts: [(String, WritableKeyPath<MemoryLimits, Int>)] = [
             ("dedup_memory", \.ids), ("subject_memory", \.subjects), ("ttl_memory", \.timesToLive),
+            ("consumer_memory", \.consumers),
         ]
         for (key, part) in parts {
             guard let size = reader.bytes(fields[key], key) else { continue }

@@ -16,7 +16,8 @@ struct ConfigurationParser {
             "cluster", "nodes", "no_advertise",
             "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
-            "dedup_memory", "subject_memory", "ttl_memory", "http", "topics",
+            "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
+            "topics",
         ]
         let keys = known + Self.clientLimitKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
@@ -47,6 +48,7 @@ struct ConfigurationParser {
         let count = fields["nodes"]?.sequence?.count ?? 0
         let nodeCount = count == 0 ? 15 : min(count, 15)
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
+        configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
         if reader.errors.isEmpty { configuration.startupSettings = Self.startupSettings(fields) }
         configuration.warnings = reader.warnings.map {

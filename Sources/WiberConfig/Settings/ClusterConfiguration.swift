@@ -22,6 +22,8 @@ package struct ClusterConfiguration: Sendable {
     package var diskQuota: UInt64?
     /// The memory limits of each node's indexes.
     package var memory = MemoryLimits()
+    /// The settings of the JetStream API.
+    package var jetStream = JetStreamSettings()
     /// The limits on each node's clients.
     package var limits = ClientLimits()
     /// A hash of each top-level setting that a reload cannot change, comparable within one process.
@@ -196,6 +198,7 @@ package struct ClusterConfiguration: Sendable {
         node.diskReserve = diskReserve
         node.diskQuota = diskQuota
         node.memory = memory
+        node.jetStream = jetStream
         node.clock = clock
         node.hasArchive = archiveDirectory != nil
         node.tags = tags[name] ?? []

@@ -185,7 +185,7 @@ package final class NATSMonitor {
         var json = JSONWriter()
         json.object { json in
             json.field("server_id", "\(log.store.superblock.storeID)")
-            json.field("server_name", shard.configuration.nodeName)
+            json.field("server_name", shard.configuration.serverName)
             json.field("version", ServerInfo.protocolVersion)
             json.field("wiber_version", shard.configuration.version)
             json.field("git_commit", "wiber-\(shard.configuration.version)")
@@ -259,7 +259,13 @@ package final class NATSMonitor {
                 json.string("\(peer.address.host):\(peer.address.rpcPort ?? 0)")
             }
         }
-        json.object("jetstream") { _ in }
+        json.object("jetstream") { json in
+            let settings = shard.configuration.jetStream
+            guard settings.isEnabled else { return }
+            json.object("config") { json in
+                if !settings.domain.isEmpty { json.field("domain", settings.domain) }
+            }
+        }
         if !announcer.clientURLs.isEmpty {
             json.array("connect_urls", announcer.clientURLs) { $0.string($1) }
         }
@@ -298,7 +304,7 @@ package final class NATSMonitor {
         var json = JSONWriter()
         json.object { json in
             writeCommonFields(into: &json)
-            json.field("server_name", shard.configuration.nodeName)
+            json.field("server_name", shard.configuration.serverName)
             json.field("num_routes", UInt64(open.count))
             json.array("routes", open) { json, peer in
                 json.object { json in

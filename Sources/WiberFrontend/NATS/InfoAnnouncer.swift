@@ -1,4 +1,5 @@
 import WiberBase
+import WiberJetStream
 import WiberLog
 import WiberShard
 import WiberStorage
@@ -31,7 +32,7 @@ package final class InfoAnnouncer {
     func info(_ connection: ConnectionID, _ address: String) -> ServerInfo {
         var info = ServerInfo()
         info.serverID = "\(log.store.superblock.storeID)"
-        info.serverName = shard.configuration.nodeName
+        info.serverName = shard.configuration.serverName
         info.version = shard.configuration.version
         info.cluster = shard.configuration.cluster
         info.clientID = connection.rawValue
@@ -45,6 +46,9 @@ package final class InfoAnnouncer {
         info.payloadMax = shard.limits.clients.payloadBytes
         info.isLameDuck = shard.isLameDuck
         info.autoCreatesTopics = shard.configuration.autoCreateTopics
+        info.hasJetStream = shard.configuration.jetStream.isEnabled
+        info.apiLevel = APIResponse.level
+        info.domain = shard.configuration.jetStream.domain
         return info
     }
 

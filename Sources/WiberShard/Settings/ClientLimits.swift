@@ -24,7 +24,7 @@ public struct ClientLimits: Equatable, Sendable {
     public var topics: Int?
 
     /// The number of unanswered PINGs after which a NATS client is disconnected.
-    package internal(set) var pingsMax = 2
+    package var pingsMax = 2
     /// Requests of one connection that wait for their reply.
     package internal(set) var requestsPerConnection = 65_536
     /// Bytes of publishes of one connection that wait for their reply.

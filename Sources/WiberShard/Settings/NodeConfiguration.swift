@@ -9,6 +9,8 @@ public struct NodeConfiguration: Sendable {
     public var cluster: String
     /// This node's `id` in the configuration file.
     public var nodeName: String
+    /// The name that NATS clients see, which is ``nodeName`` unless it is changed.
+    public var serverName: String
     /// All nodes, sorted by name.
     ///
     /// A founding node's number is its position in this list, counted from 1.
@@ -66,6 +68,7 @@ public struct NodeConfiguration: Sendable {
     ) {
         self.cluster = cluster
         self.nodeName = nodeName
+        serverName = nodeName
         self.nodes = nodes
         self.topics = topics
         self.autoCreateTopics = autoCreateTopics

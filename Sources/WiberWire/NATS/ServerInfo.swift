@@ -35,6 +35,12 @@ public struct ServerInfo: Sendable {
     public var isLameDuck = false
     /// Whether a publish to a topic name creates the topic if it is missing.
     public var autoCreatesTopics = true
+    /// Whether the node serves the JetStream API.
+    public var hasJetStream = false
+    /// The level of the JetStream API.
+    public var apiLevel: UInt64 = 0
+    /// The JetStream domain; empty for none.
+    public var domain = ""
 
     /// Creates an INFO with default values.
     public init() {}
@@ -60,7 +66,9 @@ public struct ServerInfo: Sendable {
             }
             json.field("headers", true)
             json.field("max_payload", UInt64(clamping: payloadMax))
-            json.field("jetstream", false)
+            if hasJetStream { json.field("jetstream", true) }
+            if hasJetStream, !domain.isEmpty { json.field("domain", domain) }
+            json.field("api_lvl", apiLevel)
             json.field("auto_create_topics", autoCreatesTopics)
             json.field("client_id", clientID)
             json.field("client_ip", Self.withoutPort(clientAddress))

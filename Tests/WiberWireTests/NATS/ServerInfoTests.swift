@@ -38,6 +38,16 @@ struct ServerInfoTests {
         #expect(fields["ldm"] == nil)
     }
 
+    @Test(arguments: [true, false])
+    func `INFO mentions JetStream and its domain only if it is enabled`(isEnabled: Bool) throws {
+        var info = ServerInfo()
+        (info.hasJetStream, info.apiLevel, info.domain) = (isEnabled, 1, "hub")
+        let fields = try parsed(info)
+        #expect(fields["jetstream"] as? Bool == (isEnabled ? true : nil))
+        #expect(fields["domain"] as? String == (isEnabled ? "hub" : nil))
+        #expect(fields["api_lvl"] as? Int == 1)
+    }
+
     @Test(arguments: [
         ("127.0.0.1:1", "127.0.0.1"), ("[::1]:1", "::1"), ("::1", "::1"), ("unknown", "unknown"),
         ("", ""), (":", ""),

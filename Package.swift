@@ -82,7 +82,7 @@ let package = Package(
         pure(
             "WiberJetStream",
             [
-                "WiberBase", "WiberWire",
+                "WiberBase", "WiberSubject", "WiberWire",
             ]
         ),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
@@ -146,8 +146,8 @@ let package = Package(
             "WiberStreams",
             [
                 "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberDelivery",
-                "WiberJetStream", "WiberReplica", "WiberShard", "WiberStorage",
-                "WiberTransport", "WiberWire",
+                "WiberJetStream", "WiberMeta", "WiberRaft", "WiberReplica", "WiberShard",
+                "WiberStorage", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         pure(

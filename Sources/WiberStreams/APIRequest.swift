@@ -13,7 +13,7 @@ struct APIRequest {
     let filter: String
     /// The subject for the response; `nil` if the client wants none.
     let reply: [UInt8]?
-    let payload: [UInt8]
+    var payload: [UInt8]
     /// On the leader, the topic's next sequence when the request arrived.
     ///
     /// Messages from this sequence on were published after the request.

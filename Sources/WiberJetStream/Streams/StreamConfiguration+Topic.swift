@@ -1,0 +1,155 @@
+public import WiberBase
+
+/// The conversions between a stream's settings and those of its topic.
+extension StreamConfiguration {
+    /// The bytes that nats-server counts for a message beyond the body that Wiber stores.
+    private static let overhead: (file: UInt64, memory: UInt64) = (27, 13)
+    private static let defaultWindow: Int64 = 120_000_000_000
+
+    /// Describes a topic, however it was created.
+    public init(_ topic: TopicConfiguration) {
+        let stream = topic.stream
+        name = topic.name
+        description = topic.description
+        subjects = topic.subjects
+        limits = Limits(
+            consumers: stream.consumersMax,
+            messages: (stream.discardsNew ? topic.quota.messages : topic.retention.maxMessages)
+                ?? 0,
+            bytes: (stream.discardsNew ? topic.quota.bytes : topic.retention.maxBytes) ?? 0,
+            age: Int64(clamping: topic.retention.maxAge ?? 0),
+            messagesPerSubject: topic.retention.maxPerSubject ?? 0,
+            messageSize: stream.messageSizeMax
+        )
+        discardsNew = stream.discardsNew
+        isMemory = stream.isMemory
+        replicas = Int64(topic.replicas)
+        sendsNoAcks = stream.sendsNoAcks
+        duplicateWindow = Int64(clamping: topic.dedupWindow)
+        placement.tags = topic.placement.tags
+        isCompressed = topic.compression == .zstd
+        firstSequence = stream.firstSequence
+        discardsNewPerSubject = stream.discardsNewPerSubject
+        isSealed = stream.isSealed
+        deniesDelete = stream.deniesDelete
+        deniesPurge = stream.deniesPurge
+        allowsRollup = topic.allowsRollup
+        consumerLimits.inactiveThreshold = stream.consumerInactiveThreshold
+        consumerLimits.ackPendingMax = stream.consumerAckPendingMax
+        allowsTimeToLive = topic.allowsTimeToLive
+        metadata = ServerMetadata.added(
+            to: WiberMetadata.added(to: stream.metadata, from: topic),
+            requiredLevel: topic.allowsTimeToLive ? 1 : 0
+        )
+    }
+
+    /// Reads the payload of a request to create or update the stream that its subject names.
+    public init(_ payload: [UInt8], for stream: String) throws(APIError) {
+        self = try Self.table.decodeOptional(payload)
+        guard name.utf8.elementsEqual(stream.utf8) else { throw .streamMismatch }
+        try validateName()
+        metadata = ServerMetadata.removed(from: metadata)
+    }
+
+    /// Returns the topic that a request to create this stream asks for.
+    public func newTopic(defaultReplicas: Int) throws(APIError) -> TopicConfiguration {
+        let stream = try withDefaults(replicas: defaultReplicas)
+        try stream.validate(old: nil)
+        guard !isSealed else {
+            throw .invalidStream("stream configuration for create can not be sealed")
+        }
+        var topic = TopicConfiguration(name: name, replicas: 1)
+        topic.stream.overhead = isMemory ? Self.overhead.memory : Self.overhead.file
+        topic.stream.storesSubjects = true
+        try stream.apply(to: &topic)
+        return topic
+    }
+
+    /// Returns a topic with the settings of an update, and with all others unchanged.
+    ///
+    /// Without `num_replicas` the topic keeps its replicas. nats-server would drop all but one.
+    public func updated(_ topic: TopicConfiguration) throws(APIError) -> TopicConfiguration {
+        let old = Self(topic)
+        var stream = try withDefaults(replicas: topic.replicas)
+        if firstSequence == 0 { stream.firstSequence = old.firstSequence }
+        try stream.validate(old: old)
+        if isSealed { stream.seal() }
+        if let error = Self.table.refusal(ofUpdate: old, to: stream) { throw error }
+        var new = topic
+        try stream.apply(to: &new)
+        guard new.dedupKey == topic.dedupKey else {
+            throw .invalidStream("stream configuration update can not change wiber.dedup")
+        }
+        return new
+    }
+
+    private func withDefaults(replicas defaultReplicas: Int) throws(APIError) -> Self {
+        var stream = self
+        if subjects.isEmpty { stream.subjects = [name] }
+        if replicas == 0 { stream.replicas = Int64(defaultReplicas) }
+        guard duplicateWindow == 0 else { return stream }
+        stream.duplicateWindow = Self.defaultWindow
+        if (1..<Self.defaultWindow).contains(limits.age) {
+            guard !isPedantic else {
+                throw .pedantic("duplicate window cannot be bigger than max age")
+            }
+            stream.duplicateWindow = limits.age
+        }
+        return stream
+    }
+
+    /// Changes the settings under which a sealed stream could lose messages, as nats-server does.
+    private mutating func seal() {
+        limits.age = 0
+        discardsNew = true
+        deniesDelete = true
+        deniesPurge = true
+        allowsRollup = false
+    }
+
+    /// Writes settings that have been validated into a topic.
+    private func apply(to topic: inout TopicConfiguration) throws(APIError) {
+        topic.description = description
+        topic.subjects = subjects
+        topic.replicas = Int(replicas)
+        applyLimits(to: &topic)
+        topic.dedupWindow = UInt64(duplicateWindow)
+        topic.placement.tags = placement.tags
+        topic.compression = isCompressed ? .zstd : .none
+        topic.allowsRollup = allowsRollup
+        topic.allowsTimeToLive = allowsTimeToLive
+        topic.stream.isMemory = isMemory
+        topic.stream.sendsNoAcks = sendsNoAcks
+        topic.stream.firstSequence = firstSequence
+        topic.stream.isSealed = isSealed
+        topic.stream.deniesDelete = deniesDelete
+        topic.stream.deniesPurge = deniesPurge
+        topic.stream.consumerInactiveThreshold = consumerLimits.inactiveThreshold
+        topic.stream.consumerAckPendingMax = consumerLimits.ackPendingMax
+        topic.stream.metadata = try WiberMetadata.apply(metadata, to: &topic)
+    }
+
+    /// Makes `max_msgs` and `max_bytes` the topic's quota or its retention, depending on `discard`.
+    ///
+    /// The other pair belongs to `wiber topic edit`, and is cleared only if `discard` changes.
+    private func applyLimits(to topic: inout TopicConfiguration) {
+        func limit(_ value: UInt64) -> UInt64? { value == 0 ? nil : value }
+        if discardsNew != topic.stream.discardsNew {
+            topic.quota = TopicConfiguration.Quota()
+            topic.retention = TopicConfiguration.Retention()
+        }
+        if discardsNew {
+            topic.quota.messages = limit(limits.messages)
+            topic.quota.bytes = limit(limits.bytes)
+        } else {
+            topic.retention.maxMessages = limit(limits.messages)
+            topic.retention.maxBytes = limit(limits.bytes)
+        }
+        topic.retention.maxAge = limit(UInt64(limits.age))
+        topic.retention.maxPerSubject = limit(limits.messagesPerSubject)
+        topic.stream.discardsNew = discardsNew
+        topic.stream.discardsNewPerSubject = discardsNewPerSubject
+        topic.stream.consumersMax = limits.consumers
+        topic.stream.messageSizeMax = limits.messageSize
+    }
+}

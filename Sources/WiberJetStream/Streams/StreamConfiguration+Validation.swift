@@ -1,0 +1,121 @@
+import WiberBase
+import WiberSubject
+
+/// The rules for a stream's settings, with nats-server's texts where it has the same rule.
+extension StreamConfiguration {
+    private static let durationMin: Int64 = 100_000_000
+    private static let subjectsMax = 1_024
+    private static let subjectLengthMax = 4_096
+    /// The maximum size of all texts together, so that an update fits one entry of the meta log.
+    private static let textBytesMax = 96 << 10
+
+    func validateName() throws(APIError) {
+        guard !name.utf8.contains(where: #"/\"#.utf8.contains) else { throw .pathInStreamName }
+        guard name.utf8.count <= 255 else {
+            throw .invalidStream("stream name is too long, maximum allowed is 255")
+        }
+        guard TopicConfiguration.isValidName(name.utf8) else {
+            throw .invalidStream(
+                #"stream name is required and can not contain '.', '*', '>', '\', '/'"#
+            )
+        }
+    }
+
+    /// Checks settings whose defaults have been applied.
+    ///
+    /// A topic that was not created through the API may break these rules. An update may therefore
+    /// keep the values that it finds in `old`.
+    func validate(old: Self?) throws(APIError) {
+        guard replicas >= 0 else { throw .negativeReplicas }
+        let rules =
+            sizeRules + (hasDurations(of: old) ? [] : durationRules) + [
+                (replicas > 5 && replicas != old?.replicas, "maximum replicas is 5"),
+                (deniesPurge && allowsRollup, "roll-ups require the purge permission"),
+                (
+                    discardsNewPerSubject && !discardsNew,
+                    "discard new per subject requires discard new policy to be set"
+                ),
+                (
+                    discardsNewPerSubject && limits.messagesPerSubject == 0,
+                    "discard new per subject requires max msgs per subject > 0"
+                ),
+                (!placement.preferred.isEmpty, "preferred server not permitted in placement"),
+                (
+                    firstSequence > TopicConfiguration.Stream.firstSequenceMax,
+                    "first sequence is too large"
+                ),
+            ]
+        if let broken = rules.first(where: \.isBroken) { throw .invalidStream(broken.text) }
+        if let text = NodeTag.refusal(of: placement.tags) { throw .invalidStream(text) }
+        if subjects != old?.subjects { try validateSubjects() }
+    }
+
+    private typealias Rule = (isBroken: Bool, text: String)
+
+    private func hasDurations(of old: Self?) -> Bool {
+        limits.age == old?.limits.age && duplicateWindow == old?.duplicateWindow
+    }
+
+    private var durationRules: [Rule] {
+        let (age, window) = (limits.age, duplicateWindow)
+        return [
+            (age < 0, "max age can not be negative"),
+            (age != 0 && age < Self.durationMin, "max age needs to be >= 100ms"),
+            (window < 0, "duplicates window can not be negative"),
+            (age != 0 && window > age, "duplicates window can not be larger then max age"),
+            (window < Self.durationMin, "duplicates window needs to be >= 100ms"),
+        ]
+    }
+
+    private var sizeRules: [Rule] {
+        let metadataBytes = metadata.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+        // The encoding adds up to 16 bytes to each key and to each subject.
+        let total = subjects.reduce(metadataBytes + 16 * metadata.count) { $0 + $1.utf8.count + 16 }
+        return [
+            (
+                description.utf8.count > 4_096,
+                "stream description is too long, maximum allowed is 4096"
+            ),
+            (metadataBytes > 128 << 10, "stream metadata exceeds maximum size of 131072 bytes"),
+            (
+                subjects.count > Self.subjectsMax,
+                "too many subjects, maximum allowed is \(Self.subjectsMax)"
+            ),
+            (
+                total > Self.textBytesMax,
+                "stream subjects and metadata exceed maximum size of \(Self.textBytesMax) bytes"
+            ),
+        ]
+    }
+
+    private func validateSubjects() throws(APIError) {
+        let patterns = subjects.map { SubjectPattern($0) }
+        guard patterns.allSatisfy({ $0.isValid && $0.bytes.count <= Self.subjectLengthMax }) else {
+            throw .invalidStream("invalid subject")
+        }
+        for subject in subjects {
+            guard let text = ReservedSubjects.refusal(of: subject) else { continue }
+            throw .invalidStream(sendsNoAcks ? text : Self.noAckText(subject) ?? text)
+        }
+        // Literal subjects overlap only if they are equal, which spares most comparisons.
+        var seen: Set<[UInt8]> = []
+        for (index, pattern) in patterns.enumerated() {
+            let other =
+                !seen.insert(pattern.bytes).inserted
+                ? index
+                : pattern.isLiteral
+                    ? nil : patterns.indices.first { $0 != index && patterns[$0].overlaps(pattern) }
+            guard let other else { continue }
+            let (first, second) = (subjects[min(index, other)], subjects[max(index, other)])
+            throw .invalidStream("subject \"\(first)\" overlaps with \"\(second)\"")
+        }
+    }
+
+    /// Returns the text with which nats-server refuses a reserved subject, if it does.
+    private static func noAckText(_ subject: String) -> String? {
+        guard subject != ">" else { return "capturing all subjects requires no-ack to be true" }
+        let api = [("$JS.>", "jetstream"), ("$SYS.>", "system")]
+            .first { SubjectPattern($0.0).overlaps(SubjectPattern(subject)) }
+        return api.map { "subjects that overlap with \($0.1) api require no-ack to be true" }
+    }
+}

@@ -1,0 +1,149 @@
+/// A stream's settings in the terms of the JetStream API.
+///
+/// This is a view of a `TopicConfiguration`, which is what the cluster stores. A limit of 0 means
+/// that there is none, and durations are in nanoseconds.
+public struct StreamConfiguration: Equatable, Sendable {
+    /// The limits of `max_consumers`, `max_msgs` and the other `max_` fields.
+    struct Limits: Equatable, Sendable {
+        var consumers: UInt64 = 0
+        var messages: UInt64 = 0
+        var bytes: UInt64 = 0
+        var age: Int64 = 0
+        var messagesPerSubject: UInt64 = 0
+        var messageSize: UInt64 = 0
+    }
+
+    struct Placement: Equatable, Sendable {
+        var tags: [String] = []
+        var preferred = ""
+    }
+
+    struct ConsumerLimits: Equatable, Sendable {
+        var inactiveThreshold: UInt64 = 0
+        var ackPendingMax: UInt64 = 0
+    }
+
+    var name = ""
+    var description = ""
+    var subjects: [String] = []
+    var limits = Limits()
+    var discardsNew = false
+    var isMemory = false
+    var replicas: Int64 = 0
+    var sendsNoAcks = false
+    var duplicateWindow: Int64 = 0
+    var placement = Placement()
+    var isCompressed = false
+    var firstSequence: UInt64 = 0
+    var discardsNewPerSubject = false
+    var isSealed = false
+    var deniesDelete = false
+    var deniesPurge = false
+    var allowsRollup = false
+    var consumerLimits = ConsumerLimits()
+    var allowsTimeToLive = false
+    var metadata: [String: String] = [:]
+    /// Whether the request is refused if the server would choose another value for a setting.
+    var isPedantic = false
+
+    /// The fields of a stream's configuration, in nats-server's order.
+    public static let table = FieldTable(StreamConfiguration(), identity + limitRows + featureRows)
+
+    private static let identity: [Field<Self>] = [
+        Field("name", \.name, .text, .always, update: .fixed(.streamMismatch)),
+        Field("description", \.description, .text),
+        Field("subjects", \.subjects, .list(.text)),
+        .unsupported(
+            "retention",
+            "interest and work queue retention",
+            default: #""limits""#,
+            .always
+        ),
+    ]
+
+    private static let limitRows: [Field<Self>] = [
+        Field("max_consumers", \.limits.consumers, .limit, .always),
+        Field("max_msgs", \.limits.messages, .limit, .always),
+        Field("max_bytes", \.limits.bytes, .limit, .always),
+        Field("max_age", \.limits.age, .signed, .always),
+        Field("max_msgs_per_subject", \.limits.messagesPerSubject, .limit, .always),
+        Field("max_msg_size", \.limits.messageSize, .limit, .always),
+        Field("discard", \.discardsNew, .choice(["old": false, "new": true]), .always),
+        Field(
+            "storage",
+            \.isMemory,
+            .choice(["file": false, "memory": true]),
+            .always,
+            update: .fixed(forbidden("change storage type"))
+        ),
+        Field("num_replicas", \.replicas, .signed, .always),
+        Field("no_ack", \.sendsNoAcks, .flag),
+        Field("duplicate_window", \.duplicateWindow, .signed),
+        Field("placement", \.placement, .object(placementTable)),
+    ]
+
+    private static let featureRows: [Field<Self>] = [
+        .unsupported("mirror", "mirrors"),
+        .unsupported("sources", "sources"),
+        Field("compression", \.isCompressed, .choice(["none": false, "s2": true]), .always),
+        Field(
+            "first_seq",
+            \.firstSequence,
+            .unsigned,
+            update: .fixed(forbidden("change first sequence"))
+        ),
+        .unsupported("subject_transform", "subject transforms"),
+        .unsupported("republish", "republishing"),
+        .unsupported("allow_direct", "direct get (allow_direct)", .always),
+        .unsupported("mirror_direct", "direct get (mirror_direct)", .always),
+        Field("discard_new_per_subject", \.discardsNewPerSubject, .flag),
+        latch("sealed", \.isSealed, forbidden("unseal a sealed stream")),
+        latch("deny_delete", \.deniesDelete, forbidden("cancel deny message deletes")),
+        latch("deny_purge", \.deniesPurge, forbidden("cancel deny purge")),
+        Field("allow_rollup_hdrs", \.allowsRollup, .flag, .always),
+        Field("consumer_limits", \.consumerLimits, .object(consumerLimitsTable), .always),
+        latch(
+            "allow_msg_ttl",
+            \.allowsTimeToLive,
+            .invalidStream("message TTL status can not be disabled")
+        ),
+        .unsupported("subject_delete_marker_ttl", "delete markers"),
+        .unsupported("allow_msg_counter", "counters"),
+        .unsupported("allow_atomic", "atomic batches"),
+        .unsupported("allow_msg_schedules", "message schedules"),
+        .unsupported("allow_batched", "fast batch publishing"),
+        .unsupported("persist_mode", "asynchronous persistence", default: #""default""#),
+        Field("metadata", \.metadata, .textMap),
+        Field("pedantic", \.isPedantic, .flag),
+    ]
+
+    private static let placementTable = FieldTable(
+        Placement(),
+        [
+            .unsupported("cluster", "placement in a named cluster"),
+            Field("tags", \.tags, .list(.text)),
+            Field("preferred", \.preferred, .text),
+        ]
+    )
+
+    private static let consumerLimitsTable = FieldTable(
+        ConsumerLimits(),
+        [
+            Field("inactive_threshold", \.inactiveThreshold, .duration),
+            Field("max_ack_pending", \.ackPendingMax, .limit),
+        ]
+    )
+
+    /// Returns the row of a flag that an update may set but not clear.
+    private static func latch(
+        _ name: String,
+        _ path: any WritableKeyPath<Self, Bool> & Sendable,
+        _ error: APIError
+    ) -> Field<Self> {
+        Field(name, path, .flag, .always, update: .restricted(error) { _, new in new })
+    }
+
+    private static func forbidden(_ change: String) -> APIError {
+        .invalidStream("stream configuration update can not \(change)")
+    }
+}

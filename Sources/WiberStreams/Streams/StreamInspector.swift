@@ -1,0 +1,128 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberJetStream
+import WiberReplica
+import WiberShard
+import WiberTopic
+import WiberWire
+
+/// Answers `STREAM.INFO` on the leader.
+final class StreamInspector {
+    private struct Job {
+        let request: APIRequest
+        let group: GroupID
+        let offset: Int
+        let listsDeleted: Bool
+        /// The subjects that match the filter, in order, with their numbers of messages.
+        var subjects: [(subject: [UInt8], count: Int)] = []
+    }
+
+    /// The maximum number of subjects that a filter may match, because they are sorted at once.
+    private static let subjectsMax = 250_000
+    private static let deletedMax = 65_536
+
+    private let groups: GroupTable
+    private let reports: TopicReports
+    private let messages: MessageReader
+    private let responder: Responder
+    private let describer: StreamDescriber
+    private let scans: SubjectScans
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ describer: StreamDescriber,
+        _ scans: SubjectScans
+    ) {
+        groups = lower.replicas.groups
+        reports = lower.cluster.reports
+        messages = lower.broker.messages
+        self.responder = responder
+        self.describer = describer
+        self.scans = scans
+    }
+
+    func describe(_ request: APIRequest, _ query: StreamInfoRequest, _ slot: Int) {
+        var job = Job(
+            request: request,
+            group: groups[slot].id,
+            offset: max(0, Int(query.offset)),
+            listsDeleted: query.listsDeleted
+        )
+        guard !query.filter.isEmpty else {
+            return scans.awaitCheapIndex(slot) { [unowned self] in readFirstTime(job, $0) }
+        }
+        var counts: [[UInt8]: Int] = [:]
+        scans.scan(SubjectPattern(query.filter), in: .zero..<Sequence(.max), slot) { found in
+            guard counts.count <= Self.subjectsMax, case let count = found.count, count > 0 else {
+                return
+            }
+            counts[found.subject] = count
+        } completion: { [unowned self] result in
+            guard counts.count <= Self.subjectsMax else {
+                return responder.fail(request, .tooManySubjects)
+            }
+            job.subjects = counts.map { ($0.key, $0.value) }
+                .sorted { $0.subject.lexicographicallyPrecedes($1.subject) }
+            readFirstTime(job, result)
+        }
+    }
+
+    /// Reads the oldest message if its time is not in memory, and then responds.
+    private func readFirstTime(_ job: Job, _ scanned: Result<Int, APIError>) {
+        let slot: Int
+        do { slot = try scanned.get() } catch { return responder.fail(job.request, error) }
+        guard groups[slot].topic.liveMessages > 0, reports.firstTime(slot) == nil else {
+            return respond(job, slot)
+        }
+        messages.find(.at(groups[slot].topic.firstSequence), slot) { [unowned self] result in
+            guard let slot = groups.slotOfGroup[job.group] else {
+                return responder.fail(job.request, .streamNotFound)
+            }
+            if case .found(let chunk, _) = result { reports.noteFirstTime(in: chunk, slot) }
+            respond(job, slot)
+        }
+    }
+
+    private func respond(_ job: Job, _ slot: Int) {
+        var info = describer.info(slot)
+        info.subjectCount = subjectCount(slot)
+        info.subjects = job.subjects.dropFirst(job.offset)
+        if job.listsDeleted { info.deleted = deletedSequences(slot) }
+        responder.respond(to: job.request) { json in
+            StreamResponse.writePage(
+                total: job.subjects.count,
+                offset: job.subjects.isEmpty ? 0 : job.offset,
+                limit: job.subjects.isEmpty ? 0 : StreamInfo.subjectsPerPage,
+                into: &json
+            )
+            describer.write(info, into: &json)
+        }
+    }
+
+    /// Returns the number of subjects, or 0 without an index.
+    ///
+    /// In a large index, a subject whose last message was deleted still counts for a moment.
+    private func subjectCount(_ slot: Int) -> Int {
+        let indexed = groups[slot].topic.subjectCount ?? 0
+        guard indexed <= SubjectScan.stepMax else { return indexed }
+        var scan = SubjectScan(pattern: Array(">".utf8))
+        var count = 0
+        groups[slot].topic.advance(&scan, in: .zero..<Sequence(.max)) {
+            if $0.oldest != nil { count += 1 }
+        }
+        return count
+    }
+
+    private func deletedSequences(_ slot: Int) -> [Sequence] {
+        let runs = groups[slot].topic.contents.removedRuns(from: .zero, most: Self.deletedMax)
+        let all = runs.lazy.flatMap { $0.lowerBound.rawValue..<$0.upperBound.rawValue }
+        var sequences: [Sequence] = []
+        for value in all {
+            guard sequences.count < Self.deletedMax else { break }
+            sequences.append(Sequence(value))
+        }
+        return sequences
+    }
+}

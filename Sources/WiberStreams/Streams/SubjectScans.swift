@@ -1,0 +1,118 @@
+import WiberBase
+import WiberJetStream
+import WiberReplica
+import WiberShard
+import WiberTopic
+
+/// Walks over the subjects of topics that this node leads, a slice in each sweep.
+final class SubjectScans {
+    /// Receives the topic's slot, or the reason why the walk has ended early.
+    typealias Completion = (Result<Int, APIError>) -> Void
+
+    private final class Walk {
+        let group: GroupID
+        let deadline: Instant
+        let completion: Completion
+        /// The position and the visitor; `nil` if the walk only waits for the index.
+        var scan: (position: SubjectScan, range: Range<Sequence>, visit: (SubjectMessages) -> Void)?
+
+        init(_ group: GroupID, _ deadline: Instant, _ completion: @escaping Completion) {
+            self.group = group
+            self.deadline = deadline
+            self.completion = completion
+        }
+    }
+
+    private static let walksMax = 1_024
+    /// The number of unfinished walks that a sweep advances, which bounds its time and memory.
+    private static let stepsPerSweep = 4
+    private static let timeout = Instant.Span.seconds(10)
+    private static let optionalTimeout = Instant.Span.milliseconds(500)
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    /// The walks in progress, oldest first.
+    private var walks: [Walk] = []
+
+    init(_ lower: StreamsDependencies) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+    }
+
+    var isBusy: Bool { !walks.isEmpty }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("subject scans", walks.count, limit: Self.walksMax)]
+    }
+
+    /// Shows `visit` the messages in `range` of each matching subject, possibly more than once.
+    func scan(
+        _ pattern: SubjectPattern,
+        in range: Range<Sequence>,
+        _ slot: Int,
+        visit: @escaping (SubjectMessages) -> Void,
+        completion: @escaping Completion
+    ) {
+        guard pattern.isValid else { return completion(.success(slot)) }
+        let walk = Walk(groups[slot].id, shard.now + Self.timeout, completion)
+        walk.scan = (SubjectScan(pattern: pattern.bytes), range, visit)
+        let isShort =
+            pattern.isLiteral || groups[slot].topic.subjectCount ?? .max <= SubjectScan.stepMax
+        begin(walk, mayStep: isShort)
+    }
+
+    /// Waits a moment for the subject index, if the topic has one or is small enough to get one.
+    func awaitCheapIndex(_ slot: Int, completion: @escaping Completion) {
+        guard groups[slot].topic.liveMessages > 0, walks.count < Self.walksMax else {
+            return completion(.success(slot))
+        }
+        groups[slot].topic.askForIndexIfSmall()
+        begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), mayStep: false)
+    }
+
+    func sweep() {
+        let current = walks
+        walks = []
+        var steps = Self.stepsPerSweep
+        var ended: [(Walk, Result<Int, APIError>)] = []
+        for walk in current {
+            if let result = advance(walk, mayStep: steps > 0) {
+                ended.append((walk, result))
+                continue
+            }
+            walks.append(walk)
+            guard let slot = groups.slotOfGroup[walk.group], groups[slot].topic.isIndexComplete
+            else { continue }
+            steps -= 1
+            shard.requestSweep()
+        }
+        for (walk, result) in ended { walk.completion(result) }
+    }
+
+    private func begin(_ walk: Walk, mayStep: Bool) {
+        if let result = advance(walk, mayStep: mayStep) { return walk.completion(result) }
+        guard walks.count < Self.walksMax else {
+            return walk.completion(.failure(.tooManyRequests))
+        }
+        walks.append(walk)
+        shard.requestSweep()
+    }
+
+    /// Takes one step, and returns the walk's result if it has ended.
+    private func advance(_ walk: Walk, mayStep: Bool) -> Result<Int, APIError>? {
+        guard let slot = groups.slotOfGroup[walk.group] else { return .failure(.streamNotFound) }
+        let group = groups[slot]
+        guard group.isLeader else { return .failure(.unavailable) }
+        let isLate = walk.deadline <= shard.now
+        guard var scan = walk.scan else {
+            return group.topic.isIndexComplete || !group.topic.wantsIndex || isLate
+                ? .success(slot) : nil
+        }
+        guard !group.configuration.isRestoring else { return .failure(.streamOffline) }
+        guard !group.topic.isIndexTooLarge else { return .failure(.insufficientResources) }
+        group.topic.askForIndex()
+        if mayStep { group.topic.advance(&scan.position, in: scan.range, visit: scan.visit) }
+        walk.scan = scan
+        return scan.position.isDone ? .success(slot) : isLate ? .failure(.unavailable) : nil
+    }
+}

@@ -82,8 +82,8 @@ let package = Package(
         pure(
             "WiberJetStream",
             [
-                "WiberBase", "WiberSubject", "WiberWire",
-            ]
+"WiberBase", "WiberConsumer", "WiberSubject", "WiberTime", "WiberWire", 
+]
         ),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         pure(

@@ -92,6 +92,7 @@ extension Field {
     ///   - standard: The default as JSON. It is accepted, as are `null`, `false`, 0, `""`, `[]`
     ///     and `{}`.
     ///   - presence: Whether the default is written.
+    /// - Returns: A row that stores nothing.
     public static func unsupported(
         _ name: String,
         _ feature: String,

@@ -3,7 +3,7 @@ public import WiberWire
 
 /// The JSON form of one type of value.
 public struct FieldKind<Value: Equatable & Sendable>: Sendable {
-    /// Reads a value, or returns `nil` for `null`. It throws a `JSONError` or an ``APIError``.
+    /// Reads a value, or returns `nil` for `null`; throws a `JSONError` or an ``APIError``.
     let read: @Sendable (inout JSONReader) throws -> Value?
     let write: @Sendable (Value, inout JSONWriter) -> Void
 

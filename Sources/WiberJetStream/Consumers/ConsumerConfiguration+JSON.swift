@@ -1,0 +1,37 @@
+public import WiberConsumer
+
+extension ConsumerConfiguration {
+    /// Returns the reason why an update may not replace these settings with `new`.
+    public func refusal(ofUpdateTo new: ConsumerConfiguration) -> APIError? {
+        if !isPush, new.isPush {
+            return .consumerRefused("can not update pull consumer to push based")
+        }
+        let (before, after) = (ConsumerFields(self), ConsumerFields(new))
+        if let refusal = ConsumerFields.table.refusal(ofUpdate: before, to: after) {
+            return refusal
+        }
+        if reorderWindow != new.reorderWindow {
+            return .consumerRefused("wiber.order and wiber.order.window can not be updated")
+        }
+        guard isVolatile == new.isVolatile else {
+            return .consumerRefused(
+                "replicas of an ephemeral consumer without acks can not be updated to or from 1"
+            )
+        }
+        return nil
+    }
+
+    /// Returns the payload with which a client creates or updates this consumer.
+    ///
+    /// An `ackPendingMax` of 0 asks for no limit, not for the default.
+    public func json(
+        stream: String,
+        action: ConsumerCreateRequest.Action = .createOrUpdate
+    ) -> [UInt8] {
+        var fields = ConsumerFields(self)
+        fields.plain.metadata = OrderMetadata.metadata(of: self)
+        return ConsumerCreateRequest.Envelope.table.encode(
+            ConsumerCreateRequest.Envelope(stream: stream, fields: fields, action: action)
+        )
+    }
+}

@@ -1,0 +1,126 @@
+public import WiberBase
+public import WiberConsumer
+
+/// A valid request to create or update a consumer.
+public struct ConsumerCreateRequest: Equatable, Sendable {
+    /// The outcomes that the client accepts.
+    public enum Action: Sendable {
+        /// The consumer is updated if it exists, and otherwise created.
+        case createOrUpdate
+        /// The consumer must not exist with other settings.
+        case create
+        /// The consumer must exist.
+        case update
+    }
+
+    /// The request as JSON has it.
+    struct Envelope {
+        var stream = ""
+        var fields = ConsumerFields()
+        var action = Action.createOrUpdate
+        var isPedantic = false
+
+        static let table = FieldTable(
+            Envelope(),
+            [
+                Field("stream_name", \.stream, .text, .always),
+                Field("config", \.fields, .object(ConsumerFields.table), .always),
+                Field(
+                    "action",
+                    \.action,
+                    .choice(["": .createOrUpdate, "create": .create, "update": .update])
+                ),
+                Field("pedantic", \.isPedantic, .flag),
+            ]
+        )
+    }
+
+    /// The maximum length of a request about a consumer, in bytes.
+    public static let payloadLengthMax = 256 << 10
+
+    /// The settings with their defaults; the name is empty if the server must choose one.
+    public var configuration: ConsumerConfiguration
+    /// The outcomes that the client accepts.
+    public var action: Action
+
+    /// Parses and checks a request.
+    ///
+    /// `stream`, `consumer` and `filter` come from the subject, and the last two may be empty.
+    public init(
+        payload: [UInt8],
+        endpoint: Endpoint,
+        stream: String,
+        consumer: String,
+        filter: String,
+        topic: TopicConfiguration
+    ) throws(APIError) {
+        let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
+        guard envelope.stream == stream else { throw .streamMismatch }
+        var fields = envelope.fields
+        try Self.checkName(consumer, of: fields, endpoint: endpoint)
+        try Self.checkFilter(filter, of: fields.plain)
+        if !consumer.isEmpty { fields.plain.name = consumer }
+        if envelope.isPedantic, let refusal = fields.pedanticRefusal(limits: topic.stream) {
+            throw refusal
+        }
+        fields.applyDefaults(limits: topic.stream)
+        configuration = try ConsumerRules.check(fields, topic: topic)
+        action = envelope.action
+    }
+
+    /// Compares the name in the subject with the durable name.
+    private static func checkName(
+        _ consumer: String,
+        of fields: ConsumerFields,
+        endpoint: Endpoint
+    ) throws(APIError) {
+        let name = consumer.isEmpty ? fields.plain.name : consumer
+        guard !name.utf8.contains(where: #"/\"#.utf8.contains) else {
+            throw APIError(400, 10_127, "Consumer name can not contain path separators")
+        }
+        if fields.durableName.isEmpty {
+            guard endpoint == .consumerDurableCreate else { return }
+            throw APIError(
+                400,
+                10_018,
+                "consumer expected to be durable but a durable name was not set"
+            )
+        }
+        guard !consumer.isEmpty else {
+            throw APIError(
+                400,
+                10_020,
+                "consumer expected to be ephemeral but a durable name was set in request"
+            )
+        }
+        guard consumer.utf8.elementsEqual(fields.durableName.utf8) else {
+            throw APIError(
+                400,
+                10_017,
+                "consumer name in subject does not match durable name in request"
+            )
+        }
+    }
+
+    /// Compares the filter in the subject, on which permissions may depend, with the settings.
+    private static func checkFilter(
+        _ filter: String,
+        of settings: ConsumerConfiguration
+    ) throws(APIError) {
+        guard !filter.isEmpty else { return }
+        guard settings.filterSubjects.isEmpty else {
+            throw APIError(
+                400,
+                10_137,
+                "consumer with multiple subject filters cannot use subject based API"
+            )
+        }
+        guard filter.utf8.elementsEqual(settings.filterSubject.utf8) else {
+            throw APIError(
+                400,
+                10_131,
+                "Consumer create request did not match filtered subject from create subject"
+            )
+        }
+    }
+}

@@ -17,8 +17,10 @@ package final class Cluster {
     package let readiness: Readiness
     package let lookups: TopicLookups
     package let leadership: Leadership
+    package let firstElection: FirstElection
     package let placement: TopicPlacement
     package let reports: TopicReports
+    package let barrier: ApplyBarrier
     package let commands: CommandRouter
     package let reassigner: Reassigner
     package let controller: Controller
@@ -47,9 +49,11 @@ package final class Cluster {
         readiness = Readiness(lower, meta, topicSync, membership, formation, handshake)
         lookups = TopicLookups(lower, readiness)
         leadership = Leadership(lower, meta)
+        firstElection = FirstElection(lower, topicSync)
         placement = TopicPlacement(lower, meta)
         reports = TopicReports(lower, leadership)
-        commands = CommandRouter(lower, meta, readiness, leadership, placement, reports)
+        barrier = ApplyBarrier(lower, meta)
+        commands = CommandRouter(lower, meta, readiness, leadership, placement, reports, barrier)
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
         controller = Controller(lower, meta, topicSync, formation, levels, placement, commands)
     }
@@ -71,15 +75,21 @@ package final class Cluster {
         reassigner.reset(slot)
     }
 
-    /// Runs the control plane's deferred work, at the end of the meta group's turn.
-    package func endTurn() {
+    /// Runs the control plane's deferred work, at the end of a group's turn.
+    package func endTurn(of slot: Int) {
+        commands.endTurn(of: slot)
+        guard slot == GroupTable.metaSlot else { return reports.sendFirst(slot) }
+        barrier.answerRequests()
         topicSync.requestConfirmation()
+        // The leader's own decisions go first, so that a stream of commands cannot starve them.
         controller.decide()
+        if commands.hasQueued { reassigner.sweepMembers() }
+        commands.proposeQueued()
     }
 
     /// The sizes and limits of the bounded queues of all components.
     package var queueLimits: [QueueLimit] {
-        controller.queueLimits + lookups.queueLimits + commands.queueLimits
+        controller.queueLimits + lookups.queueLimits + commands.queueLimits + barrier.queueLimits
     }
 
     /// The metrics of all components.

@@ -131,7 +131,8 @@ package final class Controller {
             return
         }
         guard requestedTopics.count > 0, meta.mayDecide else { return }
-        placement.plannedMeta = meta.state
+        // Planning copies the table of topics, which a single topic does not need.
+        if requestedTopics.count > 1 { placement.plannedMeta = meta.state }
         defer { placement.plannedMeta = nil }
         for _ in 0..<Self.topicBatchMax {
             guard let topic = requestedTopics.popFirst() else { return }

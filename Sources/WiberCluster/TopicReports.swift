@@ -26,6 +26,8 @@ package final class TopicReports {
         var consumerCount: UInt32 = 0
         /// The time of a message that is or was the oldest one.
         var first: (sequence: Sequence, time: Timestamp)?
+        /// Whether this node has been elected, and has not told the other nodes yet.
+        var isNewLeader = false
     }
 
     init(_ lower: ClusterDependencies, _ leadership: Leadership) {
@@ -54,6 +56,20 @@ package final class TopicReports {
         }
         states[slot].sent = (report, shard.now)
         links.broadcast(.topicReport(report))
+    }
+
+    /// Schedules the report that announces a new leader.
+    package func didBecomeLeader(_ slot: Int) { states[slot].isNewLeader = true }
+
+    /// Broadcasts a new leader's first report, as soon as an entry of its term is committed.
+    ///
+    /// Nodes without a replica learn of the leader only from its reports.
+    func sendFirst(_ slot: Int) {
+        guard states[slot].isNewLeader, groups[slot].isTermCommitted else { return }
+        states[slot].isNewLeader = false
+        // The slower replicas have not replied yet, so the next sweep reports again.
+        states[slot].sent = nil
+        if peers.count > 1 { links.broadcast(.topicReport(report(slot))) }
     }
 
     /// Sends all reports again soon, for a peer that has just connected.
@@ -101,7 +117,9 @@ package final class TopicReports {
             report.term >= states[slot].received?.term ?? .zero
         else { return }
         states[slot].received = report
-        if groups[slot].raft == nil { groups[slot].leaderHint = node }
+        guard groups[slot].raft == nil, groups[slot].leaderHint != node else { return }
+        groups[slot].leaderHint = node
+        groups.markDirty(slot)  // Requests may be waiting for the leader.
     }
 
     /// The last report from the leader, on a node that does not lead the topic.

@@ -25,7 +25,7 @@ extension Publisher {
         var term = forward.term  // Zero if the sender has no replica.
         if Mutant.staleForwardTaken.isOn { term = .zero }
         guard let slot = groups.slotOfGroup[forward.group], let raft = groups[slot].raft,
-            raft.role == .leader,
+            raft.role == .leader || groups[slot].isFirstCandidate,
             term == .zero || raft.currentTerm == term,
             !shard.isStopping,
             // This limit is higher than the one for clients, because later batches could overtake a

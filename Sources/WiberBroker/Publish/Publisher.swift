@@ -204,6 +204,7 @@ package final class Publisher {
                 popOutbox(slot)
                 refuseForFullDisk(batch)
             } else if case .peer(let node, let request) = batch.target, !groups[slot].isLeader {
+                if groups[slot].isFirstCandidate { return }
                 popOutbox(slot)
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])
             } else if idle.needsClaim(slot) {

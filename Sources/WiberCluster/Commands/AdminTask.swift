@@ -22,12 +22,16 @@ struct AdminTask {
         ///
         /// `request` is `nil` if this node is that leader.
         case sent(request: UInt64?)
-        /// The command is committed at this index, which this node may not have applied yet.
-        case committed(LogIndex)
+        /// The command is committed, and other nodes may not have applied it yet.
+        case spreading
+        /// The outcome holds as of this index, which this node may not have applied yet.
+        case decided(AdminOutcome, at: LogIndex)
     }
 
     let work: Work
     let deadline: Instant
+    /// Whether the command ends only after all live nodes have applied it.
+    var awaitsAllNodes = false
     var stage = Stage.waiting
     /// The earliest time of the next attempt.
     var nextAttempt: Instant

@@ -11,8 +11,11 @@ package import WiberWire
 /// Carries admin commands to the leader of a group, and tracks their outcome.
 ///
 /// On the node that receives an admin command, the router sends it to the leader and emits one
-/// `adminDone` effect with the command's token. On the meta leader, it validates and proposes the
-/// command. On a topic's leader, it passes the command to the delegate.
+/// `adminDone` effect with the command's token. On the meta leader, it queues, validates and
+/// proposes the command. On a topic's leader, it passes the command to the delegate.
+///
+/// A command advances at the end of the turn in which its group changes. The sweep only handles
+/// retries and timeouts.
 package final class CommandRouter {
     let shard: ShardContext
     private let log: LogScheduler
@@ -25,6 +28,7 @@ package final class CommandRouter {
     let leadership: Leadership
     let placement: TopicPlacement
     let reports: TopicReports
+    private let barrier: ApplyBarrier
     unowned var delegate: (any ClusterDelegate)?
 
     /// The maximum number of admin commands in progress on one node.
@@ -34,6 +38,10 @@ package final class CommandRouter {
     ///
     /// An update contains a topic's configuration twice, and an entry is limited to 1 MiB.
     private static let metaCommandMax = 256 << 10
+    /// The time after which the meta leader returns a queued command to its sender.
+    private static let queueTimeout = Instant.Span.seconds(1)
+    /// The request ID of a command that wants no reply; no token has this value.
+    private static let untrackedRequest: UInt64 = 0
 
     static let commandUnknown =
         "The leader changed before it replied, so the command may or may not take effect."
@@ -47,6 +55,7 @@ package final class CommandRouter {
     var adminTasks: [UInt64: AdminTask] = [:]
     /// The tokens of the commands that await a remote leader's reply, by request ID.
     private var tokenOfRequest: [UInt64: UInt64] = [:]
+    private var queue = CommandQueue()
 
     init(
         _ lower: ClusterDependencies,
@@ -54,7 +63,8 @@ package final class CommandRouter {
         _ readiness: Readiness,
         _ leadership: Leadership,
         _ placement: TopicPlacement,
-        _ reports: TopicReports
+        _ reports: TopicReports,
+        _ barrier: ApplyBarrier
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -67,13 +77,22 @@ package final class CommandRouter {
         self.leadership = leadership
         self.placement = placement
         self.reports = reports
+        self.barrier = barrier
     }
 
     // MARK: Submitting commands
 
     /// Starts an admin command for the meta log.
+    ///
+    /// A command that creates, updates or deletes a topic ends once all live nodes have applied it.
     package func begin(_ token: UInt64, _ command: MetaCommand) {
-        begin(token, command.encoded, .meta)
+        adminTasks[token] = AdminTask(
+            work: .command(.meta, command.encoded),
+            deadline: shard.now + Self.commandTimeout,
+            awaitsAllNodes: command.changesOnlyTopic,
+            nextAttempt: shard.now
+        )
+        advance(token)
     }
 
     /// Starts an admin command that commits the encoded `command` to a group's log.
@@ -90,13 +109,26 @@ package final class CommandRouter {
         guard let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
             peers[peerIndex].openLink != nil
         else { return }
-        let request = CommandRequest(request: shard.token(), group: group, command: command)
+        let request = CommandRequest(request: Self.untrackedRequest, group: group, command: command)
         links.send(.commandRequest(request), to: peerIndex)
     }
 
     /// Retries, completes or times out each admin command in progress.
     package func sweep() {
+        proposeQueued()
         for token in adminTasks.keys.sorted() { advance(token) }
+    }
+
+    /// Advances the admin commands of a group, which may have a new leader or new entries.
+    package func endTurn(of slot: Int) {
+        guard !adminTasks.isEmpty else { return }
+        let id = groups[slot].id
+        for token in adminTasks.keys.sorted() {
+            switch adminTasks[token]?.work {
+            case .command(id, _), .transfer(id, _): advance(token)
+            case .command, .transfer, .balance, .balancingMoves, nil: break
+            }
+        }
     }
 
     /// Handles a remote leader's reply to a command of this node.
@@ -145,18 +177,18 @@ package final class CommandRouter {
                 return finish(token, .late(text))
             }
             guard task.nextAttempt <= shard.now else { return }
-            adminTasks[token]?.nextAttempt = shard.now + .milliseconds(50)
             sendToLeader(token, command, slot)
         case .sent:
             guard shard.diskPace.isOverdue(task.deadline, at: shard.now) else { return }
             finish(token, .late(group == .meta ? Self.commandUnknown : Self.purgeTimeoutText))
-        case .committed(let index):
+        case .spreading: break
+        case .decided(let outcome, let index):
             // Wait until the effect is visible on this node. If this node lags, reply at the
             // deadline.
             if groups[slot].applied >= index || groups[slot].raft == nil
                 || shard.diskPace.isOverdue(task.deadline, at: shard.now)
             {
-                finish(token, .done)
+                finish(token, outcome)
             }
         }
     }
@@ -188,13 +220,24 @@ package final class CommandRouter {
         _ text: String
     ) {
         switch status {
-        case .done:
-            adminTasks[token]?.stage = .committed(index)
-            advance(token)
-        case .refused: finish(token, .refused(text))
+        case .done where adminTasks[token]?.awaitsAllNodes == true:
+            adminTasks[token]?.stage = .spreading
+            barrier.wait(for: index) { [unowned self] in decide(token, .done, at: index) }
+        case .done: decide(token, .done, at: index)
+        case .refused: decide(token, .refused(text), at: index)
         case .unknown: finish(token, .late(Self.commandUnknown))
-        case .notNow: adminTasks[token]?.stage = .waiting
+        case .notNow:
+            adminTasks[token]?.stage = .waiting
+            adminTasks[token]?.nextAttempt = shard.now + .milliseconds(50)
         }
+    }
+
+    /// Ends a command with `outcome` at the end of the turn in which `index` is applied.
+    private func decide(_ token: UInt64, _ outcome: AdminOutcome, at index: LogIndex) {
+        guard case .command(let group, _)? = adminTasks[token]?.work else { return }
+        guard let slot = groups.slotOfGroup[group] else { return finish(token, outcome) }
+        adminTasks[token]?.stage = .decided(outcome, at: index)
+        groups.markDirty(slot)
     }
 
     /// The error for a command that no meta leader accepted in time.
@@ -216,7 +259,9 @@ package final class CommandRouter {
 
     /// Handles another node's command for a group that this node is believed to lead.
     package func receive(_ request: CommandRequest, from node: NodeID) {
-        let origin = CommandOrigin.peer(node, request: request.request)
+        let origin: CommandOrigin =
+            request.request == Self.untrackedRequest
+            ? .untracked : .peer(node, request: request.request)
         guard let slot = groups.slotOfGroup[request.group], groups[slot].isLeader else {
             return answer(origin, .notNow)
         }
@@ -225,8 +270,8 @@ package final class CommandRouter {
 
     /// Tells the sender of a command its outcome.
     ///
-    /// `index` is the command's entry, for `done`. `text` is the reason for the user, for
-    /// `refused`.
+    /// `index` is the command's entry, for `done`. For `refused`, `text` is the reason for the user,
+    /// and the sender applies `index` before it reports the refusal.
     package func answer(
         _ origin: CommandOrigin,
         _ status: CommandReply.Status,
@@ -243,7 +288,29 @@ package final class CommandRouter {
         }
     }
 
-    /// Validates and proposes a command on the leader.
+    /// Whether commands wait for their turn on this node, the meta leader.
+    var hasQueued: Bool { queue.count > 0 }
+
+    /// Proposes the oldest queued command that is valid, if all earlier entries are applied.
+    ///
+    /// Commands go back to their senders if this node no longer leads, or if they have waited too
+    /// long. This must not be called while the effects of a Raft step are being processed.
+    func proposeQueued() {
+        while let entry = queue.first {
+            let isOverdue = shard.now.since(entry.since) > Self.queueTimeout
+            guard isOverdue || !acceptsCommands || meta.mayDecide else { return }
+            _ = queue.popFirst()
+            if acceptsCommands, meta.mayDecide {
+                propose(Self.decode(entry.command), entry.origin)
+            } else {
+                answer(entry.origin, .notNow)
+            }
+        }
+    }
+
+    private var acceptsCommands: Bool { meta.isLeading && meta.state.isFormed && !shard.isStopping }
+
+    /// Queues a command on the meta leader.
     ///
     /// A topic's commands go to the delegate.
     private func accept(_ bytes: [UInt8], _ slot: Int, _ origin: CommandOrigin) {
@@ -258,23 +325,32 @@ package final class CommandRouter {
                 text: "The topic's subjects and description are too long in total. Shorten them."
             )
         }
-        guard meta.isLeading, meta.state.isFormed, !shard.isStopping else {
-            return answer(origin, .notNow)
+        guard acceptsCommands else { return answer(origin, .notNow) }
+        if let command = Self.decode(bytes), Self.isIndependent(command) {
+            return isOutdated(command) ? answer(origin, .notNow) : propose(command, origin)
         }
-        let decoded = bytes.withUnsafeBytes { raw -> MetaCommand? in
+        guard queue.append(CommandQueue.Entry(command: bytes, origin: origin, since: shard.now))
+        else { return answer(origin, .notNow) }
+        groups.markDirty(slot)
+    }
+
+    private static func decode(_ bytes: [UInt8]) -> MetaCommand? {
+        bytes.withUnsafeBytes { raw in
             var reader = ByteReader(raw)
             return try? MetaCommand.decode(&reader)
         }
-        guard let requested = decoded, let command = resolve(requested) else {
+    }
+
+    /// Validates and proposes a command; `nil` is one that could not be decoded.
+    private func propose(_ requested: MetaCommand?, _ origin: CommandOrigin) {
+        let slot = GroupTable.metaSlot
+        guard let command = requested.flatMap(resolve) else {
             let text =
                 "The leader does not support this command. It may be running an older version."
             return answer(origin, .refused, text: text)
         }
-        guard meta.mayDecide || Self.isIndependent(command), !isOutdated(command) else {
-            return answer(origin, .notNow)
-        }
         if let text = meta.state.refusal(of: command) ?? refusal(ofNew: command) {
-            return answer(origin, .refused, text: text)
+            return answer(origin, .refused, at: groups[slot].applied, text: text)
         }
         guard command.level <= meta.state.level else {
             let text =
@@ -362,7 +438,10 @@ package final class CommandRouter {
     package var taskCount: Int { adminTasks.count }
 
     var queueLimits: [QueueLimit] {
-        [QueueLimit("commands", adminTasks.count, limit: Self.tasksMax)]
+        [
+            QueueLimit("commands", adminTasks.count, limit: Self.tasksMax),
+            QueueLimit("commands for the meta log", queue.count, limit: CommandQueue.countMax),
+        ]
     }
 
     var metrics: [Metric] {

@@ -79,7 +79,7 @@ package final class Formation {
     ///
     /// Once the log contains a cluster, only the stores that it names count.
     package func countsVote(of node: NodeID) -> Bool {
-        let state = meta.stateInLog
+        let state = meta.stateWithNodesInLog
         guard state.isFormed else { return mayCampaign }
         if Mutant.unformedVotes.isOn { return true }
         guard let peerIndex = peers.index(of: node), let record = state.node(node) else {

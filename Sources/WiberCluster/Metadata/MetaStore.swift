@@ -80,6 +80,20 @@ package final class MetaStore {
         return state
     }
 
+    /// A state with the same nodes as ``stateInLog``, whose topics may be older.
+    ///
+    /// Every new topic's election reads this while the next topic is being created. Applying that
+    /// entry would copy the table of topics.
+    var stateWithNodesInLog: MetaState {
+        let (applied, end) = (groups.meta.applied, groups.meta.lastEntry.index)
+        guard end > applied, end.rawValue - applied.rawValue <= 4 else { return stateInLog }
+        let areNodesUnchanged = (applied.rawValue + 1...end.rawValue).allSatisfy { index in
+            let chunk = log.withStore { $0.chunk(.meta, at: LogIndex(index)) }
+            return chunk.flatMap { MetaCommand($0) }?.changesOnlyTopic == true
+        }
+        return areNodesUnchanged ? state : stateInLog
+    }
+
     private func stateInLog(after applied: LogIndex) -> MetaState {
         var state = state
         var index = applied

@@ -4,25 +4,51 @@ import WiberBase
 ///
 /// A subject consists of tokens separated by dots. In a pattern, `*` matches one token, and a final
 /// `>` matches one or more. If the patterns of several topics match, the oldest topic captures the
-/// subject. Patterns are indexed by their first token, so that a lookup checks only a few of them.
+/// subject. Patterns are indexed by their first tokens, so that a lookup checks only a few of them.
 struct SubjectIndex: Sendable {
     private struct Pattern: Equatable, Sendable {
         var group: GroupID
         var tokens: [Substring]
     }
 
-    /// The patterns by their first token, which may be a wildcard.
-    private var patterns: [Substring: [Pattern]] = [:]
+    /// The patterns that share their first tokens, with a child for each next token.
+    private struct Node: Sendable {
+        var patterns: [Pattern] = []
+        var children: [Substring: Node] = [:]
+
+        mutating func update(_ path: ArraySlice<Substring>, _ change: (inout [Pattern]) -> Void) {
+            guard let token = path.first else { return change(&patterns) }
+            var child = children.removeValue(forKey: token) ?? Node()
+            child.update(path.dropFirst(), change)
+            if !child.patterns.isEmpty || !child.children.isEmpty { children[token] = child }
+        }
+
+        /// Visits at least the patterns that overlap `rest`, in no particular order.
+        func visit(_ rest: ArraySlice<Substring>, _ body: (Pattern) -> Void) {
+            for pattern in patterns { body(pattern) }
+            guard let token = rest.first else { return }
+            if token == "*" || token == ">" {
+                let next = token == ">" ? rest : rest.dropFirst()
+                for child in children.values { child.visit(next, body) }
+            } else {
+                for key in [token, "*", ">"] { children[key]?.visit(rest.dropFirst(), body) }
+            }
+        }
+    }
+
+    /// The number of tokens that are indexed, which limits the recursion.
+    private static let depthMax = 8
+
+    private var root = Node()
 
     mutating func insert(_ pattern: String, _ group: GroupID) {
-        let tokens = Self.tokens(pattern)
-        patterns[tokens[0], default: []].append(Pattern(group: group, tokens: tokens))
+        let added = Pattern(group: group, tokens: Self.tokens(pattern))
+        root.update(added.tokens.prefix(Self.depthMax)) { $0.append(added) }
     }
 
     mutating func remove(_ pattern: String, _ group: GroupID) {
-        let tokens = Self.tokens(pattern)
-        patterns[tokens[0]]?.removeAll { $0.group == group && $0.tokens == tokens }
-        if patterns[tokens[0]]?.isEmpty ?? false { patterns[tokens[0]] = nil }
+        let removed = Pattern(group: group, tokens: Self.tokens(pattern))
+        root.update(removed.tokens.prefix(Self.depthMax)) { $0.removeAll { $0 == removed } }
     }
 
     /// Returns the oldest topic with a matching pattern, or `nil` if `subject` is not a literal
@@ -30,25 +56,21 @@ struct SubjectIndex: Sendable {
     func group(capturing subject: String) -> GroupID? {
         let tokens = Self.tokens(subject)
         guard tokens.allSatisfy({ !$0.isEmpty && $0 != "*" && $0 != ">" }) else { return nil }
-        var oldest: GroupID?
-        for first in [tokens[0], "*", ">"] {
-            for pattern in patterns[first] ?? [] where oldest.map({ pattern.group < $0 }) ?? true {
-                if Self.matches(pattern.tokens, tokens) { oldest = pattern.group }
-            }
-        }
-        return oldest
+        return oldest(near: tokens) { Self.matches($0.tokens, tokens) }
     }
 
     /// Returns the oldest other topic with a pattern that overlaps `pattern`.
     func group(overlapping pattern: String, except group: GroupID?) -> GroupID? {
         let tokens = Self.tokens(pattern)
-        let isOpen = tokens[0] == "*" || tokens[0] == ">"
-        let candidates =
-            isOpen
-            ? patterns.values.flatMap { $0 }
-            : [tokens[0], "*", ">"].flatMap { patterns[$0] ?? [] }
-        return candidates.lazy.filter { $0.group != group && Self.overlap($0.tokens, tokens) }
-            .map(\.group).min()
+        return oldest(near: tokens) { $0.group != group && Self.overlap($0.tokens, tokens) }
+    }
+
+    private func oldest(near tokens: [Substring], where isWanted: (Pattern) -> Bool) -> GroupID? {
+        var oldest: GroupID?
+        root.visit(tokens[...]) { pattern in
+            if isWanted(pattern) { oldest = min(oldest ?? pattern.group, pattern.group) }
+        }
+        return oldest
     }
 
     private static func overlap(_ one: [Substring], _ other: [Substring]) -> Bool {

@@ -89,11 +89,7 @@ final class MetaApplier {
         replicas.groups[slot].placedAt = LogIndex(id.rawValue)
         replicas.lifecycle.openReplica(slot)
         frontend.router.capture(id, record.configuration.subjects)
-        if isReplica, replicas.groups[slot].raft?.lastIndex == .zero,
-            record.firstLeader == shard.selfID
-        {
-            replicas.consensus.step(slot, .campaign)
-        }
+        cluster.firstElection.begin(slot, record)
         shard.trace(
             .info,
             "topic opened",

@@ -25,6 +25,7 @@ extension ShardCore: ReplicaDelegate {
             broker.publisher.failForwards(of: replicas.groups[slot].id, exceptTo: leader)
             replicas.readIndex.leaderChanged(slot)
         }
+        if change.role == .leader { cluster.reports.didBecomeLeader(slot) }
         if slot == GroupTable.metaSlot, change.role == .leader {
             cluster.formation.didBecomeLeader()
         }

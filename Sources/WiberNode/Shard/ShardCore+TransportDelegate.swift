@@ -48,8 +48,12 @@ extension ShardCore: TransportDelegate {
         case .installSnapshot(let snapshot): repair.snapshots.receive(snapshot, from: node)
         case .transferLeadership(let request): cluster.leadership.receive(request)
         case .commandRequest(let request): cluster.commands.receive(request, from: node)
-        case .commandReply(let reply): cluster.commands.receive(reply, from: node)
-        case .appliedRequest: break
+        case .commandReply(let reply):
+            if !cluster.barrier.receive(reply, from: node) {
+                cluster.commands.receive(reply, from: node)
+            }
+        case .appliedRequest(let request, let index):
+            cluster.barrier.receive(request: request, for: index, from: node)
         case .topicUse(let group): broker.idle.noteUse(of: group)
         case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
         case .interest(let changes): frontend.router.receiveInterest(changes, from: node)

@@ -217,7 +217,7 @@ public final class ShardCore {
 
     private func endTurn(of slot: Int) {
         replicas.groups[slot].isDirty = false
-        if slot == GroupTable.metaSlot { cluster.endTurn() }
+        cluster.endTurn(of: slot)
         broker.endTurn(of: slot)
         frontend.subscriptions.deliver(slot)
     }

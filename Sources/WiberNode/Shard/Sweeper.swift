@@ -93,6 +93,7 @@ final class Sweeper {
         cluster.topicSync.requestConfirmation()
         repair.scrubber.sweep()
         cluster.commands.sweep()
+        cluster.barrier.sweep()
         broker.backups.sweep()
         broker.archive.expireReads()
         broker.archiver.sweep()

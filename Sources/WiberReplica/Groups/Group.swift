@@ -157,6 +157,11 @@ package final class Group {
         }
     }
 
+    /// Whether this node campaigns in the first election of a new topic, which it expects to win.
+    package var isFirstCandidate: Bool {
+        raft?.role == .candidate && raft?.currentTerm == Term(1)
+    }
+
     /// Whether this node leads the group, and an entry of its own term is committed.
     package var isTermCommitted: Bool { raft?.isTermCommitted ?? false }
 

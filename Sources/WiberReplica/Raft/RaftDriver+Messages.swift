@@ -56,7 +56,19 @@ extension RaftDriver {
                 [("node", peers.name(of: node)), ("topic", groups[slot].configuration.name)]
             )
         }
+        if case .voteResponse = message { probeLateVoter(envelope.sender, slot) }
         step(slot, .received(message, from: envelope.sender), chunks: chunks)
+    }
+
+    /// Probes a replica whose vote has arrived after the group's first election.
+    ///
+    /// The replica may have been created after the leader's first append reached its node.
+    private func probeLateVoter(_ node: NodeID, _ slot: Int) {
+        guard groups[slot].id != .meta, groups[slot].raft?.currentTerm == Term(1),
+            let progress = groups[slot].raft?.progress(of: node), progress.state == .probe,
+            progress.isReachable
+        else { return }
+        step(slot, .linkOpened(node.node, isSameIncarnation: true))
     }
 
     /// Whether the checksums of an append's chunks form a chain that continues the local log.
@@ -98,6 +110,23 @@ extension RaftDriver {
             return
         }
         links.sendRaft(groups[slot].id, encodeEnvelope(message, slot, to: node), [], to: peerIndex)
+    }
+
+    /// Sends the leader's commit index to the followers that are still syncing the committed entry.
+    ///
+    /// Raft tells a follower only after its acknowledgement. A new topic waits for every node, so
+    /// the slowest disk would delay it.
+    func announceCommit(_ slot: Int) {
+        guard let raft = groups[slot].raft, raft.role == .leader,
+            let entry = raft.log.entry(at: raft.commitIndex)
+        else { return }
+        let request = AppendRequest(term: raft.currentTerm, previous: entry, commit: entry.index)
+        for node in raft.configuration.members {
+            guard let progress = raft.progress(of: node), progress.state == .replicate,
+                progress.match < entry.index, progress.next > entry.index
+            else { continue }
+            send(.append(request), slot, to: node)
+        }
     }
 
     /// Sends entries from memory, or starts reading them from a segment.

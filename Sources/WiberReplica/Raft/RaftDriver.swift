@@ -287,6 +287,7 @@ package final class RaftDriver {
             delegate?.didApply(chunk, in: slot)
         }
         log.store.commit(id, through: through)
+        if id == .meta { announceCommit(slot) }
         delegate?.didCommit(in: slot)
         groups.markDirty(slot)
     }

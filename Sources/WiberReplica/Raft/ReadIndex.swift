@@ -151,6 +151,7 @@ package final class ReadIndex {
             states[slot].reads[context] = nil
             states[slot].reads[newContext] = read
             retries.append((groups[slot].id, newContext))
+            shard.requestSweep()
         }
     }
 

@@ -5,7 +5,7 @@ public struct CommandRequest: Sendable, Equatable {
     /// The maximum size of a command, in bytes.
     public static let lengthMax = (2 << 20) + 4_096
 
-    /// The request's ID, which is unique among the sender's requests.
+    /// The request's ID, which is unique among the sender's requests, or 0 for no reply.
     public var request: UInt64
     /// The meta group or a topic's group.
     public var group: GroupID
@@ -51,7 +51,7 @@ public struct CommandReply: Sendable, Equatable {
     public var request: UInt64
     /// The state of the command.
     public var status: Status
-    /// The command's log index; zero unless the status is `done`.
+    /// The command's log index, or the last entry on which a refusal is based; otherwise zero.
     public var index: LogIndex
     /// An explanation for the operator.
     public var text: String

@@ -58,6 +58,29 @@ struct SubjectTests {
         }
     }
 
+    @Test(arguments: [0, 6, 8])
+    func `two patterns overlap exactly if a subject matches both`(prefixLength: Int) {
+        var random = RandomSource(seed: 1)
+        let prefix = String(repeating: "p.", count: prefixLength)
+        var subjects: [[String]] = []
+        var longest: [[String]] = [Array(repeating: "p", count: prefixLength)]
+        for _ in 0..<4 {
+            longest = longest.flatMap { [$0 + ["a"], $0 + ["b"]] }
+            subjects += longest
+        }
+        for _ in 0..<100 {
+            let pair = (0..<2).map { _ in prefix + text(&random, from: ["a", "b", "*"], end: ">") }
+            let patterns = pair.map { $0.split(separator: ".").map(String.init) }
+            let overlaps = subjects.contains { subject in
+                patterns.allSatisfy { matches($0[...], subject[...]) }
+            }
+            var state = MetaState.formed()
+            state.create(topic("one", [pair[0]]), replicas: 1, at: 5)
+            let refusal = state.refusal(of: .createTopic(topic("two", [pair[1]]), replicas: []))
+            #expect((refusal != nil) == overlaps, "\(pair)")
+        }
+    }
+
     private func text(_ random: inout RandomSource, from words: [String], end: String) -> String {
         var tokens = (0..<Int.random(in: 1...4, using: &random)).map { _ in
             words.randomElement(using: &random) ?? "a"

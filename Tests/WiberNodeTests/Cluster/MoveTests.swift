@@ -362,6 +362,7 @@ struct MoveTests {
         #expect(harness.publish(node: 0, "news", "text") == 1)
         let first = try #require(harness.replicas("news").first)
         #expect(harness.administer(at: 0, .drain(node: "n\(first + 1)", true)) == .done)
+        #expect(harness.run { harness.machines[0].core?.meta.movingCount == 1 })
         let move = harness.machines[0].core?.meta.topic(group(harness))?.move
         let second = try #require(move?.target.first).node.rawValue
         #expect(harness.administer(at: 0, .drain(node: "n\(second)", true)) == .done)

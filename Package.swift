@@ -82,8 +82,8 @@ let package = Package(
         pure(
             "WiberJetStream",
             [
-"WiberBase", "WiberConsumer", "WiberSubject", "WiberTime", "WiberWire", 
-]
+                "WiberBase", "WiberConsumer", "WiberSubject", "WiberTime", "WiberWire",
+            ]
         ),
         pure("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         pure(
@@ -249,7 +249,7 @@ let package = Package(
             name: "WiberServer",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
-                "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode", "WiberShard",
+                "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode", "WiberShard", "WiberWire",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -257,12 +257,20 @@ let package = Package(
             swiftSettings: settings
         ),
         .target(
+            name: "WiberDropIn",
+            dependencies: [
+                "CWiber", "WiberBase", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
+                "WiberShard", "WiberWire",
+            ],
+            swiftSettings: settings
+        ),
+        .target(
             name: "WiberCLI",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench",
-                "WiberConfig", "WiberConsole", "WiberHTTP", "WiberLog", "WiberNIO",
-                "WiberNode", "WiberServer", "WiberShard", "WiberSim", "WiberSimRunner",
-                "WiberTime", "WiberWire",
+                "WiberConfig", "WiberConsole", "WiberDropIn", "WiberHTTP", "WiberLog",
+                "WiberNIO", "WiberNode", "WiberServer", "WiberShard", "WiberSim",
+                "WiberSimRunner", "WiberTime", "WiberWire",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -395,6 +403,12 @@ let package = Package(
             ]
         ),
         tests("WiberJetStreamTests", ["WiberBase", "WiberJetStream", "WiberWire"]),
+        tests(
+            "WiberDropInTests",
+            [
+                "WiberBase", "WiberConfig", "WiberDropIn", "WiberShard",
+            ]
+        ),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests(
             "WiberBackupTests",

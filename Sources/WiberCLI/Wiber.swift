@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import WiberConfig
+import WiberDropIn
 
 /// The root command, which groups the server, the client commands and the tools.
 struct Wiber: AsyncParsableCommand {
@@ -54,13 +55,16 @@ struct Wiber: AsyncParsableCommand {
 /// Runs the command that the process's arguments name, and exits the process if it fails.
 @MainActor
 package func runCommandLine() async {
+    let program = CommandLine.arguments.first?.split(separator: "/").last ?? ""
+    let isDropIn = program == DropInServer.programName
+    let typed = Array(CommandLine.arguments.dropFirst())
+    // These signals must not kill a server before it has installed its handlers.
+    if isDropIn || typed.first == "serve" || typed.starts(with: ["cluster", "up"]) {
+        signal(SIGHUP, SIG_IGN)
+        signal(SIGUSR1, SIG_IGN)
+    }
+    if isDropIn { exit(await DropInServer.main(typed)) }
     do {
-        let typed = Array(CommandLine.arguments.dropFirst())
-        // These signals must not kill a server before it has installed its handlers.
-        if typed.first == "serve" || typed.starts(with: ["cluster", "up"]) {
-            signal(SIGHUP, SIG_IGN)
-            signal(SIGUSR1, SIG_IGN)
-        }
         await Wiber.main(try Invocation.arguments(from: typed, root: Wiber.self))
     } catch {
         Terminal.printError("wiber: \(error)")

@@ -185,6 +185,12 @@ package final class LineClient {
     /// HTTP port.
     private func overHTTP<Answer>(_ ask: (ServerAddress) throws -> Answer) throws -> Answer {
         guard isWiber else { throw ClientError.notWiber(address: "\(connection.address)") }
+        guard httpAddress.port != 0 else {
+            throw ClientError.refused(
+                "The server at \(connection.address) has no HTTP port, which this command needs."
+                    + " Start nats-server with -m PORT."
+            )
+        }
         do {
             return try ask(httpAddress)
         } catch ClientError.unreachable(let address, let reason) {

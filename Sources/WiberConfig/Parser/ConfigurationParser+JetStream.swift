@@ -15,8 +15,8 @@ extension ConfigurationParser {
         }
         if let domain = reader.text(fields["domain"], "jetstream.domain") {
             settings.domain = domain
-            if let refusal = JetStreamSettings.refusal(ofDomain: domain) {
-                reader.error(fields["domain"], refusal)
+            if let rule = JetStreamSettings.rule(brokenByDomain: domain) {
+                reader.error(fields["domain"], "Invalid jetstream.domain: \(rule).")
             }
         }
         let replicas = fields["default_replicas"]
@@ -28,16 +28,15 @@ extension ConfigurationParser {
 }
 
 extension JetStreamSettings {
-    /// The reason why a name cannot be the domain in `$JS.<domain>.API`, or `nil` if it can.
-    static func refusal(ofDomain name: String) -> String? {
-        let start = "Invalid JetStream domain '\(ConfigurationReader.shown(name))': "
+    /// The rule that keeps a name from being the domain in `$JS.<domain>.API`, or `nil` if none does.
+    package static func rule(brokenByDomain name: String) -> String? {
         let isToken = name.allSatisfy {
             $0.isASCII && ($0.isLetter || $0.isNumber) || "_-".contains($0)
         }
         guard isToken, (1...255).contains(name.count) else {
-            return start + "use 1 to 255 letters, digits, `_` or `-`."
+            return "use 1 to 255 letters, digits, `_` or `-`"
         }
         guard ["API", "ACK", "FC", "EVENT"].contains(name) else { return nil }
-        return start + "the subjects below $JS.\(name) are reserved. Choose another name."
+        return "the subjects below $JS.\(name) are reserved, so choose another name"
     }
 }

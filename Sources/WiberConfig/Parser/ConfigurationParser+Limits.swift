@@ -4,12 +4,9 @@ import Yams
 
 /// Tags, placement, quotas and memory limits.
 extension ConfigurationParser {
-    /// A smaller quota would leave little space beside the WAL's files.
-    private static let diskQuotaMin: UInt64 = 512 << 20
-
     mutating func parseDiskQuota(_ node: Node?) -> UInt64? {
         guard let quota = reader.bytes(node, "disk_quota") else { return nil }
-        if quota < Self.diskQuotaMin {
+        if quota < ClusterConfiguration.diskQuotaMin {
             reader.error(
                 node,
                 "`disk_quota` must be at least 512MiB, to leave space beside the write-ahead log."

@@ -6,6 +6,9 @@ import Yams
 
 /// The contents of a cluster's YAML configuration file.
 package struct ClusterConfiguration: Sendable {
+    /// The smallest ``diskQuota``, which leaves enough space beside the WAL's files.
+    package static let diskQuotaMin: UInt64 = 512 << 20
+
     /// The cluster's name.
     package var cluster = "wiber"
     /// The nodes, sorted by id.

@@ -53,7 +53,7 @@ public final class ShardHost: @unchecked Sendable {
     /// The shortest delay of a timer, which lets NIO poll its sockets, in nanoseconds.
     static let delayMin: UInt64 = 50_000
     /// The time that clients have at shutdown to read their last replies.
-    static let drainTime = TimeAmount.milliseconds(250)
+    public static let drainTime = Duration.milliseconds(250)
 
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let loop: any EventLoop
@@ -129,20 +129,45 @@ public final class ShardHost: @unchecked Sendable {
         client: ListenAddress,
         peer: ListenAddress?
     ) async throws(ListenError) -> Ports {
-        logThread.start()
-        flushThread.start()
-        markThread.start()
-        readThread.start()
+        startThreads()
         var ports = Ports(client: 0, peer: nil)
         if let peer { ports.peer = try await listen(peer, .peer) }
         ports.client = try await listen(client, .client)
+        startTurns()
+        return ports
+    }
+
+    /// Starts a shard that has no peers, and binds its port once it is ready.
+    ///
+    /// A shard that is not ready after `limit`, for example on a full disk, listens anyway.
+    ///
+    /// - Throws: ``ListenError`` if the port cannot be bound.
+    public func start(
+        client: ListenAddress,
+        whenReadyOrAfter limit: Duration
+    ) async throws(ListenError) -> Ports {
+        startThreads()
+        startTurns()
+        let deadline = ContinuousClock.now + limit
+        while ContinuousClock.now < deadline,
+            (try? await loop.submit { self.core.readiness() == nil }.get()) == false
+        {
+            try? await Task.sleep(for: .milliseconds(1))
+        }
+        return Ports(client: try await listen(client, .client), peer: nil)
+    }
+
+    private func startThreads() {
+        for thread in [logThread, flushThread, markThread, readThread] { thread.start() }
+    }
+
+    private func startTurns() {
         loop.execute {
             self.watchClock()
             self.startWatchdog()
             self.buffers.tidy(on: self)
             self.scheduleTurn()
         }
-        return ports
     }
 
     /// Transfers leaderships and shuts the shard down, then calls ``Callbacks/stopped``.
@@ -164,12 +189,12 @@ public final class ShardHost: @unchecked Sendable {
 
     /// Closes all connections and stops the threads, after which the host must not be used.
     ///
-    /// Clients get a moment to read their last replies. The call waits for running jobs.
-    public func close() async {
+    /// Clients get `drainTime` to read their last replies. The call waits for running jobs.
+    public func close(drainTime: Duration = ShardHost.drainTime) async {
         let channels = try? await loop.submit { self.beginClosing() }.get()
         let closings = (channels ?? []).map(\.closeFuture)
         let all = EventLoopFuture.andAllComplete(closings, on: loop)
-        let timeout = loop.scheduleTask(in: Self.drainTime) {
+        let timeout = loop.scheduleTask(in: TimeAmount(drainTime)) {
             for channel in channels ?? [] { channel.close(promise: nil) }
         }
         try? await all.get()

@@ -1,3 +1,5 @@
+import CWiber
+import Glibc
 import WiberBase
 
 /// The format of log lines.
@@ -6,6 +8,15 @@ package enum LogFormat: String, Sendable, CaseIterable {
     case text
     /// One JSON object per line, with `time`, `level` and `message` before the other fields.
     case json
+    /// As nats-server writes it: `[PID] DATE TIME [INF] message key=value …`.
+    case nats
+
+    /// The line that says why the process exits.
+    package func fatalLine(_ reason: String) -> String {
+        guard self == .nats else { return "wiber: \(reason)" }
+        let now = Timestamp(wiber_wall_nanoseconds())
+        return LogLine(time: now, level: "critical", message: reason, fields: []).rendered(as: self)
+    }
 }
 
 /// One line of the log, without its newline.
@@ -20,13 +31,22 @@ struct LogLine {
 
     func rendered(as format: LogFormat) -> String {
         switch format {
-        case .text: text
+        case .text: "\(time.rfc3339) \(level) \(text)"
         case .json: json
+        case .nats: "\(natsPrefix) \(text)"
         }
     }
 
+    private var natsPrefix: String {
+        let tags = ["debug": "DBG", "warning": "WRN", "error": "ERR", "critical": "FTL"]
+        // The first 26 characters of the time end with the microseconds.
+        let clock = time.rfc3339.prefix(26).map { $0 == "-" ? "/" : $0 == "T" ? " " : $0 }
+        return "[\(getpid())] \(String(clock)) [\(tags[level] ?? "INF")]"
+    }
+
+    /// The message and the fields.
     private var text: String {
-        var line = "\(time.rfc3339) \(level) \(Self.flattened(message))"
+        var line = Self.flattened(message)
         for field in fields { line += " \(field.key)=\(Self.quotedIfNeeded(field.value))" }
         return line
     }

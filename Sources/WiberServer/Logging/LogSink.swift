@@ -8,7 +8,8 @@ import WiberHTTP
 ///
 /// Neither output blocks the other or the caller.
 final class LogSink: Sendable {
-    private let errors: LogOutput
+    /// `nil` if only the file gets the lines.
+    private let errors: LogOutput?
     private let file: LogOutput
     private let format: LogFormat
     private let opened: OpenLogFile
@@ -18,19 +19,24 @@ final class LogSink: Sendable {
     /// Opens the file, and creates `directory` if necessary.
     ///
     /// The directory's parent must exist. On a full disk, the file is opened once there is space.
+    /// A path in `only` replaces both standard error and `console.log`.
     ///
     /// - Throws: ``LogFileError``
-    init(directory: String, format: LogFormat = .text) throws(LogFileError) {
-        let opened = try OpenLogFile(directory: directory)
+    init(directory: String, format: LogFormat = .text, only: String? = nil) throws(LogFileError) {
+        let opened = try OpenLogFile(
+            path: only ?? directory + "/console.log",
+            directory: only == nil ? directory : nil
+        )
         let notice: @Sendable (UInt64) -> String = { count in
             Self.warning("log lines were dropped here", [("lines", "\(count)")], format)
         }
         self.opened = opened
         self.format = format
         file = LogOutput(label: "log to console.log", notice: notice) { opened.write($0) }
-        errors = LogOutput(label: "log to standard error", notice: notice) {
+        let errors = LogOutput(label: "log to standard error", notice: notice) {
             writeAll($0, to: STDERR_FILENO)
         }
+        self.errors = only == nil ? errors : nil
     }
 
     private static func warning(
@@ -44,11 +50,11 @@ final class LogSink: Sendable {
     }
 
     /// The number of lines dropped because they could not be written fast enough.
-    var droppedLines: UInt64 { errors.droppedLines + file.droppedLines }
+    var droppedLines: UInt64 { (errors?.droppedLines ?? 0) + file.droppedLines }
 
     /// Writes a line to both outputs.
     func write(_ line: String) {
-        let hasBegunToDrop = errors.add(line)
+        let hasBegunToDrop = errors?.add(line) == true
         file.add(line)
         recent.add(line)
         guard hasBegunToDrop else { return }
@@ -67,27 +73,30 @@ final class LogSink: Sendable {
 
     /// Waits until everything so far is written, for at most a second each.
     func flush() {
-        errors.flush()
+        errors?.flush()
         file.flush()
     }
 }
 
 /// A ``LogFile`` that is safe to share between threads.
 private final class OpenLogFile: Sendable {
-    private let directory: String
+    private let path: String
+    /// The directory to create for the file, if any.
+    private let directory: String?
     /// `nil` until the disk has had space for the file.
     private let file: Mutex<LogFile?>
 
-    init(directory: String) throws(LogFileError) {
+    init(path: String, directory: String?) throws(LogFileError) {
+        self.path = path
         self.directory = directory
-        file = Mutex(try Self.open(in: directory))
+        file = Mutex(try Self.open(path, in: directory))
     }
 
     func write(_ bytes: [UInt8]) {
         file.withLock { file in
             if file == nil {
                 do throws(LogFileError) {
-                    file = try Self.open(in: directory)
+                    file = try Self.open(path, in: directory)
                 } catch {
                     return  // Standard error has these lines, and logging must not stop a node.
                 }
@@ -101,12 +110,15 @@ private final class OpenLogFile: Sendable {
         file.withLock { $0?.reopen() }
     }
 
-    private static func open(in directory: String) throws(LogFileError) -> sending LogFile? {
+    private static func open(
+        _ path: String,
+        in directory: String?
+    ) throws(LogFileError) -> sending LogFile? {
         do throws(LogFileError) {
-            if mkdir(directory, 0o700) != 0, errno != EEXIST {
+            if let directory, mkdir(directory, 0o700) != 0, errno != EEXIST {
                 throw LogFileError(path: directory, code: errno)
             }
-            return try LogFile(path: directory + "/console.log")
+            return try LogFile(path: path)
         } catch {
             guard error.code == ENOSPC || error.code == EDQUOT else { throw error }
             return nil

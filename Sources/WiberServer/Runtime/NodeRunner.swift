@@ -4,7 +4,7 @@ import Logging
 import UnixSignals
 import WiberBase
 package import WiberConfig
-import WiberLog
+package import WiberLog
 import WiberNIO
 import WiberNode
 package import WiberShard
@@ -33,6 +33,16 @@ package struct NodeRunner: Sendable {
     package var limits = ClientLimits()
     /// The settings of the configuration file that a reload compares.
     package var startupSettings: [String: Int] = [:]
+    /// Reads the file at ``configurationPath`` for a reload.
+    package var readConfiguration: @Sendable (String) throws -> ClusterConfiguration = {
+        try ClusterConfiguration.read($0)
+    }
+    /// A file that gets all log lines, in place of standard error and `console.log`.
+    package var logFile: String?
+    /// When and where the node listens.
+    package var listeners = ListenerSettings()
+    /// The sizes of the files in the data directory.
+    package var storage = LogOptions()
 
     /// The time limit for an orderly stop, which takes under a second unless the disk hangs.
     static let stopTime = Duration.seconds(10)
@@ -100,7 +110,7 @@ package struct NodeRunner: Sendable {
         let data = try DataDirectory(path: directory)
         defer { data.removeProcessID() }
         try DirectoryRecovery(path: directory).requireFinished()
-        let sink = try LogSink(directory: directory + "/logs", format: logFormat)
+        let sink = try LogSink(directory: directory + "/logs", format: logFormat, only: logFile)
         defer { sink.flush() }
         let format = logFormat
         let level: Logger.Level = isVerbose ? .debug : .info
@@ -123,6 +133,7 @@ package struct NodeRunner: Sendable {
             let core = try openShard(configuration, data.disk, logger, clientsMax)
             let node = RunningNode(
                 address: address,
+                listeners: listeners,
                 host: makeHost(core, sink, logger, data, events.continuation, clientsMax),
                 sink: sink,
                 logger: logger,
@@ -131,6 +142,7 @@ package struct NodeRunner: Sendable {
             )
             let reloader = Reloader(
                 path: configurationPath,
+                read: readConfiguration,
                 startupSettings: startupSettings,
                 host: node.host,
                 sink: sink,
@@ -148,7 +160,7 @@ package struct NodeRunner: Sendable {
             }
         } catch {
             // The command prints the error to standard error.
-            sink.writeToFile("wiber: \(error)")
+            sink.writeToFile(format.fatalLine("\(error)"))
             throw error
         }
     }
@@ -235,7 +247,7 @@ package struct NodeRunner: Sendable {
                 tracesConnections: isVerbose,
                 fatal: { reason in
                     ExitDeadline.set(seconds: 3)
-                    sink.write("wiber: \(reason)")
+                    sink.write(logFormat.fatalLine(reason))
                     sink.flush()
                     data.removeProcessID()
                     _exit(1)  // Without exit handlers: other threads still run.
@@ -253,7 +265,7 @@ package struct NodeRunner: Sendable {
         _ logger: Logger,
         _ clientsMax: Int
     ) throws -> sending ShardCore {
-        var options = LogOptions()
+        var options = storage
         options.hasReplicas = configuration.nodes.count > 1
         let (store, recovery) = try LogStore.open(disk, options: options, identity: identity)
         report(recovery, logger)

@@ -15,6 +15,7 @@ enum MaintenanceRequest: Sendable {
 struct Reloader: Sendable {
     /// The configuration file; `nil` if the node has none.
     let path: String?
+    let read: @Sendable (String) throws -> ClusterConfiguration
     /// The settings with which the node started (``ClusterConfiguration/startupSettings``).
     let startupSettings: [String: Int]
     let host: ShardHost
@@ -40,9 +41,9 @@ struct Reloader: Sendable {
         }
         let file: ClusterConfiguration
         do {
-            file = try ClusterConfiguration.read(path)
+            file = try read(path)
         } catch {
-            let problems = error.description.split(separator: "\n").prefix(10)
+            let problems = "\(error)".split(separator: "\n").prefix(10)
             logger.error(
                 "configuration not reloaded: the file is invalid, and the old settings stay in force",
                 metadata: ["what": "\(problems.joined(separator: " "))"]

@@ -5,6 +5,7 @@ import WiberConfig
 import WiberHTTP
 import WiberNIO
 import WiberShard
+import WiberWire
 
 /// How a node is asked to stop.
 enum StopRequest: Sendable {
@@ -25,6 +26,7 @@ enum NodeEvent: Sendable {
 struct NodePorts: Sendable {
     var client: Int
     var peer: Int?
+    /// Zero if the node has no HTTP port.
     var http: Int
 }
 
@@ -38,7 +40,11 @@ struct StopError: Error, CustomStringConvertible {
 
 /// Runs the listeners and the shutdown of a node whose data directory is open.
 struct RunningNode: Sendable {
+    /// The longest time for which the ports stay closed because the node is not ready.
+    private static let readyTime = Duration.seconds(3)
+
     let address: NodeAddress
+    let listeners: ListenerSettings
     let host: ShardHost
     let sink: LogSink
     let logger: Logger
@@ -71,42 +77,60 @@ struct RunningNode: Sendable {
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
         await http.stop()
-        await host.close()
+        await host.close(drainTime: listeners.drainTime)
         logger.info("stopped")
     }
 
     private func listen(_ http: HTTPServer) async throws -> NodePorts {
-        let ports = try await host.start(
-            client: ListenAddress(host: address.listen, port: address.port, purpose: .clients),
-            peer: address.rpcPort.map {
-                ListenAddress(host: address.listen, port: $0, purpose: .nodes)
+        let ports = try await startHost()
+        let httpHost: String? =
+            switch listeners.http {
+            case .shared: address.listen
+            case .at(let ip): ip
+            case .off: nil
             }
-        )
+        var httpAddress = httpHost.map { HostPort(host: $0, port: address.httpPort) }
+        if let wanted = httpAddress {
+            httpAddress?.port = try await http.start(
+                routes(clientPort: ports.client).router,
+                at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http)
+            )
+        }
+        let bound = { HostPort(host: address.listen, port: $0) }
+        logger.info("Listening for client connections on \(bound(ports.client))")
+        if let peer = ports.peer { logger.info("Listening for peer connections on \(bound(peer))") }
+        var metadata: Logger.Metadata = ["node": "\(address.name)"]
+        if let httpAddress {
+            logger.info("Listening for HTTP connections on \(httpAddress)")
+            metadata["http_port"] = "\(httpAddress.port)"
+        }
+        logger.info("Server is ready", metadata: metadata)
+        return NodePorts(client: ports.client, peer: ports.peer, http: httpAddress?.port ?? 0)
+    }
+
+    private func startHost() async throws -> ShardHost.Ports {
+        let client = ListenAddress(host: address.listen, port: address.port, purpose: .clients)
+        let peer = address.rpcPort.map {
+            ListenAddress(host: address.listen, port: $0, purpose: .nodes)
+        }
+        guard listeners.waitsUntilReady, peer == nil else {
+            return try await host.start(client: client, peer: peer)
+        }
+        return try await host.start(client: client, whenReadyOrAfter: Self.readyTime)
+    }
+
+    private func routes(clientPort: Int) -> NodeRoutes {
         let wildcards = ["0.0.0.0": "127.0.0.1", "::": "::1"]
-        let routes = NodeRoutes(
+        return NodeRoutes(
             host: host,
             server: ServerAddress(
                 host: wildcards[address.listen] ?? address.listen,
-                port: ports.client
+                port: clientPort
             ),
             settings: settings,
             version: version,
             log: sink.recent
         ) { [sink] in ProcessMetrics.current + [Self.droppedLines(sink)] }
-        let httpPort = try await http.start(
-            routes.router,
-            at: ListenAddress(host: address.listen, port: address.httpPort, purpose: .http)
-        )
-        logger.info("Listening for client connections on \(address.listen):\(ports.client)")
-        if let peer = ports.peer {
-            logger.info("Listening for peer connections on \(address.listen):\(peer)")
-        }
-        logger.info("Listening for HTTP connections on \(address.listen):\(httpPort)")
-        logger.info(
-            "Server is ready",
-            metadata: ["node": "\(address.name)", "http_port": "\(httpPort)"]
-        )
-        return NodePorts(client: ports.client, peer: ports.peer, http: httpPort)
     }
 
     private func serve(

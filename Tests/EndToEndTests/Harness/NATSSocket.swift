@@ -10,8 +10,12 @@ final class NATSSocket {
     let info: String
 
     /// Connects, and waits for the first PONG.
-    init(_ node: Node, connect: String = NATSSocket.connect) throws {
-        socket = try Socket(port: node.port, at: node.site)
+    convenience init(_ node: Node, connect: String = NATSSocket.connect) throws {
+        try self.init(port: node.port, at: node.site, connect: connect)
+    }
+
+    init(port: Int, at site: Site = .loopback, connect: String = NATSSocket.connect) throws {
+        socket = try Socket(port: port, at: site)
         try socket.send(Array((connect + "PING\r\n").utf8))
         var bytes: [UInt8] = []
         while !String(decoding: bytes, as: UTF8.self).hasSuffix("PONG\r\n") {

@@ -25,6 +25,12 @@ struct LogLineTests {
         )
     }
 
+    @Test func `a line in the format of nats-server has its prefix`() {
+        let time = Timestamp(1_700_000_000_123_456_789)
+        let line = LogLine(time: time, level: "warning", message: "slow", fields: [("ms", "5")])
+        #expect(line.rendered(as: .nats).hasSuffix("] 2023/11/14 22:13:20.123456 [WRN] slow ms=5"))
+    }
+
     @Test(arguments: LogFormat.allCases)
     func `no field value can break the line`(format: LogFormat) {
         let evil = "a\nb\rc\u{2028}d\u{1B}[31m\u{7F}\u{85}e\"\\"

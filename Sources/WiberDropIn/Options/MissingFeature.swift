@@ -1,0 +1,46 @@
+/// A feature of nats-server whose flags and keys are refused with an explanation.
+enum MissingFeature: CaseIterable {
+    case cluster
+    case tls
+    case authentication
+
+    /// Finds the feature of a flag or key.
+    init?(named name: String) {
+        guard let feature = Self.allCases.first(where: { $0.names.contains(name) }) else {
+            return nil
+        }
+        self = feature
+    }
+
+    /// Why the feature is refused, and what to do instead.
+    var reason: String {
+        switch self {
+        case .cluster:
+            "Under the name nats-server, it runs a single node. For a cluster, use `wiber serve"
+                + " --config` or `wiber cluster up`."
+        case .tls: "TLS is not available yet. Remove it, or terminate TLS in a proxy."
+        case .authentication:
+            "Authentication is not available yet. Remove it only if every client may connect."
+        }
+    }
+
+    private var names: [String] {
+        switch self {
+        case .cluster:
+            [
+                "cluster", "cluster_listen", "cluster_name", "cluster_advertise", "routes",
+                "no_advertise", "connect_retries",
+            ]
+        case .tls:
+            [
+                "tls", "tlsverify", "tlscert", "tlskey", "tlscacert", "help_tls", "ms", "https",
+                "https_port", "allow_non_tls",
+            ]
+        case .authentication:
+            [
+                "user", "pass", "auth", "authorization", "accounts", "no_auth_user", "operator",
+                "resolver", "resolver_preload", "system_account",
+            ]
+        }
+    }
+}

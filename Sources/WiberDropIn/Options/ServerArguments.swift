@@ -1,0 +1,100 @@
+/// The command line of nats-server.
+///
+/// As in Go's `flag` package, a flag has one or two dashes, and its value follows or is joined with
+/// `=`. A Boolean flag takes a value only after `=`.
+struct ServerArguments: Sendable {
+    /// What the process is asked to do.
+    enum Action {
+        case serve
+        case checkFile
+        case printVersion
+        case printHelp
+    }
+
+    static let usage = """
+        Usage: nats-server [options]
+
+        Run one Wiber node with the options of nats-server.
+
+          -a, --addr, --net <host>   Bind this address (default: 0.0.0.0).
+          -p, --port <port>          Accept clients on this port (default: 4222; -1: any free port).
+          -m, --http_port <port>     Serve monitoring, the HTTP API and the console on this port.
+          -n, --name, --server_name <name>
+                                     Report this server name to clients.
+          -js, --jetstream           Enable JetStream.
+          -sd, --store_dir <dir>     Keep streams in this directory (default: a temporary one).
+          -c, --config <file>        Read this configuration file. Flags override it.
+          -t                         Check the configuration file and exit.
+          -l, --log <file>           Log to this file instead of standard error.
+          -D, --debug, -V, --trace, -VV, -DV, -DVV
+                                     Log debug messages.
+          -v, --version              Print the nats-server version that Wiber reports to clients.
+          -h, --help                 Print this text.
+        """
+
+    /// The key of the configuration file that each flag with a value sets.
+    private static let valueKeys = [
+        "a": "net", "addr": "net", "net": "net", "p": "port", "port": "port", "m": "http_port",
+        "http_port": "http_port", "n": "server_name", "name": "server_name",
+        "server_name": "server_name", "sd": "store_dir", "store_dir": "store_dir",
+        "l": "log_file", "log": "log_file",
+    ]
+    /// The key that each Boolean flag sets.
+    private static let switchKeys = [
+        "js": "jetstream", "jetstream": "jetstream", "D": "debug", "debug": "debug",
+        "DV": "debug", "DVV": "debug", "V": "trace", "VV": "trace", "trace": "trace",
+    ]
+    private static let actions: [String: Action] = [
+        "t": .checkFile, "v": .printVersion, "version": .printVersion, "h": .printHelp,
+        "help": .printHelp,
+    ]
+
+    private(set) var action = Action.serve
+    /// The path of the configuration file.
+    private(set) var file: String?
+    private var overrides: [(flag: String, key: String, value: String)] = []
+
+    /// Parses the arguments that follow the program's name.
+    init(_ arguments: [String]) throws(OptionError) {
+        var rest = arguments[...]
+        while let argument = rest.popFirst() {
+            let flag = String(argument.prefix { $0 != "=" })
+            let joined = flag == argument ? nil : String(argument.dropFirst(flag.count + 1))
+            let name = String(flag.dropFirst(flag.hasPrefix("--") ? 2 : 1))
+            func value() throws(OptionError) -> String {
+                if let value = joined ?? rest.popFirst() { return value }
+                throw OptionError("The flag \(flag) needs a value.")
+            }
+            guard flag.hasPrefix("-") else {
+                throw OptionError("Unexpected argument '\(argument)'. See nats-server --help.")
+            }
+            if let key = Self.valueKeys[name] {
+                overrides.append((flag, key, try value()))
+            } else if let key = Self.switchKeys[name] {
+                overrides.append((flag, key, joined ?? "true"))
+            } else if name == "c" || name == "config" {
+                file = try value()
+            } else if let asked = Self.actions[name] {
+                action = asked
+            } else {
+                let reason = MissingFeature(named: name)?.reason ?? "See nats-server --help."
+                throw OptionError("Wiber does not support the flag \(flag). \(reason)")
+            }
+        }
+        if action == .checkFile, file == nil { throw OptionError("The flag -t needs -c FILE.") }
+    }
+
+    /// Reads the file, if there is one, and applies the flags over it.
+    func options() throws(OptionError) -> ServerOptions {
+        var options = ServerOptions()
+        if let file { try options.read(file: file) }
+        for (flag, key, value) in overrides {
+            do {
+                _ = try options.set(key, to: .text(value))
+            } catch {
+                throw OptionError("Invalid value for \(flag): \(error).")
+            }
+        }
+        return options
+    }
+}

@@ -1,0 +1,110 @@
+import WiberBase
+import WiberConfig
+import WiberShard
+
+/// What nats-server's flags and configuration file ask of a server.
+struct ServerOptions: Equatable, Sendable {
+    /// The port that stands for any free port.
+    static let anyPort = -1
+
+    var host = "0.0.0.0"
+    /// The client port, or ``anyPort``.
+    var port = 4_222
+    /// The address of the HTTP port; `nil` for ``host``.
+    var httpHost: String?
+    /// The HTTP port, ``anyPort``, or `nil` for none.
+    var httpPort: Int?
+    var serverName: String?
+    var hasJetStream = false
+    var domain = ""
+    var storeDirectory: String?
+    var diskQuota: UInt64?
+    var logFile: String?
+    var isDebug = false
+    var isTrace = false
+    var limits = ClientLimits()
+    var lameDuck = LameDuckConfiguration()
+
+    /// Applies one top-level key, in lower case.
+    ///
+    /// - Returns: `false` if Wiber does not support the key.
+    mutating func set(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
+        switch key {
+        case "port": setPort(try value.port())
+        case "net", "host": host = try value.host() ?? Self().host
+        case "listen":
+            let address = try value.address()
+            host = address.host ?? host
+            setPort(address.port)
+        case "http_port", "monitor_port": setHTTPPort(try value.port())
+        case "http":
+            let address = try value.address()
+            httpHost = address.host
+            setHTTPPort(address.port)
+        case "server_name": serverName = try Self.nonEmpty(value)
+        case "jetstream": hasJetStream = try value.flag()
+        case "store_dir", "storedir": storeDirectory = try Self.nonEmpty(value)
+        case "log_file", "logfile": logFile = try Self.nonEmpty(value)
+        case "debug": isDebug = try value.flag()
+        case "trace": isTrace = try value.flag()
+        case "lame_duck_duration": lameDuck.duration = try value.duration()
+        case "lame_duck_grace_period": lameDuck.grace = try value.duration()
+        case _: return try setLimit(key, to: value)
+        }
+        return true
+    }
+
+    /// Applies one key of the `jetstream` block, like ``set(_:to:)``.
+    mutating func setJetStream(_ key: String, to value: SettingValue) throws(OptionError) -> Bool {
+        switch key {
+        case "enabled", "enable": hasJetStream = try value.flag()
+        case "store_dir", "storedir", "store": storeDirectory = try Self.nonEmpty(value)
+        case "domain":
+            domain = try value.string()
+            if let rule = JetStreamSettings.rule(brokenByDomain: domain) { throw OptionError(rule) }
+        case "max_file_store", "max_file":
+            let range = Int(ClusterConfiguration.diskQuotaMin)...Int.max
+            diskQuota = value == .text("-1") ? nil : UInt64(try value.integer(in: range))
+        case _: return false
+        }
+        return true
+    }
+
+    /// A hash of each setting that a reload cannot change, comparable within one process.
+    var startupSettings: [String: Int] {
+        [
+            "listen": "\(host):\(port)", "http": "\(httpHost ?? ""):\(httpPort ?? 0)",
+            "server_name": serverName ?? "", "log_file": logFile ?? "",
+            "jetstream": "\(hasJetStream) \(domain) \(diskQuota ?? 0)",
+            "store_dir": storeDirectory ?? "", "debug": "\(isDebug || isTrace)",
+            "lame_duck_duration": "\(lameDuck.duration.nanoseconds)",
+            "lame_duck_grace_period": "\(lameDuck.grace.nanoseconds)",
+        ].mapValues { (text: String) in text.hashValue }
+    }
+
+    private mutating func setLimit(
+        _ key: String,
+        to value: SettingValue
+    ) throws(OptionError) -> Bool {
+        switch key {
+        case "max_payload":
+            limits.payloadBytes = try value.integer(in: 1...ClientLimits.payloadBytesMax)
+        case "max_connections", "max_conn":
+            limits.connections = try value.integer(in: 1...ClientLimits.connectionsMax)
+        case "max_pending": limits.pendingBytes = try value.integer(in: (1 << 10)...Int.max)
+        case "ping_interval": limits.pingInterval = try value.duration()
+        case "ping_max": limits.pingsMax = try value.integer(in: 1...1_000)
+        case _: return false
+        }
+        return true
+    }
+
+    private mutating func setPort(_ number: Int) { port = number == 0 ? Self().port : number }
+
+    private mutating func setHTTPPort(_ number: Int) { httpPort = number == 0 ? nil : number }
+
+    private static func nonEmpty(_ value: SettingValue) throws(OptionError) -> String? {
+        let text = try value.string()
+        return text.isEmpty ? nil : text
+    }
+}

@@ -1,0 +1,21 @@
+import WiberNIO
+
+/// When and where a node listens, beyond its configured addresses.
+package struct ListenerSettings: Sendable {
+    /// The address of the HTTP port.
+    package enum HTTPAddress: Sendable {
+        /// The address of the client port.
+        case shared
+        /// An IP address of its own.
+        case at(String)
+        /// The node has no HTTP port.
+        case off
+    }
+
+    /// The address of the HTTP port.
+    package var http = HTTPAddress.shared
+    /// Whether the ports open only once the node is ready, which suits a node without peers.
+    package var waitsUntilReady = false
+    /// The time that clients have at shutdown to read their last replies and disconnect.
+    package var drainTime = ShardHost.drainTime
+}

@@ -1,0 +1,168 @@
+import Foundation
+import Glibc
+import Testing
+
+/// A folder with a link named `nats-server`, which is also the servers' temporary directory.
+private final class DropIn {
+    let folder = Leftovers.newFolder()
+    private var starts = 0
+
+    init() throws {
+        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        try FileManager.default.createSymbolicLink(
+            atPath: path("nats-server"),
+            withDestinationPath: URL(filePath: try Settings.binary()).path
+        )
+    }
+
+    deinit { _ = try? FileManager.default.removeItem(at: folder) }
+
+    func path(_ name: String) -> String { folder.appending(path: name).path }
+
+    func read(_ name: String) throws -> String {
+        try String(contentsOfFile: path(name), encoding: .utf8)
+    }
+
+    func write(_ text: String, to name: String) throws {
+        try Data(text.utf8).write(to: folder.appending(path: name))
+    }
+
+    /// The temporary store directories that exist.
+    func stores() throws -> [String] {
+        try FileManager.default.contentsOfDirectory(atPath: folder.path)
+            .filter { $0.hasPrefix("wiber-nats-server-") }
+    }
+
+    func run(_ flags: String...) throws -> Command {
+        try Command.run([path("nats-server")] + flags, folder: folder)
+    }
+
+    /// Starts a server on any free port, and reads that port from the file `log`.
+    func start(_ flags: String..., log: String? = nil) throws -> (ChildProcess, port: Int) {
+        starts += 1
+        let process = try ChildProcess(
+            [path("nats-server"), "-a", "127.0.0.1", "-p", "-1"] + flags,
+            folder: folder,
+            output: URL(filePath: "/dev/null"),
+            errors: folder.appending(path: "\(starts).err"),
+            environment: ["TMPDIR": folder.path]
+        )
+        let port = try obtain("the server is ready") { () -> Int? in
+            let text = try read(log ?? "\(starts).err")
+            guard text.contains("[INF] Server is ready") else { return nil }
+            let line = #/\[INF\] Listening for client connections on 127\.0\.0\.1:(\d+)\n/#
+            return text.firstMatch(of: line).flatMap { Int($0.1) }
+        }
+        return (process, port)
+    }
+}
+
+extension EndToEnd {
+    @Suite("Starting under the name nats-server")
+    struct DropInTests {
+        private static let connect =
+            #"CONNECT {"verbose":false,"protocol":1,"headers":true,"no_responders":true}"# + "\r\n"
+
+        /// Sends a request, and returns the first line of the reply's headers or payload.
+        private func request(_ subject: String, _ body: String = "", port: Int) throws -> String {
+            let client = try NATSSocket(port: port, connect: Self.connect)
+            try client.send("SUB r 1\r\nPUB \(subject) r \(body.utf8.count)\r\n\(body)\r\n")
+            _ = try client.line()
+            return try client.line()
+        }
+
+        private func listenerCount(of process: ChildProcess) throws -> Int {
+            let folder = "/proc/\(process.pid)/fd"
+            let open = try FileManager.default.contentsOfDirectory(atPath: folder).compactMap {
+                try? FileManager.default.destinationOfSymbolicLink(atPath: "\(folder)/\($0)")
+            }
+            let table = try String(contentsOfFile: "/proc/net/tcp", encoding: .utf8)
+            return table.split(separator: "\n").map { $0.split(separator: " ") }
+                .count { $0[3] == "0A" && open.contains("socket:[\($0[9])]") }
+        }
+
+        @Test func `a plain server has one port, no JetStream, and leaves nothing behind`() throws {
+            let dropIn = try DropIn()
+            try dropIn.start().0.end(SIGKILL)
+            let abandoned = try dropIn.stores()
+            #expect(abandoned.count == 1)
+
+            let (server, port) = try dropIn.start("-sd", "unused", "-n", "my.name")
+            let info = try NATSSocket(port: port).info
+            #expect(info.contains(#""host":"127.0.0.1","port":\#(port),"#), "\(info)")
+            #expect(info.contains(#""server_name":"my.name""#) && !info.contains("jetstream"))
+            #expect(try request("$JS.API.INFO", port: port) == "NATS/1.0 503")
+            #expect(try listenerCount(of: server) == 1)
+            try eventually("the killed server's data is removed") {
+                try Set(dropIn.stores()).isDisjoint(with: abandoned)
+            }
+            #expect(try server.end(SIGINT) == .code(0))
+            #expect(try dropIn.stores().isEmpty)
+            #expect(!FileManager.default.fileExists(atPath: dropIn.path("unused")))
+        }
+
+        @Test func `a stream outlives a kill, under another name and port`() throws {
+            let dropIn = try DropIn()
+            let (first, port) = try dropIn.start("-js", "-sd=a/b", "-n", "one")
+            let created = try request("$JS.API.STREAM.CREATE.s", #"{"name":"s"}"#, port: port)
+            #expect(created.contains(#""created":"#), "\(created)")
+            #expect(try request("s", "x", port: port) == #"{"stream":"s","seq":1}"#)
+            try first.end(SIGKILL)
+
+            let http = try FreePorts.take(1)[0]
+            let (second, next) = try dropIn.start(
+                "-js",
+                "-sd=a/b",
+                "-m",
+                "\(http)",
+                "-l",
+                "log",
+                log: "log"
+            )
+            #expect(try HTTP.get("/healthz", port: http).status == 200)
+            #expect(try request("s", "y", port: next) == #"{"stream":"s","seq":2}"#)
+            #expect(try NATSSocket(port: next).info.contains(#""port":\#(next),"#))
+            #expect(try second.end(SIGTERM) == .code(0))
+            #expect(try dropIn.read("2.err").isEmpty)
+        }
+
+        @Test func `SIGHUP reloads the file, and SIGUSR2 begins lame duck mode`() throws {
+            let dropIn = try DropIn()
+            try dropIn.write("max_payload: 1KB, jetstream { domain: hub }", to: "n.conf")
+            let (server, port) = try dropIn.start("-c", "n.conf")
+            let info = try NATSSocket(port: port).info
+            #expect(
+                info.contains(#""max_payload":1024,"jetstream":true,"domain":"hub","api_lvl":"#)
+            )
+            let refused = try Command.wiber(["topic", "add", "t", "--server", "127.0.0.1:\(port)"])
+            #expect(refused.errors.contains("has no HTTP port"), "\(refused.errors)")
+
+            try dropIn.write("max_payload: 2KB, jetstream { domain: hub }", to: "n.conf")
+            server.signal(SIGHUP)
+            try eventually("the new limit") {
+                try NATSSocket(port: port).info.contains(#""max_payload":2048"#)
+            }
+            let client = try NATSSocket(port: port)
+            server.signal(SIGUSR2)
+            try eventually("INFO with ldm") { try client.line().contains(#""ldm":true"#) }
+            #expect(try server.end(SIGTERM) == .code(0))
+        }
+
+        @Test func `a failed start exits with status 1 and nats-server's words`() throws {
+            let dropIn = try DropIn()
+            let (server, port) = try dropIn.start()
+            try dropIn.write("a {", to: "file")
+            let failures = [
+                "[FTL] Error listening on port: 0.0.0.0:\(port)": try dropIn.run("-p", "\(port)"),
+                "nats-server: Parse error on line 1": try dropIn.run("-c", "file"),
+                "storage directory is not a directory": try dropIn.run("-p=-1", "-js", "-sd=file"),
+                "flag --routes": try dropIn.run("--routes", "nats://127.0.0.1:1"),
+            ]
+            for (words, command) in failures {
+                #expect(command.exit == .code(1) && command.errors.contains(words), "\(command)")
+            }
+            #expect(try dropIn.run("--version").output.hasPrefix("nats-server: v2."))
+            try server.end(SIGTERM)
+        }
+    }
+}

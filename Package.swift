@@ -78,7 +78,12 @@ let package = Package(
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
         pure("WiberMeta", ["WiberBase"]),
         pure("WiberWire", ["WiberBase", "WiberTime"]),
-        pure("WiberConsumer", ["WiberBase"]),
+        pure(
+            "WiberConsumer",
+            [
+                "WiberBase", "WiberTime",
+            ]
+        ),
         pure(
             "WiberJetStream",
             [
@@ -131,15 +136,18 @@ let package = Package(
         pure(
             "WiberBroker",
             [
-                "WiberBackup", "WiberBase", "WiberCluster", "WiberLog", "WiberMeta",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
-                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberBackup", "WiberBase", "WiberCluster", "WiberConsumer", "WiberLog",
+                "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
+                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
+                "WiberWire",
             ]
         ),
         pure(
             "WiberDelivery",
             [
-                "WiberConsumer", "WiberWire",
+                "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberJetStream",
+                "WiberLog", "WiberRaft", "WiberReplica", "WiberShard", "WiberStorage",
+                "WiberSubject", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         pure(
@@ -153,19 +161,19 @@ let package = Package(
         pure(
             "WiberFrontend",
             [
-                "WiberBase", "WiberBroker", "WiberCluster", "WiberJetStream", "WiberLog",
-                "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
-                "WiberWire",
+                "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberDelivery",
+                "WiberJetStream", "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair",
+                "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams", "WiberSubject",
+                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         pure(
             "WiberNode",
             [
-                "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster", "WiberFrontend",
-                "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica",
-                "WiberShard", "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport",
-                "WiberWire",
+                "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
+                "WiberDelivery", "WiberFrontend", "WiberLog", "WiberMeta", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams",
+                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         .target(

@@ -18,6 +18,7 @@ package final class Broker {
     private let restorer: Restorer
 
     package let commits: CommitQueue
+    package let consumerLog: ConsumerLog
     package let idle: IdleExpiry
     package let publisher: Publisher
     package let autoCreation: TopicAutoCreation
@@ -51,6 +52,7 @@ package final class Broker {
         groups = replicas.groups
         commands = cluster.commands
         commits = CommitQueue(lower)
+        consumerLog = ConsumerLog(lower)
         idle = IdleExpiry(lower, commits)
         admission = PublishAdmission(lower, commits, idle)
         publisher = Publisher(lower, commits, idle, admission)
@@ -59,7 +61,7 @@ package final class Broker {
         backups = Backups(lower)
         archive = ArchiveReader(lower)
         archiver = Archiver(lower, archive)
-        retention = Retention(lower, commits, backups, archiver)
+        retention = Retention(lower, commits, consumerLog, backups, archiver)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, archive)
         restorer = Restorer(lower, commits, purger)
@@ -73,6 +75,7 @@ package final class Broker {
     /// Appends the requests that a group has collected during the turn, and sends the replies that
     /// are due.
     package func endTurn(of slot: Int) {
+        consumerLog.load(slot)
         publisher.flush(slot)
         restorer.advance(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
@@ -96,10 +99,12 @@ package final class Broker {
     package func stopLeading(_ slot: Int) {
         failAccepted(slot)
         publisher.returnForwards(slot)
+        consumerLog.stopLeading(slot)
     }
 
     /// Abandons the disk reads for a retired replica.
     package func didRetire(_ slot: Int) {
+        consumerLog.reset(slot)
         retention.didRetire(slot)
         indexer.didRetire(slot)
         admission.didRetire(slot)
@@ -108,6 +113,7 @@ package final class Broker {
     /// Clears the state of a slot that now holds another group, or none.
     package func reset(_ slot: Int) {
         commits.reset(slot)
+        consumerLog.reset(slot)
         idle.reset(slot)
         admission.reset(slot)
         publisher.reset(slot)

@@ -1,4 +1,5 @@
 package import WiberConsumer
+import WiberJetStream
 import WiberWire
 
 /// Sends replies and statuses to NATS clients through the frontend's ``MessageOutlet``.
@@ -33,6 +34,11 @@ package final class ClientOutput {
                 outlet?.send(message, to: message.subject)
             }
         }
+    }
+
+    /// Sends a status that names neither a stream nor a consumer.
+    package func send(_ status: ConsumerStatus, to target: [UInt8]) {
+        send(headers: status.headers(stream: "", consumer: ""), to: target)
     }
 
     /// Publishes a message of this node, which a topic may capture.

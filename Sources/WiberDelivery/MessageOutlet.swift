@@ -16,4 +16,6 @@ package protocol MessageOutlet: AnyObject {
     ///
     /// The result is `nil` if any subject may be affected.
     func takeInterestChanges() -> [[UInt8]]?
+    /// Tells the other nodes about new subscriptions now, instead of at the end of the turn.
+    func flushInterest()
 }

@@ -1,10 +1,12 @@
 import WiberBase
 package import WiberBroker
 package import WiberCluster
+package import WiberDelivery
 package import WiberRepair
 package import WiberReplica
 package import WiberShard
 package import WiberStorage
+package import WiberStreams
 package import WiberTransport
 import WiberWire
 
@@ -25,6 +27,7 @@ package final class Frontend {
     package let listing: TopicListing
     package let monitor: NATSMonitor
     private let nats: NATSFrontend
+    private let outlet: NATSOutlet
     private let meter: SessionMeter
     private let history: HistoryReader
     private let requests: LineRequests
@@ -41,6 +44,8 @@ package final class Frontend {
         _ repair: Repair,
         _ cluster: Cluster,
         _ broker: Broker,
+        _ consumers: ConsumerService,
+        _ jetStream: JetStreamService,
         seed: UInt64
     ) {
         let lower = FrontendDependencies(
@@ -50,13 +55,16 @@ package final class Frontend {
             replicas: replicas,
             repair: repair,
             cluster: cluster,
-            broker: broker
+            broker: broker,
+            jetStream: jetStream
         )
         self.shard = shard
         clients = transport.clients
         groups = replicas.groups
         sessions = SessionTable(lower)
         router = NATSRouter(lower, sessions, seed: seed)
+        outlet = NATSOutlet(lower, sessions, router)
+        consumers.output.outlet = outlet
         announcer = InfoAnnouncer(lower, router)
         nats = NATSFrontend(lower, sessions, router, announcer)
         subscriptions = TopicSubscriptions(lower, sessions, router)

@@ -4,6 +4,7 @@ import WiberRepair
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.
@@ -15,4 +16,5 @@ struct FrontendDependencies {
     let repair: Repair
     let cluster: Cluster
     let broker: Broker
+    let jetStream: JetStreamService
 }

@@ -1,10 +1,12 @@
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 import WiberRepair
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 import WiberTransport
 
 /// The lower layers, from which each component takes the parts that it uses.
@@ -16,5 +18,7 @@ struct NodeDependencies {
     let repair: Repair
     let cluster: Cluster
     let broker: Broker
+    let consumers: ConsumerService
+    let jetStream: JetStreamService
     let frontend: Frontend
 }

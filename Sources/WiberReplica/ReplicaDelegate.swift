@@ -22,6 +22,8 @@ package protocol ReplicaDelegate: AnyObject {
     func didStepWithoutLeading(_ slot: Int)
     /// This node's role, the term or the leader has changed.
     func roleChanged(_ change: RoleChange, in slot: Int)
+    /// The leader is about to begin a transfer, during which it can append nothing.
+    func willTransfer(_ slot: Int)
     /// A leadership transfer has succeeded or timed out.
     func transferEnded(in slot: Int)
 

@@ -41,6 +41,25 @@ final class Responder {
         send(APIResponse.failure(endpoint, error), to: reply)
     }
 
+    /// Refuses a request with `error`, or a pull or a direct get with `status`.
+    ///
+    /// An acknowledgement is answered only if its consumer does not exist, because clients take any
+    /// other reply for a confirmation.
+    func refuse(
+        _ message: NATSPublish,
+        _ endpoint: Endpoint,
+        _ error: APIError,
+        or status: ConsumerStatus
+    ) {
+        let reply = message.reply.map { Array($0) }
+        guard endpoint.isDataPath || endpoint == .directGet else {
+            return fail(endpoint, reply: reply, error)
+        }
+        if let reply, endpoint == .pull || status == .noResponders {
+            output.send(status, to: reply)
+        }
+    }
+
     /// Publishes an advisory, at most once.
     func announce(_ json: [UInt8], on subject: String) {
         output.publish(json, to: Array(subject.utf8))

@@ -14,5 +14,6 @@ struct StreamsDependencies {
     let replicas: Replicas
     let cluster: Cluster
     let broker: Broker
+    let consumers: ConsumerService
     let output: ClientOutput
 }

@@ -233,6 +233,39 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// A restarted node does not resume pending erasures.
     case eraseForgottenAtStart
 
+    // MARK: Consumers (decision 33)
+
+    /// A checkpoint claims that its last entry alone describes all consumers.
+    case checkpointEndsAtOnce
+    /// Retention deletes segments that the consumer state still needs.
+    case stateTrimmed
+    /// A restart replays the state entries of the last segment only.
+    case replayFromLastSegment
+    /// A record moves the cursor past open messages that only a later record lists.
+    case cursorAheadOfRuns
+    /// A consumer delivers messages that are not committed.
+    case deliveredBeforeCommit
+    /// An acknowledgement that the leader never saw delivered moves the cursor.
+    case ackMovesCursor
+    /// A double ack is confirmed before it is committed.
+    case ackConfirmedAtOnce
+    /// Consumer info reports state that is not committed.
+    case infoFromMemory
+    /// A deleted message still counts as pending.
+    case deletedStillPending
+    /// A deleted message still fills `max_ack_pending`.
+    case deletedStillOpen
+    /// A consumer delivers its last known match before its scan has ended.
+    case pendingZeroEarly
+    /// A client is not told that the leader with its pull request is gone.
+    case pullsForgotten
+    /// A new leader continues a volatile consumer with the consumer sequence of its copy.
+    case copyWithoutJump
+    /// Every redelivery is logged, so that an idle topic's log keeps growing.
+    case everyRedeliveryLogged
+    /// An update that is refused has already changed the consumer.
+    case refusedUpdateApplied
+
     #if Mutants
     /// The active mutant, which is set once at startup.
     ///

@@ -31,6 +31,8 @@ struct PublishBatch {
     /// Such a batch accepts no more publishes, because they would overtake later batches whose
     /// refusals are still in flight.
     var wasSent = false
+    /// Whether the bodies are JetStream requests instead of publishes.
+    var isRequests = false
 
     /// Creates an empty batch for clients of this node.
     init(order: UInt64, since: Instant) {

@@ -39,7 +39,8 @@ extension Publisher {
         batch.bodies = forward.bodies
         batch.count = Int(forward.count)
         batch.target = .peer(node, request: forward.request)
-        counters.publishes += UInt64(forward.count)
+        batch.isRequests = forward.isRequests
+        if !batch.isRequests { counters.publishes += UInt64(forward.count) }
         states[slot].outboxBytes += batch.byteCount
         states[slot].outbox.append(batch)
         groups.markDirty(slot)
@@ -50,7 +51,7 @@ extension Publisher {
     /// Sends a batch to the group's leader.
     func forward(_ slot: Int, _ batch: PublishBatch, to peerIndex: Int) {
         let request = shard.token()
-        let term = groups[slot].raft?.currentTerm ?? .zero
+        let term = forwardTerm(slot)
         forwards[request] = OutstandingForward(
             group: groups[slot].id,
             node: peers[peerIndex].id,
@@ -60,14 +61,19 @@ extension Publisher {
         states[slot].outstandingForwards += 1
         states[slot].forwardedBytes += batch.byteCount
         states[slot].forwardTarget = (peers[peerIndex].id, term)
-        counters.forwarded += UInt64(batch.count)
-        let body = ForwardPublish(
+        if batch.isRequests {
+            requestHandler?.willForwardRequests()
+        } else {
+            counters.forwarded += UInt64(batch.count)
+        }
+        var body = ForwardPublish(
             request: request,
             group: groups[slot].id,
             term: term,
             count: UInt32(batch.count),
             bodies: batch.bodies
         )
+        body.isRequests = batch.isRequests
         links.send(.forwardPublish(body), to: peerIndex)
     }
 
@@ -76,6 +82,8 @@ extension Publisher {
         guard let forward = forwards[reply.request], forward.node == node else { return }
         removeForward(reply.request)
         switch reply.status {
+        case .stored where forward.batch.isRequests: break
+        case .diskFull where forward.batch.isRequests: refuse(requests: forward.batch)
         case .stored:
             let outcomes = reply.runs.map {
                 BatchState.Outcome(
@@ -159,6 +167,7 @@ extension Publisher {
     }
 
     private func failUnknown(_ forward: OutstandingForward) {
+        guard !forward.batch.isRequests else { return }  // The client's own timeout ends these.
         if Mutant.forwardSentTwice.isOn { return retry(forward) }
         counters.unknownOutcomes += UInt64(forward.batch.count)
         guard case .clients(let runs) = forward.batch.target else { return }
@@ -168,7 +177,10 @@ extension Publisher {
     /// Returns a refused batch to its original position in the outbox, with its original deadline.
     private func retry(_ forward: OutstandingForward) {
         guard let slot = groups.slotOfGroup[forward.group] else { return failUnknown(forward) }
-        if groups[slot].raft == nil { groups[slot].leaderHint = nextReplica(slot, forward.node) }
+        if groups[slot].raft == nil, let target = states[slot].forwardTarget {
+            groups[slot].leaderHint = nextReplica(slot, forward.node)
+            states[slot].refusedTerm = max(states[slot].refusedTerm, target.term)
+        }
         var waiting = [forward.batch]
         waiting[0].wasSent = true
         while let batch = states[slot].outbox.popFirst() { waiting.append(batch) }

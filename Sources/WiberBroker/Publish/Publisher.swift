@@ -23,10 +23,12 @@ package final class Publisher {
     let links: PeerTransport
     private let clients: ClientTable
     let groups: GroupTable
-    private let topicSync: TopicSync
+    let topicSync: TopicSync
     let commits: CommitQueue
     private let idle: IdleExpiry
     private let admission: PublishAdmission
+    private let reports: TopicReports
+    package unowned var requestHandler: (any RequestHandler)?
 
     /// The size below which a chunk stays open while the log thread is busy.
     private static let smallChunkBytes = 64 << 10
@@ -57,6 +59,8 @@ package final class Publisher {
         var forwardedBytes = 0
         /// The leader that received those batches.
         var forwardTarget: (node: NodeID, term: Term)?
+        /// The newest reported term in which a batch was refused, on a node without a replica.
+        var refusedTerm = Term.zero
     }
 
     struct Counters {
@@ -81,6 +85,7 @@ package final class Publisher {
         clients = lower.transport.clients
         groups = lower.replicas.groups
         topicSync = lower.cluster.topicSync
+        reports = lower.cluster.reports
         self.commits = commits
         self.idle = idle
         self.admission = admission
@@ -133,11 +138,7 @@ package final class Publisher {
         from connection: ConnectionID,
         length: Int
     ) {
-        let count = states[slot].outbox.count
-        if count == 0 || states[slot].outbox[count - 1].isFull {
-            states[slot].outbox.append(PublishBatch(order: shard.token(), since: shard.now))
-        }
-        let newest = states[slot].outbox.count - 1
+        let newest = openBatch(slot, forRequests: false)
         let ticket: UInt64
         if let run = states[slot].outbox[newest].newestRun, run.connection == connection,
             clients[connection]?.replies.isNewest(run.ticket) == true
@@ -150,6 +151,20 @@ package final class Publisher {
         states[slot].outbox[newest].append(body, connection: connection, ticket: ticket)
         states[slot].outboxBytes += length
         groups.markDirty(slot)
+    }
+
+    /// Returns the position in the outbox of a batch that can take another body of this kind.
+    func openBatch(_ slot: Int, forRequests isRequests: Bool) -> Int {
+        let count = states[slot].outbox.count
+        if count > 0, !states[slot].outbox[count - 1].isFull,
+            states[slot].outbox[count - 1].isRequests == isRequests
+        {
+            return count - 1
+        }
+        var batch = PublishBatch(order: shard.token(), since: shard.now)
+        batch.isRequests = isRequests
+        states[slot].outbox.append(batch)
+        return count
     }
 
     // MARK: - Draining the outbox
@@ -197,17 +212,20 @@ package final class Publisher {
     private func drainOutbox(_ slot: Int) {
         while let batch = states[slot].outbox.first {
             let outstanding = states[slot].outstandingForwards
-            if admission.mayAdmit(slot), outstanding == 0 {
+            if batch.isRequests, mayPerformRequests(slot), outstanding == 0 {
+                popOutbox(slot)
+                perform(requests: batch, slot)
+            } else if !batch.isRequests, admission.mayAdmit(slot), outstanding == 0 {
                 popOutbox(slot)
                 admission.admit(slot, batch)
-            } else if refusesForFullDisk(slot) {
+            } else if !batch.isRequests, refusesForFullDisk(slot) {
                 popOutbox(slot)
                 refuseForFullDisk(batch)
             } else if case .peer(let node, let request) = batch.target, !groups[slot].isLeader {
                 if groups[slot].isFirstCandidate { return }
                 popOutbox(slot)
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])
-            } else if idle.needsClaim(slot) {
+            } else if !batch.isRequests, idle.needsClaim(slot) {
                 return idle.requestClaim(slot)
             } else if let target = forwardTarget(slot) {
                 popOutbox(slot)
@@ -228,9 +246,18 @@ package final class Publisher {
         else { return nil }
         guard state.outstandingForwards > 0 else { return peerIndex }
         guard state.forwardedBytes < shard.limits.forwardedBytes else { return nil }
-        // A node without a replica does not know the term, so it forwards one batch at a time.
-        guard let raft = group.raft, let target = state.forwardTarget else { return nil }
-        return target.node == leader && target.term == raft.currentTerm ? peerIndex : nil
+        // Without a term, a refused batch could be overtaken, so only one is sent at a time.
+        guard let target = state.forwardTarget, target.term > .zero else { return nil }
+        return target.node == leader && target.term == forwardTerm(slot) ? peerIndex : nil
+    }
+
+    /// Returns the term in which a forwarded batch must be accepted, or zero for any term.
+    ///
+    /// A node without a replica takes it from the leader's report, until a refusal disproves that.
+    func forwardTerm(_ slot: Int) -> Term {
+        if let term = groups[slot].raft?.currentTerm { return term }
+        let reported = reports.received(slot)?.term ?? .zero
+        return reported > states[slot].refusedTerm ? reported : .zero
     }
 
     private func popOutbox(_ slot: Int) {
@@ -246,8 +273,9 @@ package final class Publisher {
             shard.now.since(batch.since) > peers.leaderWait
         {
             popOutbox(slot)
-            counters.refusedWithoutLeader += UInt64(batch.count)
+            if !batch.isRequests { counters.refusedWithoutLeader += UInt64(batch.count) }
             switch batch.target {
+            case .clients where batch.isRequests: refuse(requests: batch)
             case .clients(let runs):
                 if idle.needsClaim(slot) {
                     commits.fail(runs, .noLeader, idle.unclaimedText(slot))
@@ -274,6 +302,7 @@ package final class Publisher {
         while let batch = states[slot].outbox.first {
             popOutbox(slot)
             switch batch.target {
+            case .clients where batch.isRequests: refuse(requests: batch, isTopicDeleted: true)
             case .clients(let runs): commits.fail(runs, .noTopic, text)
             case .peer(let node, let request):
                 commits.sendForwardReply(to: node, request, .notLeader, "", [])

@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberConsumer
 import WiberLog
 import WiberRaft
 import WiberRepair
@@ -23,6 +24,7 @@ package final class Retention {
     private let consensus: RaftDriver
     private let eraser: Eraser
     private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
     private let backups: Backups
     private let archiver: Archiver
 
@@ -38,6 +40,8 @@ package final class Retention {
         var replicatedTo = LogIndex.zero
         /// The topic's first sequence at the last announcement that covered all applied entries.
         var announcedFirst = Sequence(1)
+        /// The start of the consumer state at that announcement.
+        var announcedStateFrom = LogIndex.zero
         var lastAnnouncement = Instant.zero
     }
 
@@ -49,6 +53,7 @@ package final class Retention {
     init(
         _ lower: BrokerDependencies,
         _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
         _ backups: Backups,
         _ archiver: Archiver
     ) {
@@ -61,6 +66,7 @@ package final class Retention {
         consensus = lower.replicas.consensus
         eraser = lower.repair.eraser
         self.commits = commits
+        self.consumerLog = consumerLog
         self.backups = backups
         self.archiver = archiver
     }
@@ -78,18 +84,20 @@ package final class Retention {
         guard
             groups[slot].topic.mayTrim || groups[slot].topic.idCount > 0
                 || groups[slot].topic.removalQueueCount > 0
-                || groups[slot].topic.firstSequence > states[slot].announcedFirst
+                || isAnnouncementDue(slot)
         else { return }
         loadHead(slot)
         archiver.exportIfDue(slot)
         guard groups[slot].raft?.refusal == nil else { return }
-        if groups[slot].topic.firstSequence > states[slot].announcedFirst,
+        if isAnnouncementDue(slot),
             shard.now.since(states[slot].lastAnnouncement) > .seconds(2)
         {
             return announceReplicated(slot)
         }
         guard groups[slot].topic.isBuilderEmpty, let raft = groups[slot].raft,
-            groups[slot].applied == raft.lastIndex
+            // Acknowledgements can keep state entries in flight all the time.
+            groups[slot].applied.rawValue + consumerLog.unappliedCount(slot)
+                == raft.lastIndex.rawValue
         else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let chunk = groups[slot].topic.trimChunk(
@@ -104,16 +112,27 @@ package final class Retention {
         }
     }
 
+    /// Returns whether messages or state entries have become unnecessary since the last
+    /// announcement.
+    private func isAnnouncementDue(_ slot: Int) -> Bool {
+        let first = groups[slot].topic.firstSequence
+        guard first > Sequence(1), let stateFrom = consumerLog.lastEntry(slot)?.stateFrom else {
+            return false
+        }
+        return first > states[slot].announcedFirst || stateFrom != states[slot].announcedStateFrom
+    }
+
     /// Proposes an entry with the index that all replicas have, below which segments may be
     /// deleted.
     ///
     /// A replica that has long been unreachable or out of disk space is ignored. It later receives
-    /// a snapshot.
+    /// a snapshot. The index never passes the start of the consumer state.
     private func announceReplicated(_ slot: Int) {
         states[slot].lastAnnouncement = shard.now
         // Seal first, because a busy topic always has an open chunk.
         commits.seal(slot)
-        guard let raft = groups[slot].raft else { return }
+        guard let raft = groups[slot].raft, let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
+        else { return }
         var lowest = groups[slot].applied
         for node in groups[slot].members
         where node.node != shard.selfID && !isAbsent(node, slot) && !peers.isStuck(node) {
@@ -122,7 +141,11 @@ package final class Retention {
         // If a follower lags, announce again later. Its missing entries may prevent a deletion.
         if lowest == groups[slot].applied {
             states[slot].announcedFirst = groups[slot].topic.firstSequence
+            states[slot].announcedStateFrom = stateFrom
         }
+        var kept = stateFrom
+        if Mutant.stateTrimmed.isOn { kept = .zero }
+        if kept > .zero { lowest = min(lowest, kept) }
         guard lowest > states[slot].replicatedTo else { return }
         var bytes: [UInt8] = []
         bytes.appendInteger(lowest.rawValue)

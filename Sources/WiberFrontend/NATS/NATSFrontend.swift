@@ -1,8 +1,10 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberJetStream
 import WiberReplica
 import WiberShard
+import WiberStreams
 import WiberSubject
 import WiberTransport
 import WiberWire
@@ -17,6 +19,8 @@ final class NATSFrontend {
     let sessions: SessionTable
     let router: NATSRouter
     private let announcer: InfoAnnouncer
+    /// The router of JetStream requests; `nil` if the API is disabled.
+    private let jetStream: RequestRouter?
 
     /// The bytes that are copied to complete an operation; most operations are shorter.
     private static let joinedBytesMax = 4 << 10
@@ -32,6 +36,7 @@ final class NATSFrontend {
         groups = lower.replicas.groups
         topicSync = lower.cluster.topicSync
         publisher = lower.broker.publisher
+        jetStream = shard.configuration.jetStream.isEnabled ? lower.jetStream.router : nil
         self.sessions = sessions
         self.router = router
         self.announcer = announcer
@@ -240,14 +245,28 @@ final class NATSFrontend {
         sendOK(to: client)
         // `nats trace` only asks where a message would go. Tracing is not supported yet.
         if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
+        let isJetStream = JetStreamSubject.isJetStream(publish.subject)
+        if isJetStream, performJetStream(publish, client) { return }
         let outcome = router.route(publish, from: client)
         if let group = outcome.topic { return store(publish, in: group, from: client) }
+        if isJetStream, !outcome.hasReceiver, jetStream?.refuseUnknown(publish) == true { return }
         if refuseUnconfirmed(publish, hasReceiver: outcome.hasReceiver, from: client) { return }
         guard !outcome.hasReceiver, let reply = publish.reply, client.options.wantsNoResponders
         else {
             return
         }
         router.answerNoResponders(reply, publish.subject, client)
+    }
+
+    /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
+    private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
+        let isRouted = jetStream?.route(publish) {
+            publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
+        }
+        guard isRouted == true else { return false }
+        // Subscribers can watch the API's traffic, as on nats-server.
+        if router.hub.watch.jetStreamCount > 0 { router.route(publish, from: client) }
+        return true
     }
 
     private func subscribe(_ request: NATSSubscribe, _ client: NATSClient) {

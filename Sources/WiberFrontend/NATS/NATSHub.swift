@@ -36,6 +36,8 @@ struct NATSHub {
     /// ``removeStale()`` removes them in batches.
     private var staleBelow = 0
 
+    var watch = InterestWatch()
+
     private let isAlone: Bool
     /// The number of local subscriptions to each plain subject; empty if the node is alone.
     private var localCounts: [Interest: UInt32] = [:]
@@ -135,6 +137,7 @@ struct NATSHub {
         if case .node(let peer) = target { epoch = epochs[peer] }
         let subscription = NATSSubscription(target: target, interest: interest, epoch: epoch)
         inserted &+= 1
+        watch.record(interest.subject, step: 1)
         if freeIndices.popLast() == nil {
             subscriptions.append(subscription)
         } else {
@@ -159,6 +162,7 @@ struct NATSHub {
         }
         invariant(wasPresent, "subscription \(id.rawValue) is in the table")
         removed &+= 1
+        watch.record(interest.subject, step: -1)
         subscriptions[Int(id.rawValue)] = nil
         freeIndices.append(Int(id.rawValue))
         switch subscription.target {
@@ -180,7 +184,10 @@ struct NATSHub {
     var hasStale: Bool { staleBelow > 0 }
 
     /// Starts a scan for stale subscriptions, which is spread over several turns.
-    mutating func removeStaleLater() { staleBelow = subscriptions.count }
+    mutating func removeStaleLater() {
+        staleBelow = subscriptions.count
+        watch.recordAll()
+    }
 
     /// Removes the next batch of subscriptions of closed clients and disconnected nodes.
     mutating func removeStale() {

@@ -41,7 +41,7 @@ extension NATSRouter {
     /// Discards the interest of the peer at an index.
     package func forgetPeer(_ peerIndex: Int) { hub.forget(peer: peerIndex) }
 
-    private func flushChanges(except skipped: Int? = nil) {
+    func flushChanges(except skipped: Int? = nil) {
         guard !hub.changes.isEmpty else { return }
         let changes = hub.changes
         hub.changes = []
@@ -80,7 +80,11 @@ extension NATSRouter {
     ///
     /// - Returns: Whether the link to one of them is congested.
     @discardableResult
-    func send(_ message: NATSPublish, from sender: NATSClient?) -> Bool {
+    func send(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer?,
+        from sender: NATSClient?
+    ) -> Bool {
         var hitCongestedLink = false
         for peerIndex in hub.routes.indices where hub.routes[peerIndex].isWanted {
             var routed = RoutedMessage(
@@ -88,6 +92,7 @@ extension NATSRouter {
                 isPlain: hub.routes[peerIndex].isPlain,
                 queues: []
             )
+            routed.target = target
             var length = 0
             for queue in hub.routes[peerIndex].queues {
                 if length + queue.count > RoutedMessage.queueBytesMax

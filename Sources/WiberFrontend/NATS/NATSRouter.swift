@@ -38,10 +38,15 @@ package final class NATSRouter {
 
     /// Delivers a message to all matching subscribers, on this node and on others.
     ///
-    /// `sender` is `nil` if no NATS client published the message.
+    /// `sender` is `nil` if no NATS client published the message. A consumer's message is routed
+    /// by a `target`, and its subscribers see the stored subject.
     @discardableResult
-    func route(_ message: NATSPublish, from sender: NATSClient?) -> Routing {
-        let matches = hub.table.match(message.subject)
+    func route(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer? = nil,
+        from sender: NATSClient?
+    ) -> Routing {
+        let matches = hub.table.match(target ?? message.subject)
         var routing = Routing()
         var isRemote = false
         sharePayload(message, matches)
@@ -72,14 +77,14 @@ package final class NATSRouter {
         }
         if isRemote {
             routing.hasReceiver = true
-            routing.hitCongestedLink = send(message, from: sender)
+            routing.hitCongestedLink = send(message, by: target, from: sender)
         }
         return routing
     }
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage) {
-        let matches = hub.table.match(routed.message.subject)
+        let matches = hub.table.match(routed.target ?? routed.message.subject)
         sharePayload(routed.message, matches)
         defer { hub.sharedPayload = nil }
         if routed.isPlain {
@@ -100,7 +105,7 @@ package final class NATSRouter {
             else { continue }
             if assign(routed.message, to: id, in: queue, from: nil) { isRemote = true }
         }
-        if isRemote { send(routed.message, from: nil) }
+        if isRemote { send(routed.message, by: routed.target, from: nil) }
     }
 
     /// Delivers a text-protocol publish to the matching NATS subscribers.
@@ -116,18 +121,18 @@ package final class NATSRouter {
         _ subject: UnsafeRawBufferPointer,
         _ client: NATSClient
     ) {
-        for id in hub.table.match(reply).plain {
-            guard let subscription = hub[id],
-                case .client(let owner, let sid) = subscription.target, owner === client
-            else { continue }
-            NATSWriter.noResponders(
-                reply: reply,
-                sid: sid,
-                subject: subject,
-                into: &client.output.tail
-            )
-            hub.delivered(subscription, id)
-            return
+        guard let id = subscription(of: client, to: reply), let subscription = hub[id],
+            case .client(_, let sid) = subscription.target
+        else { return }
+        NATSWriter.noResponders(reply: reply, sid: sid, subject: subject, into: &client.output.tail)
+        hub.delivered(subscription, id)
+    }
+
+    /// Returns the first of a client's plain subscriptions that matches `subject`.
+    func subscription(of client: NATSClient, to subject: UnsafeRawBufferPointer) -> SubscriptionID?
+    {
+        hub.table.match(subject).plain.first { id in
+            if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
         }
     }
 

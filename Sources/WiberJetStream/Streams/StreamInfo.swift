@@ -94,7 +94,8 @@ public struct StreamInfo: Sendable {
         }
     }
 
-    private func writeCluster(into json: inout JSONWriter) {
+    /// Writes the fields of `cluster`, which a stream shares with its consumers.
+    public func writeCluster(into json: inout JSONWriter) {
         if let leader { json.field("leader", leader) }
         guard !replicas.isEmpty else { return }
         json.array("replicas", replicas) { json, replica in

@@ -1,6 +1,8 @@
 package import WiberBase
 import WiberBroker
 import WiberCluster
+package import WiberConsumer
+import WiberDelivery
 import WiberFrontend
 package import WiberLog
 import WiberMeta
@@ -9,6 +11,7 @@ import WiberRepair
 package import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 package import WiberTime
 import WiberTopic
 import WiberTransport
@@ -23,6 +26,8 @@ package final class ShardInspector {
     private let repair: Repair
     private let cluster: Cluster
     private let broker: Broker
+    private let consumers: ConsumerService
+    private let jetStream: JetStreamService
     private let frontend: Frontend
 
     init(_ lower: NodeDependencies) {
@@ -33,7 +38,26 @@ package final class ShardInspector {
         repair = lower.repair
         cluster = lower.cluster
         broker = lower.broker
+        consumers = lower.consumers
+        jetStream = lower.jetStream
         frontend = lower.frontend
+    }
+
+    // MARK: Consumers
+
+    /// The consumers in a replica's applied log, or `nil` while they are not loaded.
+    package func loggedConsumers(of group: GroupID) -> ConsumerState? {
+        replicas.groups.slotOfGroup[group].flatMap(broker.consumerLog.consumers)
+    }
+
+    /// The fixed part of a replica's last applied state entry, or `nil` while it is not loaded.
+    package func lastStateEntry(of group: GroupID) -> StateEntry? {
+        replicas.groups.slotOfGroup[group].flatMap(broker.consumerLog.lastEntry)
+    }
+
+    /// The number of consumers that this node runs for a topic, or `nil` if it does not run them.
+    package func runningConsumerCount(of group: GroupID) -> Int? {
+        replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?.count }
     }
 
     // MARK: This node
@@ -63,7 +87,7 @@ package final class ShardInspector {
     package var queueOverLimit: String? {
         let queues =
             transport.clients.queueLimits + repair.queueLimits + cluster.queueLimits
-            + broker.queueLimits
+            + broker.queueLimits + jetStream.queueLimits
         let queue = queues.first { $0.count > $0.limit }
         return queue.map { "\($0.name): \($0.count) exceeds the limit of \($0.limit)" }
     }

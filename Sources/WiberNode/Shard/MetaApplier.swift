@@ -8,6 +8,7 @@ import WiberRaft
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 import WiberTopic
 import WiberTransport
 
@@ -21,6 +22,7 @@ final class MetaApplier {
     private let replicas: Replicas
     private let cluster: Cluster
     private let broker: Broker
+    private let jetStream: JetStreamService
     private let frontend: Frontend
 
     init(_ lower: NodeDependencies) {
@@ -30,6 +32,7 @@ final class MetaApplier {
         replicas = lower.replicas
         cluster = lower.cluster
         broker = lower.broker
+        jetStream = lower.jetStream
         frontend = lower.frontend
     }
 
@@ -173,6 +176,7 @@ final class MetaApplier {
         replicas.readIndex.cancelReads(slot)
         broker.messages.endReads(of: id, .missing(text))
         broker.backups.failWaiting(of: id, text)
+        jetStream.pulls.topicDeleted(slot)
         frontend.topicDeleted(slot, text)
         replicas.groups.invalidateNameCaches()
         replicas.lifecycle.deleteGroup(slot, at: index)

@@ -1,4 +1,5 @@
 import WiberBroker
+import WiberDelivery
 import WiberFrontend
 import WiberLog
 import WiberRaft
@@ -48,6 +49,7 @@ extension ShardCore {
 
     /// Pauses or resumes the senders on a peer's or a client's connection.
     func writable(_ connection: ConnectionID, _ isWritable: Bool) {
+        if isWritable { consumers.connectionBecameWritable() }
         guard let peerIndex = transport.links.peerIndex(of: connection) else {
             return frontend.writable(connection, isWritable)
         }

@@ -1,10 +1,12 @@
 package import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 package import WiberRaft
 import WiberRepair
 package import WiberReplica
+import WiberStreams
 
 extension ShardCore: ReplicaDelegate {
     package var mayCampaign: Bool { cluster.formation.mayCampaign }
@@ -17,10 +19,14 @@ extension ShardCore: ReplicaDelegate {
         broker.publisher.hasQueued(slot) || replicas.readIndex.hasReads(slot)
     }
 
-    package func didStepWithoutLeading(_ slot: Int) { broker.didStepWithoutLeading(slot) }
+    package func didStepWithoutLeading(_ slot: Int) {
+        broker.didStepWithoutLeading(slot)
+        consumers.stopLeading(slot)
+    }
 
     package func roleChanged(_ change: RoleChange, in slot: Int) {
-        if change.role != .leader { broker.stopLeading(slot) }
+        if change.role != .leader { stopLeading(slot) }
+        jetStream.pulls.checkTerm(slot)
         if let leader = change.leader {
             broker.publisher.failForwards(of: replicas.groups[slot].id, exceptTo: leader)
             replicas.readIndex.leaderChanged(slot)
@@ -30,6 +36,8 @@ extension ShardCore: ReplicaDelegate {
             cluster.formation.didBecomeLeader()
         }
     }
+
+    package func willTransfer(_ slot: Int) { consumers.willHandOver(slot) }
 
     package func transferEnded(in slot: Int) {
         // The meta leader decides nothing during a transfer.
@@ -52,11 +60,14 @@ extension ShardCore: ReplicaDelegate {
         // Idle time is also measured on the monotonic clock, because log time can jump.
         if chunk.header.count > 0 { broker.idle.markUsed(slot) }
         if slot == GroupTable.metaSlot { applier.apply(chunk) }
+        broker.consumerLog.didApply(chunk, in: slot)
+        consumers.didApply(chunk, in: slot)
         if chunk.header.kind == .trim { broker.retention.applyTrim(slot, chunk) }
     }
 
     package func didCommit(in slot: Int) {
         broker.didCommit(in: slot)
+        consumers.didCommit(in: slot)
         replicas.readIndex.answer(slot)
     }
 
@@ -98,12 +109,13 @@ extension ShardCore: ReplicaDelegate {
         repair.eraser.reset(slot)
         cluster.reset(slot)
         broker.reset(slot)
+        consumers.reset(slot)
         frontend.subscriptions.reset(slot)
     }
 
     package func activationFailed(_ group: GroupID) { repair.segmentRepair.retryLater(group) }
 
-    package func willRetire(_ slot: Int) { broker.stopLeading(slot) }
+    package func willRetire(_ slot: Int) { stopLeading(slot) }
 
     package func didRetire(_ slot: Int) {
         cluster.meta.invalidateCache()
@@ -112,4 +124,10 @@ extension ShardCore: ReplicaDelegate {
     }
 
     package func willRemoveReplica(of group: GroupID) { repair.forget(group) }
+
+    private func stopLeading(_ slot: Int) {
+        broker.stopLeading(slot)
+        consumers.stopLeading(slot)
+        jetStream.leader.stopLeading(slot)
+    }
 }

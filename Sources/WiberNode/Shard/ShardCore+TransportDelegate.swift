@@ -1,11 +1,13 @@
 package import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 import WiberRaft
 import WiberRepair
 import WiberReplica
 package import WiberShard
+import WiberStreams
 package import WiberTransport
 package import WiberWire
 
@@ -57,7 +59,8 @@ extension ShardCore: TransportDelegate {
         case .topicUse(let group): broker.idle.noteUse(of: group)
         case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
         case .interest(let changes): frontend.router.receiveInterest(changes, from: node)
-        case .consumerCopies, .gatewayResponse: break
+        case .consumerCopies(let copies): consumers.receive(copies)
+        case .gatewayResponse(let response): jetStream.gateway.receive(response)
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
         }
     }
@@ -70,15 +73,20 @@ extension ShardCore: TransportDelegate {
         frontend.announcer.nodesChanged()
     }
 
-    package func outgoingLinkEnded(_ node: NodeID) { broker.publisher.failForwards(to: node) }
+    package func outgoingLinkEnded(_ node: NodeID) {
+        broker.publisher.failForwards(to: node)
+        jetStream.pulls.linkEnded(node)
+    }
 
     package func incomingLinkEnded(_ node: NodeID) {
         broker.publisher.failForwards(to: node)
+        jetStream.pulls.linkEnded(node)
         frontend.router.forgetInterest(of: node)
     }
 
     package func linksDropped(_ peerIndex: Int) {
         broker.publisher.failForwards(to: transport.peers[peerIndex].id)
+        jetStream.pulls.linkEnded(transport.peers[peerIndex].id)
         frontend.router.forgetPeer(peerIndex)
     }
 

@@ -1,12 +1,14 @@
 public import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 public import WiberLog
 import WiberRepair
 import WiberReplica
 public import WiberShard
 import WiberStorage
+import WiberStreams
 public import WiberTopic
 import WiberTransport
 
@@ -26,6 +28,8 @@ public final class ShardCore {
     let repair: Repair
     let cluster: Cluster
     let broker: Broker
+    let consumers: ConsumerService
+    let jetStream: JetStreamService
     let frontend: Frontend
     let applier: MetaApplier
     let shutdown: Shutdown
@@ -69,6 +73,16 @@ public final class ShardCore {
         repair = Repair(shard, storage, transport, replicas)
         cluster = Cluster(shard, storage, transport, replicas)
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
+        consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
+        jetStream = JetStreamService(
+            shard,
+            storage,
+            transport,
+            replicas,
+            cluster,
+            broker,
+            consumers
+        )
         frontend = Frontend(
             shard,
             storage,
@@ -77,6 +91,8 @@ public final class ShardCore {
             repair,
             cluster,
             broker,
+            consumers,
+            jetStream,
             seed: seed
         )
         let lower = NodeDependencies(
@@ -87,6 +103,8 @@ public final class ShardCore {
             repair: repair,
             cluster: cluster,
             broker: broker,
+            consumers: consumers,
+            jetStream: jetStream,
             frontend: frontend
         )
         applier = MetaApplier(lower)
@@ -137,6 +155,8 @@ public final class ShardCore {
         case .recoveryCompleted(let token, let result):
             repair.segmentRepair.recoveryCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
+        case .admin(let token, .jetStream(let subject, let payload)):
+            jetStream.router.submit(token, subject: subject, payload: payload)
         case .admin(let token, let command): broker.admin.submit(token, command)
         case .lameDuck: shutdown.beginLameDuck()
         case .shutdown: shutdown.begin()
@@ -176,12 +196,15 @@ public final class ShardCore {
         shard.clearPendingWork()
         sweeper.runTimers()
         frontend.resumeLeftovers()
+        consumers.beginTurn()
         var rounds = 0
         while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
             rounds += 1
             for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
+            consumers.run()
             frontend.flushSessions()
         }
+        consumers.endTurn()
         transport.clients.rotateTouched()
         frontend.endTurn()
         if !shutdown.isOver { storage.log.submitJobs() }
@@ -196,7 +219,7 @@ public final class ShardCore {
         guard !hasUnfinishedTurn, !frontend.hasLeftovers else { return shard.now }
         let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
         return min(
-            min(network, shard.nextSweep),
+            min(network, shard.nextSweep, consumers.nextDeadline),
             min(replicas.consensus.nextDeadline, storage.log.sealAt)
         )
     }
@@ -218,9 +241,13 @@ public final class ShardCore {
     private func endTurn(of slot: Int) {
         replicas.groups[slot].isDirty = false
         cluster.endTurn(of: slot)
+        consumers.endTurn(of: slot)
         broker.endTurn(of: slot)
+        jetStream.leader.endTurn(of: slot)
         frontend.subscriptions.deliver(slot)
     }
 
-    private var hasUnfinishedTurn: Bool { replicas.groups.hasDirty || transport.clients.hasTouched }
+    private var hasUnfinishedTurn: Bool {
+        replicas.groups.hasDirty || transport.clients.hasTouched || consumers.hasWork
+    }
 }

@@ -1,11 +1,13 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 import WiberLog
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 import WiberTransport
 import WiberWire
 
@@ -22,6 +24,8 @@ final class Shutdown {
     private let replicas: Replicas
     private let cluster: Cluster
     private let broker: Broker
+    private let consumers: ConsumerService
+    private let jetStream: JetStreamService
     private let frontend: Frontend
 
     /// How long a shutdown waits for leadership transfers and outstanding replies.
@@ -59,6 +63,8 @@ final class Shutdown {
         replicas = lower.replicas
         cluster = lower.cluster
         broker = lower.broker
+        consumers = lower.consumers
+        jetStream = lower.jetStream
         frontend = lower.frontend
     }
 
@@ -132,7 +138,11 @@ final class Shutdown {
     func begin() {
         guard progress == nil else { return }
         shard.trace(.info, "shutting down")
-        for slot in replicas.groups.indices { broker.commits.seal(slot) }
+        for slot in replicas.groups.indices {
+            broker.commits.seal(slot)
+            consumers.willHandOver(slot)
+        }
+        jetStream.pulls.shutDown()
         progress = Progress(deadline: shard.now + Self.drainTimeout)
         shard.markStopping()
         for slot in replicas.groups.indices

@@ -1,11 +1,13 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 import WiberRepair
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 import WiberTopic
 import WiberTransport
 
@@ -20,6 +22,8 @@ final class Sweeper {
     private let repair: Repair
     private let cluster: Cluster
     private let broker: Broker
+    private let consumers: ConsumerService
+    private let jetStream: JetStreamService
     private let frontend: Frontend
     private let shutdown: Shutdown
 
@@ -31,6 +35,8 @@ final class Sweeper {
         repair = lower.repair
         cluster = lower.cluster
         broker = lower.broker
+        consumers = lower.consumers
+        jetStream = lower.jetStream
         frontend = lower.frontend
         self.shutdown = shutdown
     }
@@ -59,7 +65,7 @@ final class Sweeper {
     private var hasWork: Bool {
         replicas.groups.hasRetries || replicas.readIndex.hasRetries || frontend.proxy.hasRetries
             || repair.hasWork
-            || broker.autoCreation.isWaiting || broker.messages.isReading
+            || broker.autoCreation.isWaiting || broker.messages.isReading || jetStream.isBusy
             || cluster.membership.joining != nil || shard.isStopping
             || cluster.topicSync.holdsRequests
     }
@@ -79,6 +85,7 @@ final class Sweeper {
         broker.publisher.retryActive()
         broker.indexer.sweep()
         broker.messages.sweep()
+        jetStream.sweep()
         if shard.takeDueTopicSweep(interval: .milliseconds(100)) { sweepBackground() }
         cluster.leadership.handOver()
         cluster.leadership.handOverAsOutlier()
@@ -112,6 +119,8 @@ final class Sweeper {
         broker.publisher.expireQueued(slot)
         replicas.readIndex.expire(slot)
         broker.retention.deleteExpiredFiles(slot)
+        broker.consumerLog.load(slot)
+        consumers.sweep(slot)
         broker.purger.advance(slot)
         broker.indexer.sweepRollups(slot)
         broker.retention.sweep(slot)
@@ -119,7 +128,8 @@ final class Sweeper {
         cluster.reassigner.sweepMove(slot)
         broker.idle.sweep(
             slot,
-            hasSubscribers: !frontend.subscriptions.subscribers(slot).isEmpty,
+            hasSubscribers: !frontend.subscriptions.subscribers(slot).isEmpty
+                || consumers[slot]?.count ?? 0 > 0,
             hasQueuedPublishes: broker.publisher.hasQueued(slot)
         )
         replicas.lifecycle.openReplica(slot)

@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 import WiberLog
 import WiberMeta
@@ -9,6 +10,7 @@ import WiberRepair
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberStreams
 import WiberTime
 import WiberTopic
 import WiberTransport
@@ -23,6 +25,8 @@ final class NodeStatus {
     private let repair: Repair
     private let cluster: Cluster
     private let broker: Broker
+    private let consumers: ConsumerService
+    private let jetStream: JetStreamService
     private let frontend: Frontend
 
     init(_ lower: NodeDependencies) {
@@ -33,6 +37,8 @@ final class NodeStatus {
         repair = lower.repair
         cluster = lower.cluster
         broker = lower.broker
+        consumers = lower.consumers
+        jetStream = lower.jetStream
         frontend = lower.frontend
     }
 
@@ -170,7 +176,8 @@ final class NodeStatus {
     /// All metrics of the shard.
     var metrics: [Metric] {
         let layers = [
-            frontend.metrics, broker.metrics, cluster.metrics, repair.metrics, replicas.metrics,
+            frontend.metrics, jetStream.metrics, consumers.metrics, broker.metrics, cluster.metrics,
+            repair.metrics, replicas.metrics,
             transport.metrics, storage.metrics,
         ]
         return layers.flatMap { $0 } + topicMetrics() + healthMetrics()

@@ -79,6 +79,7 @@ package final class RaftDriver {
     /// If `input` is an append from the leader, `chunks` are its entries.
     package func step(_ slot: Int, _ input: Input, chunks: [Chunk] = []) {
         guard groups[slot].raft != nil else { return }
+        if case .transfer = input { delegate?.willTransfer(slot) }
         var effects: [Effect] = []
         groups[slot].stepCount &+= 1
         if let watcher {

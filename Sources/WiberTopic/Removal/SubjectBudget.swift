@@ -11,7 +11,7 @@ public final class SubjectBudget {
     /// The bytes that all topics use together.
     public private(set) var used = 0
     /// The seed for hashing subjects, which keeps clients from forcing collisions.
-    let seed: UInt64
+    public let seed: UInt64
 
     /// Creates an unused budget of `limit` bytes.
     public init(limit: Int = SubjectBudget.limitDefault, seed: UInt64 = 0) {

@@ -143,6 +143,8 @@ public struct TopicState {
     public var firstSequence: Sequence { committed.firstSequence }
     /// The sequence after the last committed message.
     public var appliedNextSequence: Sequence { committed.nextSequence }
+    /// The sequence after the last message that was admitted, which may not be committed.
+    public var admittedNextSequence: Sequence { openNext }
     /// The number of retained messages.
     public var liveMessages: UInt64 { committed.liveMessages }
     /// The total size of the retained messages' bodies, in bytes.

@@ -51,8 +51,9 @@ public struct InterestChange: Sendable, Equatable {
 /// A NATS message that is routed to another node's subscribers.
 ///
 ///     byte  size  field
-///     0     1     flags     1 plain, 2 reply, 4 headers
+///     0     1     flags     1 plain, 2 reply, 4 headers, 8 target
 ///     1     4+n   subject   length u32, bytes
+///     …     4+n   target
 ///     …     4+n   reply
 ///     …     4+n   headers
 ///     …     4     queues    count u32, then each name as 4+n
@@ -65,6 +66,8 @@ public struct RoutedMessage {
 
     /// The message as the client published it.
     public var message: NATSPublish
+    /// The subject by which the message is routed, if that is not its own.
+    public var target: UnsafeRawBufferPointer?
     /// Whether the receiver delivers the message to all its plain subscriptions.
     public var isPlain: Bool
     /// The queue groups in which the receiver delivers the message to one member.
@@ -79,7 +82,7 @@ public struct RoutedMessage {
 
     /// The approximate encoded size, in bytes.
     public var encodedLength: Int {
-        queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count
+        queues.reduce(32) { $0 + 4 + $1.count } + message.subject.count + (target?.count ?? 0)
             + (message.reply?.count ?? 0) + (message.headers?.count ?? 0) + message.payload.count
     }
 
@@ -87,8 +90,9 @@ public struct RoutedMessage {
     public func encode(into bytes: inout [UInt8]) {
         let flags: UInt8 =
             (isPlain ? 1 : 0) | (message.reply == nil ? 0 : 2) | (message.headers == nil ? 0 : 4)
-        bytes.append(flags)
+        bytes.append(target == nil ? flags : flags | 8)
         Self.append(message.subject, &bytes)
+        if let target { Self.append(target, &bytes) }
         if let reply = message.reply { Self.append(reply, &bytes) }
         if let headers = message.headers { Self.append(headers, &bytes) }
         bytes.appendInteger(UInt32(queues.count))
@@ -104,8 +108,9 @@ public struct RoutedMessage {
     /// Decodes the next message of a frame's body; the result borrows from that body.
     public static func decode(_ reader: inout ByteReader) throws(CodecError) -> RoutedMessage {
         let flags = try reader.integer(UInt8.self)
-        guard flags < 8 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        guard flags < 16 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         let subject = try slice(&reader)
+        let target = flags & 8 != 0 ? try slice(&reader) : nil
         let reply = flags & 2 != 0 ? try slice(&reader) : nil
         let headers = flags & 4 != 0 ? try slice(&reader) : nil
         let count = try reader.integer(UInt32.self)
@@ -120,7 +125,9 @@ public struct RoutedMessage {
             headers: headers,
             payload: try slice(&reader)
         )
-        return RoutedMessage(message: message, isPlain: flags & 1 != 0, queues: queues)
+        var routed = RoutedMessage(message: message, isPlain: flags & 1 != 0, queues: queues)
+        routed.target = target
+        return routed
     }
 
     private static func slice(

@@ -1,0 +1,91 @@
+package import WiberBase
+import WiberCluster
+import WiberReplica
+import WiberShard
+package import WiberWire
+
+/// Carries out the JetStream requests that reach a topic's leader through its outbox.
+package protocol RequestHandler: AnyObject {
+    /// Performs a request as the leader of the topic at `slot`.
+    func perform(_ request: NATSPublish, _ slot: Int)
+    /// Tells the client that no leader has received a request, or that the topic was deleted.
+    func refuse(_ request: NATSPublish, isTopicDeleted: Bool)
+    /// Called before requests leave for another node, which must know the client's subscriptions.
+    func willForwardRequests()
+}
+
+/// Requests share a topic's outbox with publishes, so that what one connection sends to one topic
+/// takes effect in that order.
+///
+/// A request is encoded as a message body, with its reply subject in place of the ID. The leader
+/// confirms only its receipt; the response travels as a core message.
+extension Publisher {
+    /// The connection of publishes that no client waits for.
+    private static let noConnection = ConnectionID(rawValue: .max)
+
+    /// Passes a request to the topic's leader, at most once.
+    package func submit(request: NATSPublish, _ slot: Int) {
+        let state = states[slot]
+        if state.outbox.isEmpty, state.outstandingForwards == 0, mayPerformRequests(slot) {
+            requestHandler?.perform(request, slot)
+        } else {
+            enqueue(request: request, slot)
+        }
+    }
+
+    /// Adds a request to the topic's outbox, even if this node could perform it now.
+    package func enqueue(request: NATSPublish, _ slot: Int) {
+        var body = MessageBody(payload: request.payload)
+        (body.subject, body.id) = (request.subject, request.reply)
+        guard !groups[slot].isLost, enqueueUntracked(body, isRequest: true, slot) else {
+            requestHandler?.refuse(request, isTopicDeleted: false)
+            return
+        }
+    }
+
+    /// Stores a message of this node at most once, without an acknowledgement.
+    package func publishUntracked(_ body: MessageBody, _ slot: Int) {
+        counters.publishes += 1
+        _ = enqueueUntracked(body, isRequest: false, slot)
+    }
+
+    /// Returns whether this node leads the topic, and will not hand over or stop.
+    package func mayPerformRequests(_ slot: Int) -> Bool {
+        groups[slot].acceptsProposals && !shard.isStopping && !topicSync.mayBeDeleted(slot)
+    }
+
+    /// Performs a batch of requests on the leader.
+    func perform(requests batch: PublishBatch, _ slot: Int) {
+        if case .peer(let node, let request) = batch.target {
+            commits.sendForwardReply(to: node, request, .stored, "", [])
+        }
+        batch.visitRequests { requestHandler?.perform($0, slot) }
+    }
+
+    /// Refuses a batch of requests that no leader has performed.
+    func refuse(requests batch: PublishBatch, isTopicDeleted: Bool = false) {
+        batch.visitRequests { requestHandler?.refuse($0, isTopicDeleted: isTopicDeleted) }
+    }
+
+    /// Adds a body to the outbox, or returns `false` if the outbox is full.
+    private func enqueueUntracked(_ body: MessageBody, isRequest: Bool, _ slot: Int) -> Bool {
+        let (state, length) = (states[slot], body.encodedLength)
+        guard state.outboxBytes + length <= shard.limits.outboxBytes else { return false }
+        let newest = openBatch(slot, forRequests: isRequest)
+        state.outbox[newest].append(body, connection: Self.noConnection, ticket: 0)
+        state.outboxBytes += length
+        groups.markDirty(slot)
+        return true
+    }
+}
+
+extension PublishBatch {
+    fileprivate func visitRequests(_ visit: (NATSPublish) -> Void) {
+        visitBodies { encoded in
+            guard let encoded, let body = try? MessageBody.decode(encoded),
+                let subject = body.subject
+            else { return }
+            visit(NATSPublish(subject: subject, reply: body.id, payload: body.payload))
+        }
+    }
+}

@@ -1,0 +1,37 @@
+public import WiberBase
+
+/// The topic and the clients, as a ``Dispatcher`` sees them.
+///
+/// All facts about the topic are those of the applied log. No method may call the dispatcher.
+public protocol DispatchHost: AnyObject {
+    /// The monotonic time.
+    var now: Instant { get }
+    /// The cluster time.
+    var time: Timestamp { get }
+    /// Whether consumers may take more memory.
+    var hasMemory: Bool { get }
+
+    /// The sequence after the topic's last message.
+    var nextSequence: Sequence { get }
+    /// The timestamp of the topic's last entry.
+    var logTime: Timestamp { get }
+    /// Returns the first sequence from `start` on that is not deleted.
+    func firstKept(from start: Sequence) -> Sequence
+    /// Returns the number of messages from `start` on.
+    func liveCount(from start: Sequence) -> UInt64
+    /// Lends a message to `body`, or returns `false` and runs the dispatcher again once it is read.
+    ///
+    /// `readsAhead` says that the following messages will be needed too.
+    func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool
+
+    /// Returns how well a subject's subscribers can be reached.
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach
+    /// Returns the size of a delivery's subject, ack subject, headers and payload, in bytes.
+    func size(of message: Message, _ delivery: Delivery, isLate: Bool) -> Int
+    /// Delivers a message, and returns its ``size(of:_:isLate:)``.
+    func send(_ message: Message, _ delivery: Delivery, isLate: Bool, to subject: [UInt8]) -> Int
+    /// Sends a status message.
+    func send(_ status: ConsumerStatus, to subject: [UInt8])
+    /// Publishes an advisory or a metric.
+    func report(_ event: ConsumerEvent)
+}

@@ -1,0 +1,303 @@
+import WiberBase
+
+/// Sending messages, and the timers.
+extension Dispatcher {
+    /// The bytes that one run may send, because Raft shares the connections between nodes.
+    private static let runBytes = 256 << 10
+
+    /// The next step of a run.
+    private enum Step {
+        /// Delivers a message for the first time, straight from the topic.
+        case deliver(Sequence)
+        /// Delivers the open message at this position.
+        case deliverOpen(Int)
+        /// Reads a message to sort it by event time.
+        case hold(Sequence)
+        /// Reads a message that an earlier leader held.
+        case resume(Sequence)
+        case stop(Stop)
+    }
+
+    /// The values that stay known during a run, because the topic does not change meanwhile.
+    private struct Run {
+        let now: Instant
+        let end: Sequence
+        let hasMemory: Bool
+        let readsAhead: Bool
+        /// The number of matching messages from the cursor on.
+        var unread: UInt64
+        var budget = Dispatcher.runBytes
+        var stop: Stop?
+    }
+
+    /// Runs the timers that are due, and delivers as much as the clients and the limits allow.
+    ///
+    /// The results are in ``stop`` and ``deadline``.
+    public mutating func run(_ host: any DispatchHost) {
+        let now = host.now
+        if !pulls.isEmpty || push?.isBound == true { lastActive = now }
+        if ackDeadline <= now { expireDeliveries(host) }
+        if pulls.deadline <= now { pulls.runTimers(host, last: tracker.progress.marks.delivered) }
+        guard isStarted else {
+            deadline = min(ackDeadline, pulls.deadline)
+            return
+        }
+        push?.checkInterest(host)
+        push?.sendHeartbeatIfDue(host, last: tracker.progress.marks.delivered)
+        let pauseEnd = pauseEnd(host)
+        stop = pauseEnd == nil ? deliver(host) : .paused
+        if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
+        if !pulls.isEmpty, stop == .caughtUp || stop == .paused && !hasMessages(host) {
+            pulls.endNoWait(host)
+        }
+        deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? .distantFuture)
+        if case .throttled(let until) = stop { deadline = min(deadline, until) }
+        if stop == .ackPendingFull { deadline = min(deadline, inheritedDeadline ?? .distantFuture) }
+        let next = pauseEnd ?? inactivityDeadline(host)
+        if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
+    }
+
+    /// Returns the end of the pause, or `nil` if the consumer is not paused.
+    private mutating func pauseEnd(_ host: any DispatchHost) -> Instant? {
+        guard let until = definition.configuration.pauseUntil, until > host.time else {
+            if wasPaused {
+                lastActive = host.now
+                host.report(.paused(until: nil))
+            }
+            wasPaused = false
+            return nil
+        }
+        wasPaused = true
+        return host.now.adding(limit: until.rawValue - host.time.rawValue)
+    }
+
+    /// Returns the time at which the consumer has been without a client for too long.
+    ///
+    /// A pull consumer is active while a request waits, or an acknowledgement is not overdue.
+    private mutating func inactivityDeadline(_ host: any DispatchHost) -> Instant {
+        let threshold = definition.configuration.inactiveThreshold
+        guard threshold > 0, push?.isBound != true else { return .distantFuture }
+        if lastActive.adding(limit: threshold) <= host.now, push == nil {
+            tracker.progress.open.forEach { message in
+                guard message.deliveries > 0, message.stage != .due else { return }
+                lastActive = max(lastActive, message.deadline)
+            }
+        }
+        if !pulls.isEmpty, nextInterestCheck <= host.now {
+            pulls.dropAbandoned(host)
+            nextInterestCheck = host.now.adding(limit: threshold)
+        }
+        return pulls.isEmpty ? lastActive.adding(limit: threshold) : nextInterestCheck
+    }
+
+    // MARK: Choosing the next message
+
+    private mutating func deliver(_ host: any DispatchHost) -> Stop {
+        guard push?.isBound ?? !pulls.isEmpty else { return .noClient }
+        runCount += 1
+        var run = Run(
+            now: host.now,
+            end: host.nextSequence,
+            hasMemory: host.hasMemory,
+            readsAhead: backlog?.candidates.isDense(8, within: 4_096) ?? true,
+            unread: unreadCount(host)
+        )
+        while run.stop == nil {
+            guard run.budget > 0 else { return .yielded }
+            if let stop = obstacle(host) { return stop }
+            if !perform(nextStep(run, host), &run, host) { return .reading }
+        }
+        return run.stop ?? .yielded
+    }
+
+    /// Returns why no client can take a message now, or `nil` if one can.
+    private mutating func obstacle(_ host: any DispatchHost) -> Stop? {
+        if push?.isStalled == true { return .stalled }
+        switch push?.reach ?? pulls.findReachable(host, run: runCount) {
+        case .none: return .noClient
+        case .congested: return .congested
+        case .open: return nil
+        }
+    }
+
+    /// Redeliveries go first, oldest first, and are exempt from `max_ack_pending`.
+    private mutating func nextStep(_ run: Run, _ host: any DispatchHost) -> Step {
+        if !due.isEmpty, let position = nextDue() { return .deliverOpen(position) }
+        let ackPending = UInt64(tracker.progress.open.deliveredCount)
+        if ackPending > 0, run.unread > 0 || tracker.progress.open.heldCount > 0 {
+            let most = definition.configuration.ackPendingMax
+            if most > 0, ackPending >= most { return .stop(.ackPendingFull) }
+            if !run.hasMemory { return .stop(.memoryFull) }
+        }
+        if order != nil { return nextOrderedStep(run, host) }
+        return nextUnread(run, host).map { .deliver($0) } ?? .stop(catchUp(run))
+    }
+
+    private mutating func nextOrderedStep(_ run: Run, _ host: any DispatchHost) -> Step {
+        if let start = order?.resumeFrom {
+            var position = tracker.progress.open.position(from: start)
+            while let found = position {
+                let message = tracker.progress.open[found]
+                if message.deliveries == 0 { return .resume(message.sequence) }
+                position = tracker.progress.open.position(after: found)
+            }
+            order?.finishResuming()
+        }
+        if let position = nextReleased() { return .deliverOpen(position) }
+        if let sequence = nextUnread(run, host) { return .hold(sequence) }
+        guard backlog?.scanPosition == nil else { return .stop(.scanning) }
+        order?.advance(to: host.logTime, unread: max(run.end, tracker.progress.marks.cursor))
+        guard let position = nextReleased() else { return .stop(catchUp(run)) }
+        noteWatermark()
+        return .deliverOpen(position)
+    }
+
+    private mutating func nextReleased() -> Int? {
+        while let sequence = order?.next {
+            if let position = tracker.progress.open.position(of: sequence),
+                tracker.progress.open[position].deliveries == 0
+            {
+                return position
+            }
+            order?.removeNext()  // It was delivered, or the topic has deleted it.
+        }
+        return nil
+    }
+
+    private mutating func noteWatermark() {
+        guard let watermark = order?.watermark(unread: tracker.progress.marks.cursor) else {
+            return
+        }
+        tracker.updateMarks(.soon) { $0.watermark = watermark }
+    }
+
+    private func nextUnread(_ run: Run, _ host: any DispatchHost) -> Sequence? {
+        guard run.unread > 0 else { return nil }
+        guard backlog == nil else { return backlog?.next }
+        let cursor = tracker.progress.marks.cursor
+        let hasGaps = run.end.rawValue - cursor.rawValue > run.unread
+        return hasGaps ? host.firstKept(from: cursor) : cursor
+    }
+
+    /// Moves the cursor past the messages of other subjects, which a later filter must not revive.
+    private mutating func catchUp(_ run: Run) -> Stop {
+        guard backlog?.scanPosition == nil else { return .scanning }
+        if backlog != nil, tracker.progress.marks.cursor < run.end {
+            tracker.updateMarks(.whenever) { $0.cursor = run.end }
+        }
+        return .caughtUp
+    }
+
+    // MARK: Sending
+
+    /// Performs a step, or returns `false` if its message must first be read from disk.
+    private mutating func perform(_ step: Step, _ run: inout Run, _ host: any DispatchHost) -> Bool
+    {
+        switch step {
+        case .stop(let stop):
+            run.stop = stop
+            return true
+        case .deliver(let sequence):
+            return host.withMessage(at: sequence, readsAhead: run.readsAhead) {
+                send($0, at: nil, &run, host)
+            }
+        case .deliverOpen(let position):
+            let open = tracker.progress.open[position]
+            let readsAhead = open.deliveries == 0 || due.count > 8
+            return host.withMessage(at: open.sequence, readsAhead: readsAhead) {
+                send($0, at: position, &run, host)
+            }
+        case .hold(let sequence):
+            return host.withMessage(at: sequence, readsAhead: run.readsAhead) { message in
+                var open = OpenMessage(sequence: sequence)
+                open.isLate = order?.hold(message) ?? false
+                take(sequence, keeping: open, &run)
+                noteWatermark()
+                run.budget -= 64
+            }
+        case .resume(let sequence):
+            return host.withMessage(at: sequence, readsAhead: true) { message in
+                order?.resume(message)
+                run.budget -= 64
+            }
+        }
+    }
+
+    private mutating func take(_ sequence: Sequence, keeping open: OpenMessage?, _ run: inout Run) {
+        tracker.take(sequence, keeping: open)
+        backlog?.remove(from: .zero, to: sequence.next)
+        run.unread -= 1
+    }
+
+    /// Sends a message, which is open at `position` or else is the next unread one.
+    private mutating func send(
+        _ message: Message,
+        at position: Int?,
+        _ run: inout Run,
+        _ host: any DispatchHost
+    ) {
+        let open = position.map { tracker.progress.open[$0] }
+        let (count, isLate) = (UInt64(open?.deliveries ?? 0) + 1, open?.isLate ?? false)
+        if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1), until > run.now {
+            run.stop = .throttled(until: until)
+            return
+        }
+        let delivery = Delivery(
+            count: count,
+            sequence: message.sequence,
+            consumerSequence: tracker.progress.marks.delivered.consumer &+ 1,
+            time: message.time,
+            pending: run.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
+        )
+        if push == nil, pulls.bytesLeft > 0,
+            host.size(of: message, delivery, isLate: isLate) > pulls.bytesLeft
+        {
+            return pulls.refuseForSize(host)
+        }
+        let size = host.send(message, delivery, isLate: isLate, to: push?.subject ?? pulls.inbox)
+        run.budget -= size + 32
+        lastDelivery = run.now
+        record(delivery, at: position, &run)
+        pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: run.now)
+        if push == nil {
+            pulls.didDeliver(size: size, at: run.now, host)
+        } else {
+            push?.didDeliver(size: size, number: delivery.consumerSequence, at: run.now, host)
+        }
+    }
+
+    private mutating func record(_ delivery: Delivery, at position: Int?, _ run: inout Run) {
+        let urgency = urgency(ofDelivery: delivery.count)
+        tracker.updateMarks(urgency) { marks in
+            marks.delivered.consumer = delivery.consumerSequence
+            marks.delivered.stream = max(marks.delivered.stream, delivery.sequence)
+            marks.oldestTime = min(marks.oldestTime, delivery.time)
+        }
+        guard definition.configuration.ackPolicy != .none else {
+            if let position { return tracker.finish(at: position) }
+            take(delivery.sequence, keeping: nil, &run)
+            return tracker.raiseFloor()
+        }
+        let deadline = run.now.adding(limit: ackWait(afterDelivery: delivery.count))
+        ackDeadline = min(ackDeadline, deadline)
+        func mark(_ open: inout OpenMessage) {
+            if delivery.count == 1 { open.firstDelivery = delivery.consumerSequence }
+            open.deliveries = UInt32(clamping: delivery.count)
+            (open.deadline, open.notBefore, open.stage) = (deadline, .zero, .waiting)
+        }
+        if let position { return tracker.update(at: position, urgency, mark) }
+        var open = OpenMessage(sequence: delivery.sequence)
+        mark(&open)
+        take(delivery.sequence, keeping: open, &run)
+    }
+
+    /// A redelivery is logged if a setting depends on its count, or else when the count doubles.
+    private func urgency(ofDelivery count: UInt64) -> LogUrgency {
+        guard count > 1 else { return .soon }
+        if Mutant.everyRedeliveryLogged.isOn { return .now }
+        let isNeeded =
+            definition.configuration.deliveriesMax > 0
+            || count <= definition.configuration.backoff.count
+        return isNeeded || count.nonzeroBitCount == 1 ? .now : .whenever
+    }
+}

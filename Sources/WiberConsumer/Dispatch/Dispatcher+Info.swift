@@ -1,0 +1,68 @@
+import WiberBase
+
+/// Reporting a consumer's state.
+extension Dispatcher {
+    /// Returns the number of matching messages that have not been delivered yet.
+    ///
+    /// It is too low while ``scanPosition`` is not `nil`.
+    public func pendingCount(_ host: any DispatchHost) -> UInt64 {
+        unreadCount(host) + UInt64(tracker.progress.open.heldCount)
+    }
+
+    /// Returns the consumer's settings and state, as of the last run.
+    public mutating func info(_ host: any DispatchHost) -> ConsumerInfo {
+        func clusterTime(of instant: Instant) -> Timestamp {
+            let time = host.time.rawValue
+            return Timestamp(time - min(time, host.now.since(instant).nanoseconds))
+        }
+        pulls.dropAbandoned(host)
+        push?.checkInterest(host)
+        var info = ConsumerInfo(configuration: configuration, created: definition.created)
+        info.delivered = tracker.progress.marks.delivered
+        info.ackFloor = tracker.progress.marks.ackFloor
+        info.lastDelivery = lastDelivery.map(clusterTime)
+        info.lastAck = lastAck.map(clusterTime)
+        info.ackPending = UInt64(tracker.progress.open.deliveredCount)
+        info.redelivered = UInt64(tracker.progress.open.redeliveredCount)
+        if configuration.deliveriesMax != 1 { info.redelivered += tracker.progress.exhausted.count }
+        info.waiting = UInt64(pulls.count)
+        info.pending = pendingCount(host)
+        info.isPushBound = push?.isBound ?? false
+        info.condition = condition(info, host)
+        return info
+    }
+
+    func unreadCount(_ host: any DispatchHost) -> UInt64 {
+        backlog?.candidates.count ?? host.liveCount(from: tracker.progress.marks.cursor)
+    }
+
+    mutating func hasMessages(_ host: any DispatchHost) -> Bool {
+        nextDue() != nil || backlog?.scanPosition != nil || pendingCount(host) > 0
+    }
+
+    private mutating func condition(
+        _ info: ConsumerInfo,
+        _ host: any DispatchHost
+    ) -> ConsumerCondition {
+        if let until = configuration.pauseUntil, until > host.time { return .paused(until: until) }
+        if backlog?.scanPosition != nil { return .scanning }
+        if push?.isBound == false { return .noSubscriber }
+        if nextDue() == nil {
+            let most = configuration.ackPendingMax
+            if most > 0, info.ackPending >= most { return .ackPendingFull }
+            if info.pending == 0 { return .caughtUp(nextRedelivery: nextRedelivery(host.now)) }
+            if stop == .memoryFull { return .memoryFull }
+            if stop == .caughtUp, order?.next == nil { return .reordering(held: info.pending) }
+        }
+        if push == nil, pulls.isEmpty { return .noPullRequest }
+        if case .throttled = stop { return .throttled }
+        return stop == .stalled
+            ? .flowControlStalled : stop == .congested ? .congested : .delivering
+    }
+
+    private func nextRedelivery(_ now: Instant) -> UInt64? {
+        var earliest = Instant.distantFuture
+        tracker.progress.open.forEach { earliest = min(earliest, $0.deadline) }
+        return earliest == .distantFuture ? nil : earliest.since(now).nanoseconds
+    }
+}

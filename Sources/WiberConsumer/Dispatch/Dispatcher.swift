@@ -1,0 +1,286 @@
+public import WiberBase
+
+/// A consumer on its topic's leader: decides which message goes to which client, and when.
+///
+/// The dispatcher delivers first and logs afterwards. Its owner calls ``run(_:)`` after every input
+/// and at ``deadline``, and writes the changes by their ``urgency`` (decision 33).
+public struct Dispatcher {
+    /// The way in which a consumer came to this leader.
+    public enum Origin: Sendable {
+        /// A client has just created or reset it.
+        case created
+        /// It is in the log, and the earlier leader may have lost acknowledgements.
+        case failover
+        /// It is in the log, and the earlier leader logged everything.
+        case handover
+        /// It is volatile, and this is a copy that may be out of date.
+        case copy
+    }
+
+    /// The reason why a run has stopped delivering.
+    public enum Stop: Equatable, Sendable {
+        /// The client has not been told yet that the consumer exists.
+        case notStarted
+        /// The consumer is paused.
+        case paused
+        /// No pull request or subscriber wants a message.
+        case noClient
+        /// A client wants messages, and there are none. A commit may change that.
+        case caughtUp
+        /// The matching messages are still being searched.
+        case scanning
+        /// The next message is being read from disk.
+        case reading
+        /// Too many messages wait for an acknowledgement.
+        case ackPendingFull
+        /// The node has no memory for more open messages.
+        case memoryFull
+        /// The client has not answered a flow control request.
+        case stalled
+        /// The connection is full. The owner runs the dispatcher again once that may have changed.
+        case congested
+        /// The rate limit or the replay policy delays the next message until this time.
+        case throttled(until: Instant)
+        /// The run has used its budget. The owner runs the dispatcher again in the next turn.
+        case yielded
+        /// The consumer has had no client for its inactive threshold, and must be deleted.
+        case inactive
+    }
+
+    /// The amount by which a new leader raises the consumer sequence of a volatile consumer.
+    ///
+    /// The copy may be behind or ahead of the client. The jump makes an ordered client start anew.
+    private static let copyJump: UInt64 = 1 << 32
+
+    /// The consumer's settings and start.
+    public private(set) var definition: ConsumerDefinition
+    /// The time at which ``run(_:)`` is next due without any input.
+    public internal(set) var deadline = Instant.distantFuture
+    /// The result of the last run.
+    public internal(set) var stop = Stop.notStarted
+
+    var tracker: ProgressTracker
+    /// The matching messages, or `nil` without a filter.
+    var backlog: Backlog?
+    var pulls = PullQueue()
+    var push: PushTarget?
+    var pacer: Pacer?
+    var order: EventTimeOrder?
+    /// The messages to deliver again, and some that were acknowledged meanwhile.
+    var due = Heap<Sequence>()
+    /// No acknowledgement is overdue before this time.
+    var ackDeadline = Instant.distantFuture
+    /// The time from which inherited deliveries are repeated if they block the consumer.
+    var inheritedDeadline: Instant?
+    var isStarted: Bool
+    var wasPaused = false
+    var runCount: UInt64 = 0
+    /// The last time at which the consumer had a client.
+    var lastActive: Instant
+    /// The time at which the waiting pull requests are next checked for a subscriber.
+    var nextInterestCheck = Instant.zero
+    var lastDelivery: Instant?
+    var lastAck: Instant?
+    /// Grows by the sample percentage with each acknowledgement; a sample costs 100.
+    var sampleCredit: UInt64 = 0
+    private var isDefinitionLogged: Bool
+
+    /// Takes charge of a consumer.
+    public init(_ stored: StoredConsumer, origin: Origin, _ host: any DispatchHost) {
+        let configuration = stored.definition.configuration
+        definition = stored.definition
+        tracker = ProgressTracker(stored.progress)
+        isStarted = origin != .created
+        isDefinitionLogged = origin == .failover || origin == .handover
+        lastActive = host.now
+        push = configuration.isPush ? PushTarget(configuration.push) : nil
+        pacer = Pacer(configuration, end: host.nextSequence, now: host.now)
+        if configuration.reorderWindow > 0 {
+            order = EventTimeOrder(window: configuration.reorderWindow, stored.progress)
+        }
+        restartScan(host)
+        inheritDeliveries(mayHaveLostAcks: origin == .failover, host)
+        guard origin == .copy else { return }
+        push?.announcesItself = true
+        if Mutant.copyWithoutJump.isOn { return }
+        tracker.updateMarks(.soon) { $0.delivered.consumer &+= Self.copyJump }
+    }
+
+    /// The consumer's settings.
+    public var configuration: ConsumerConfiguration { definition.configuration }
+
+    /// The progress, including changes that are not in the log yet.
+    public var progress: ConsumerProgress { tracker.progress }
+
+    /// An estimate of the memory that the consumer uses, in bytes.
+    public var memoryBytes: Int {
+        tracker.memoryBytes + pulls.memoryBytes + (backlog?.memoryBytes ?? 0)
+            + (order?.memoryBytes ?? 0) + due.count * 8
+    }
+
+    // MARK: Commands
+
+    /// Allows deliveries, once the client has the response to its create request.
+    public mutating func start(at now: Instant) {
+        isStarted = true
+        lastActive = now
+    }
+
+    /// Replaces the settings, which must differ only in ways that an update allows.
+    ///
+    /// Other filters apply from the cursor on.
+    public mutating func update(_ new: ConsumerConfiguration, _ host: any DispatchHost) {
+        let old = configuration
+        definition.configuration = new
+        isDefinitionLogged = false
+        lastActive = host.now
+        if new.filters != old.filters {
+            tracker.updateMarks(.soon) { $0.scanFrom = .zero }
+            restartScan(host)
+        }
+        if new.push != old.push { push = new.isPush ? PushTarget(new.push) : nil }
+        if new.push.rateMax != old.push.rateMax {
+            pacer = Pacer(new, end: host.nextSequence, now: host.now)
+        }
+        if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host.now) }
+    }
+
+    /// Moves the waiting pull requests of a consumer that was reset to its replacement.
+    public mutating func takePulls(from old: Dispatcher) { pulls = old.pulls }
+
+    /// Tells the waiting clients that the consumer no longer exists.
+    public mutating func close(_ host: any DispatchHost) {
+        pulls.endAll(with: .consumerDeleted, host)
+    }
+
+    /// Handles the client's reply to the flow control request with this number.
+    public mutating func confirmFlow(_ number: UInt64) { push?.confirm(number) }
+
+    /// Queues a pull request, or refuses it with a status.
+    ///
+    /// `horizon` is the topic's next sequence, including uncommitted messages. A no-wait request
+    /// does not end before the messages that were published ahead of it are applied.
+    public mutating func pull(
+        _ request: PullRequest,
+        inbox: [UInt8],
+        horizon: Sequence,
+        _ host: any DispatchHost
+    ) {
+        lastActive = host.now
+        if let status = refusal(of: request, host) {
+            // A client with heartbeats notices the silence, and would retry at once after a status.
+            if status != .tooManyWaiting || request.heartbeat == 0 { host.send(status, to: inbox) }
+            return
+        }
+        pulls.append(PullQueue.Pull(request, inbox: inbox, horizon: horizon, now: host.now))
+    }
+
+    private mutating func refusal(
+        of request: PullRequest,
+        _ host: any DispatchHost
+    ) -> ConsumerStatus? {
+        let limits = definition.configuration.pull
+        guard push == nil else { return .pushBased }
+        if limits.batchMax > 0, request.batch > limits.batchMax {
+            return .batchTooLarge(limits.batchMax)
+        }
+        if limits.expiryMax > 0, request.expiry > limits.expiryMax {
+            return .expiryTooLong(limits.expiryMax)
+        }
+        if limits.bytesMax > 0, request.bytesMax > limits.bytesMax {
+            return .bytesTooMany(limits.bytesMax)
+        }
+        let most = host.hasMemory ? limits.waitingMax : 1
+        if most > 0, pulls.count >= most {
+            pulls.dropAbandoned(host)
+            if pulls.count >= most { return .tooManyWaiting }
+        }
+        guard request.isNoWait, request.expiry == 0, !pulls.isEmpty else { return nil }
+        let available = pendingCount(host) + UInt64(due.count)
+        return available > 0 && available <= pulls.demand ? .requestsPending : nil
+    }
+
+    // MARK: The topic
+
+    /// The first sequence that must still be searched for matching messages, if any.
+    public var scanPosition: Sequence? { backlog?.scanPosition }
+
+    /// Adds a message that matches the filters.
+    ///
+    /// - Precondition: The message is not deleted. During a scan, it is at or after the position.
+    public mutating func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
+        if sequence >= tracker.progress.marks.cursor { backlog?.add(sequence, subject: subject) }
+    }
+
+    /// Records that all matching messages before `position` have been added.
+    public mutating func advanceScan(to position: Sequence, _ host: any DispatchHost) {
+        guard backlog?.scanPosition != nil else { return }
+        backlog?.advanceScan(to: position, end: host.nextSequence)
+        let marks = tracker.progress.marks
+        guard backlog?.scanPosition == nil, definition.latestBefore > marks.cursor,
+            marks.cursor == definition.start
+        else { return }
+        // The scan has found the start of a consumer that begins with the latest messages.
+        let start = backlog?.candidates.first ?? definition.latestBefore
+        tracker.updateMarks(.whenever) { marks in
+            marks.cursor = min(start, definition.latestBefore)
+            marks.delivered.stream = marks.cursor.previous
+            marks.ackFloor.stream = marks.cursor.previous
+        }
+    }
+
+    /// Forgets the messages in `start..<end`, which the topic has deleted.
+    ///
+    /// - Returns: Whether the dispatcher must run.
+    public mutating func didDelete(from start: Sequence, to end: Sequence) -> Bool {
+        if Mutant.deletedStillPending.isOn { return tracker.finish(from: start, to: end) }
+        backlog?.remove(from: start, to: end)
+        if Mutant.deletedStillOpen.isOn { return false }
+        return tracker.finish(from: start, to: end)
+    }
+
+    private mutating func restartScan(_ host: any DispatchHost) {
+        let marks = tracker.progress.marks
+        guard !configuration.filters.isEmpty else {
+            backlog = nil
+            return
+        }
+        let start = host.firstKept(from: max(marks.cursor, marks.scanFrom))
+        backlog = Backlog(definition, from: start)
+        advanceScan(to: start, host)
+    }
+
+    // MARK: Logging
+
+    /// How soon the changes must be written.
+    public var urgency: LogUrgency {
+        isDefinitionLogged ? tracker.urgency : max(.soon, tracker.urgency)
+    }
+
+    /// Whether the settings have changed since they were last written.
+    public var hasNewDefinition: Bool { !isDefinitionLogged }
+
+    /// Writes the records for all changes since the last call.
+    public mutating func writeChanges(to writer: inout RecordWriter, _ host: any DispatchHost) {
+        if !isDefinitionLogged { writer.append(.define(definition)) }
+        isDefinitionLogged = true
+        if tracker.urgency > .none { refreshMarks(host) }
+        tracker.writeChanges(id: definition.id, to: &writer)
+    }
+
+    /// Writes the consumer's entire state.
+    ///
+    /// - Precondition: ``writeChanges(to:_:)`` was called since the last change, unless the reader
+    ///   discards what it knew.
+    public mutating func writeCheckpoint(to writer: inout RecordWriter, _ host: any DispatchHost) {
+        refreshMarks(host)
+        writer.restate(definition, tracker.progress)
+    }
+
+    /// Updates the marks that only the log needs.
+    private mutating func refreshMarks(_ host: any DispatchHost) {
+        guard let backlog, !backlog.isChoosingLatest else { return }
+        let first = backlog.candidates.first ?? backlog.scanPosition ?? host.nextSequence
+        tracker.updateMarks(.none) { $0.scanFrom = first }
+    }
+}

@@ -1,0 +1,185 @@
+import WiberBase
+
+/// How soon a consumer's changes must be in the log.
+public enum LogUrgency: Comparable, Sendable {
+    /// Nothing has changed.
+    case none
+    /// The changes need no entry of their own, so that an idle topic's log stops growing.
+    case whenever
+    /// The changes belong into the next periodic entry.
+    case soon
+    /// The changes belong into an entry at the end of the turn.
+    case now
+}
+
+/// The leader's copy of a consumer's progress, and the changes that are not in the log yet.
+struct ProgressTracker {
+    private(set) var progress: ConsumerProgress
+    private(set) var urgency = LogUrgency.none
+    /// The marks of the last record.
+    private var logged: ProgressMarks
+    /// The changed messages before the logged cursor; later ones are all new.
+    private var changed: [Sequence] = []
+    /// The messages after the logged cursor that are already exhausted.
+    private var newlyExhausted: [Sequence] = []
+
+    init(_ progress: ConsumerProgress) {
+        self.progress = progress
+        logged = progress.marks
+    }
+
+    var memoryBytes: Int {
+        progress.open.memoryBytes + progress.exhausted.memoryBytes + changed.capacity * 8
+    }
+
+    // MARK: Changes
+
+    mutating func updateMarks(_ urgency: LogUrgency, _ change: (inout ProgressMarks) -> Void) {
+        change(&progress.marks)
+        raise(to: urgency)
+    }
+
+    mutating func raise(to urgency: LogUrgency) { self.urgency = max(self.urgency, urgency) }
+
+    /// Moves the cursor past a message, which stays open unless `message` is `nil`.
+    mutating func take(_ sequence: Sequence, keeping message: OpenMessage?) {
+        progress.marks.cursor = sequence.next
+        if let message { progress.open.insert(message) }
+        raise(to: .soon)
+    }
+
+    /// Changes an open message; with the urgency `none`, the change is only the leader's.
+    mutating func update(
+        at position: Int,
+        _ urgency: LogUrgency,
+        _ change: (inout OpenMessage) -> Void
+    ) {
+        let old = progress.open[position]
+        let isListed = urgency > .none && old.sequence < logged.cursor
+        if isListed, !old.isChanged { changed.append(old.sequence) }
+        progress.open.update(at: position) { message in
+            change(&message)
+            if isListed { message.isChanged = true }
+        }
+        raise(to: urgency)
+    }
+
+    /// Makes an open message done.
+    mutating func finish(at position: Int) {
+        let message = progress.open[position]
+        let wasFirst = progress.open.first?.sequence == message.sequence
+        close(at: position)
+        if wasFirst || progress.open.deliveredCount == 0 { raiseFloor() }
+    }
+
+    /// Stops delivering an open message. The ack floor stays, as in nats-server.
+    mutating func exhaust(at position: Int) {
+        let sequence = progress.open[position].sequence
+        close(at: position)
+        progress.exhausted.insert(sequence)
+        if sequence >= logged.cursor { newlyExhausted.append(sequence) }
+    }
+
+    /// Makes the open and exhausted messages in `start..<end` done.
+    ///
+    /// - Returns: Whether there were any.
+    @discardableResult
+    mutating func finish(from start: Sequence, to end: Sequence) -> Bool {
+        let (count, first) = (progress.open.count, progress.open.first?.sequence)
+        progress.open.remove(from: start, to: end) { message in
+            if message.sequence < logged.cursor, !message.isChanged {
+                changed.append(message.sequence)
+            }
+        }
+        // A `done` run extends to the next open or exhausted message, so one sequence is enough.
+        let exhausted = progress.exhausted.isEmpty ? nil : progress.exhausted.first(from: start)
+        if let exhausted, exhausted < end {
+            progress.exhausted.remove(from: start, to: end)
+            if exhausted < logged.cursor { changed.append(exhausted) }
+        } else if progress.open.count == count {
+            return false
+        }
+        if first.map({ start <= $0 }) ?? true { raiseFloor() }
+        raise(to: .soon)
+        return true
+    }
+
+    /// Moves the ack floor up to the first open message.
+    mutating func raiseFloor() {
+        let marks = progress.marks
+        guard let first = progress.open.first else {
+            progress.marks.ackFloor = marks.delivered
+            return
+        }
+        let stream = min(first.sequence.previous, marks.delivered.stream)
+        progress.marks.ackFloor.stream = max(marks.ackFloor.stream, stream)
+        if progress.open.deliveredCount == 0 {
+            progress.marks.ackFloor.consumer = marks.delivered.consumer
+        } else if marks.watermark == .zero, first.firstDelivery > 0 {
+            // In event-time order, the lowest sequence need not be the earliest delivery.
+            progress.marks.ackFloor.consumer = max(marks.ackFloor.consumer, first.firstDelivery - 1)
+        }
+    }
+
+    private mutating func close(at position: Int) {
+        let message = progress.open[position]
+        if message.sequence < logged.cursor, !message.isChanged { changed.append(message.sequence) }
+        progress.open.remove(at: position)
+        raise(to: .soon)
+    }
+
+    // MARK: Logging
+
+    /// Writes all changes since the last call.
+    mutating func writeChanges(id: UInt64, to writer: inout RecordWriter) {
+        guard urgency > .none else { return }
+        var runs = takeChangedRuns()
+        let oldCount = runs.count
+        progress.open.forEach(from: logged.cursor) { message in
+            // An old run and a new one must stay apart, for the cursor of a partial record.
+            let run = ProgressRun(message)
+            if runs.count == oldCount { runs.append(run) } else { runs.appendMerging(run) }
+        }
+        if !newlyExhausted.isEmpty {
+            for sequence in newlyExhausted where progress.exhausted.contains(sequence) {
+                runs.append(ProgressRun(.exhausted, first: sequence, end: sequence.next))
+            }
+            runs.sort { $0.first < $1.first }
+            newlyExhausted = []
+        }
+        writer.append(id: id, progress.marks, runs) { [logged, marks = progress.marks] last in
+            // The cursor must not pass an open message that only a later record lists.
+            var partial = logged
+            partial.cursor = max(logged.cursor, last.end)
+            if Mutant.cursorAheadOfRuns.isOn { partial.cursor = marks.cursor }
+            partial.delivered = marks.delivered
+            partial.oldestTime = marks.oldestTime
+            partial.scanFrom = .zero
+            return partial
+        }
+        logged = progress.marks
+        urgency = .none
+    }
+
+    /// Describes the changed messages before the logged cursor, in order.
+    private mutating func takeChangedRuns() -> [ProgressRun] {
+        var runs: [ProgressRun] = []
+        changed.sort()
+        for sequence in changed where runs.last.map({ $0.end <= sequence }) ?? true {
+            let next = progress.open.position(from: sequence)
+            let exhausted = progress.exhausted.first(from: sequence)
+            if let next, progress.open[next].sequence == sequence {
+                progress.open.update(at: next) { $0.isChanged = false }
+                runs.appendMerging(ProgressRun(progress.open[next]))
+            } else if exhausted == sequence {
+                runs.appendMerging(ProgressRun(.exhausted, first: sequence, end: sequence.next))
+            } else {
+                let open = next.map { progress.open[$0].sequence }
+                let end = min(logged.cursor, open ?? logged.cursor, exhausted ?? logged.cursor)
+                runs.append(ProgressRun(.done, first: sequence, end: end))
+            }
+        }
+        changed.removeAll(keepingCapacity: changed.capacity <= 4_096)
+        return runs
+    }
+}

@@ -1,0 +1,172 @@
+import WiberBase
+
+/// The pull requests that wait for messages. They are served in turn, one message each.
+struct PullQueue {
+    struct Pull {
+        let inbox: [UInt8]
+        let request: PullRequest
+        /// The topic's next sequence when the request arrived, including uncommitted messages.
+        let horizon: Sequence
+        let expiry: Instant
+        var remainder: ConsumerStatus.Remainder
+        var nextHeartbeat: Instant
+        /// The run in which the inbox was last found reachable.
+        var checkedIn: UInt64 = 0
+
+        init(_ request: PullRequest, inbox: [UInt8], horizon: Sequence, now: Instant) {
+            self.inbox = inbox
+            self.request = request
+            self.horizon = horizon
+            expiry = now.adding(limit: request.expiry)
+            nextHeartbeat = now.adding(limit: request.heartbeat)
+            remainder = .init(messages: max(1, request.batch), bytes: request.bytesMax)
+        }
+    }
+
+    private var pulls: [Pull] = []
+    /// The index of the request whose turn it is.
+    private var turn = 0
+    private var noWaitCount = 0
+    /// No request expires or needs a heartbeat before this time.
+    private(set) var deadline = Instant.distantFuture
+    private(set) var memoryBytes = 0
+
+    var count: Int { pulls.count }
+    var isEmpty: Bool { pulls.isEmpty }
+
+    /// The number of messages that all requests still ask for.
+    var demand: UInt64 { pulls.reduce(0) { $0 + min($1.remainder.messages, 1 << 32) } }
+
+    /// The inbox of the request whose turn it is.
+    var inbox: [UInt8] { pulls[turn].inbox }
+    /// The bytes that this request may still receive, or 0 if it has no limit.
+    var bytesLeft: UInt64 { pulls[turn].remainder.bytes }
+
+    /// Adds a request behind all others.
+    mutating func append(_ pull: Pull) {
+        if turn == 0 {
+            pulls.append(pull)
+        } else {
+            pulls.insert(pull, at: turn)
+            turn += 1
+        }
+        tally(pull, 1)
+        deadline = min(deadline, pull.expiry, pull.nextHeartbeat)
+    }
+
+    /// Gives the turn to the next request that can be reached, and drops those without a subscriber.
+    ///
+    /// Each inbox is checked once in the run with the number `run`.
+    mutating func findReachable(_ host: any DispatchHost, run: UInt64) -> Reach {
+        var congested = 0
+        while congested < pulls.count {
+            if pulls[turn].checkedIn == run { return .open }
+            switch host.reach(of: pulls[turn].inbox, .anyone) {
+            case .open: pulls[turn].checkedIn = run
+            case .none: removeCurrent()
+            case .congested:
+                congested += 1
+                turn = (turn + 1) % pulls.count
+            }
+        }
+        return pulls.isEmpty ? .none : .congested
+    }
+
+    /// Charges a delivery of `size` bytes to the current request, and passes the turn on.
+    mutating func didDeliver(size: Int, at now: Instant, _ host: any DispatchHost) {
+        let hasByteLimit = pulls[turn].request.bytesMax > 0
+        pulls[turn].remainder.messages -= 1
+        pulls[turn].remainder.bytes -= min(pulls[turn].remainder.bytes, UInt64(size))
+        pulls[turn].nextHeartbeat = now.adding(limit: pulls[turn].request.heartbeat)
+        let remainder = pulls[turn].remainder
+        if remainder.messages == 0 {
+            if remainder.bytes > 0 { host.send(.batchCompleted(remainder), to: inbox) }
+            removeCurrent()
+        } else if hasByteLimit, remainder.bytes == 0 {
+            refuseForSize(host)
+        } else if pulls.count > 1 {
+            turn = (turn + 1) % pulls.count
+        }
+    }
+
+    /// Ends the current request, because the next message exceeds its remaining bytes.
+    mutating func refuseForSize(_ host: any DispatchHost) {
+        host.send(.messageTooLarge(pulls[turn].remainder), to: inbox)
+        removeCurrent()
+    }
+
+    /// Ends the requests that have expired, and sends the heartbeats that are due.
+    mutating func runTimers(_ host: any DispatchHost, last: ConsumerPosition) {
+        let now = host.now
+        removeAll { pull in
+            if pull.expiry <= now { host.send(.timeout(pull.remainder), to: pull.inbox) }
+            return pull.expiry <= now
+                || pull.nextHeartbeat <= now && host.reach(of: pull.inbox, .anyone) == .none
+        }
+        deadline = .distantFuture
+        for index in pulls.indices {
+            if pulls[index].nextHeartbeat <= now {
+                host.send(.heartbeat(last: last, stalledOn: nil), to: pulls[index].inbox)
+                pulls[index].nextHeartbeat = now.adding(limit: pulls[index].request.heartbeat)
+            }
+            deadline = min(deadline, pulls[index].expiry, pulls[index].nextHeartbeat)
+        }
+    }
+
+    /// Ends the no-wait requests, because the consumer has no more messages.
+    ///
+    /// A request with an expiry waits for its first message, as in nats-server.
+    mutating func endNoWait(_ host: any DispatchHost) {
+        guard noWaitCount > 0 else { return }
+        let next = host.nextSequence
+        removeAll { pull in
+            let isServed = pull.remainder.messages < pull.request.batch
+            guard pull.request.isNoWait, pull.horizon <= next, isServed || pull.request.expiry == 0
+            else { return false }
+            host.send(.noMessages, to: pull.inbox)
+            return true
+        }
+    }
+
+    /// Drops the requests whose inbox has no subscriber.
+    mutating func dropAbandoned(_ host: any DispatchHost) {
+        removeAll { host.reach(of: $0.inbox, .anyone) == .none }
+    }
+
+    /// Ends all requests with a status.
+    mutating func endAll(with status: ConsumerStatus, _ host: any DispatchHost) {
+        for pull in pulls { host.send(status, to: pull.inbox) }
+        self = PullQueue()
+    }
+
+    private mutating func removeCurrent() {
+        tally(pulls.remove(at: turn), -1)
+        if turn >= pulls.count { turn = 0 }
+        if pulls.isEmpty { deadline = .distantFuture }
+    }
+
+    private mutating func removeAll(where isEnded: (Pull) -> Bool) {
+        let inTurn = pulls[turn...] + pulls[..<turn]
+        (pulls, turn) = ([], 0)
+        for pull in inTurn {
+            if isEnded(pull) { tally(pull, -1) } else { pulls.append(pull) }
+        }
+        if pulls.isEmpty { deadline = .distantFuture }
+    }
+
+    private mutating func tally(_ pull: Pull, _ step: Int) {
+        if pull.request.isNoWait { noWaitCount += step }
+        memoryBytes += step * (160 + pull.inbox.count)
+    }
+}
+
+extension Instant {
+    /// The shortest interval of a repeating timer, so that a client cannot keep a node busy.
+    private static let intervalMin: UInt64 = 1_000_000
+
+    /// The time at which a limit of so many nanoseconds is reached; never if it is 0.
+    func adding(limit nanoseconds: UInt64) -> Instant {
+        nanoseconds == 0
+            ? .distantFuture : self + Span(nanoseconds: max(nanoseconds, Self.intervalMin))
+    }
+}

@@ -1,0 +1,146 @@
+public import WiberBase
+
+/// The positions of a consumer, which every progress record states in full.
+struct ProgressMarks: Equatable, Sendable {
+    /// Every matching message before this sequence is open, exhausted or done.
+    var cursor: Sequence
+    /// No message between the cursor and this sequence matches the filters.
+    ///
+    /// It spares a new leader from reading those messages again.
+    var scanFrom = Sequence.zero
+    /// The last delivery attempt, and the highest sequence that was delivered.
+    var delivered: ConsumerPosition
+    var ackFloor: ConsumerPosition
+    /// The lowest timestamp of a delivered message.
+    ///
+    /// An acknowledgement with a lower one belongs to an earlier topic or consumer of this name.
+    var oldestTime = Timestamp(.max)
+    /// The watermark of event-time order.
+    var watermark = Timestamp.zero
+
+    init(start: Sequence) {
+        cursor = start
+        delivered = ConsumerPosition(stream: start.previous)
+        ackFloor = delivered
+    }
+}
+
+/// A statement about the consecutive sequences `first..<end`.
+struct ProgressRun: Equatable, Sendable {
+    enum Kind: UInt8, Sendable {
+        /// The messages are neither open nor exhausted.
+        case done = 0
+        /// The messages have used up their deliveries.
+        case exhausted = 1
+        case open = 2
+        /// The messages are open, and late for event-time order.
+        case late = 3
+    }
+
+    /// The maximum number of messages in a run that is not ``Kind/done``.
+    static let lengthMax: UInt64 = 4_096
+
+    var kind: Kind
+    var first: Sequence
+    var end: Sequence
+    /// The first message's ``OpenMessage/firstDelivery``; each later one is one more, unless it is 0.
+    var firstDelivery: UInt64 = 0
+    var deliveries: UInt32 = 0
+    var notBefore = Timestamp.zero
+
+    init(_ kind: Kind, first: Sequence, end: Sequence) {
+        self.kind = kind
+        self.first = first
+        self.end = end
+    }
+
+    init(_ message: OpenMessage) {
+        self.init(
+            message.isLate ? .late : .open,
+            first: message.sequence,
+            end: message.sequence.next
+        )
+        firstDelivery = message.firstDelivery
+        deliveries = message.deliveries
+        notBefore = message.notBefore
+    }
+
+    var length: UInt64 { end.rawValue - first.rawValue }
+
+    /// Extends the run by the one that follows it, if the two make the same statement.
+    mutating func merge(_ next: ProgressRun) -> Bool {
+        guard next.first == end, next.kind == kind, length + next.length <= Self.lengthMax,
+            next.deliveries == deliveries, next.notBefore == notBefore,
+            next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
+        else { return false }
+        end = next.end
+        return true
+    }
+}
+
+extension [ProgressRun] {
+    mutating func appendMerging(_ run: ProgressRun) {
+        if isEmpty || !self[count - 1].merge(run) { append(run) }
+    }
+}
+
+/// How far a consumer has come.
+///
+/// A message before the cursor that is neither open nor exhausted is done.
+public struct ConsumerProgress: Sendable {
+    var marks: ProgressMarks
+    var open = OpenMessages()
+    /// The messages whose last permitted delivery was not acknowledged.
+    var exhausted = SequenceBitmap()
+
+    init(start: Sequence) { marks = ProgressMarks(start: start) }
+
+    /// The first sequence that the consumer has not considered.
+    public var cursor: Sequence { marks.cursor }
+    /// The position up to which all deliveries are done.
+    public var ackFloor: ConsumerPosition { marks.ackFloor }
+    /// The number of messages that are delivered and not acknowledged.
+    public var ackPendingCount: Int { open.deliveredCount }
+
+    /// Whether a message will never be delivered again.
+    public func isFinished(_ sequence: Sequence) -> Bool {
+        sequence < marks.cursor && open.position(of: sequence) == nil
+    }
+
+    mutating func apply(_ run: ProgressRun) {
+        switch run.kind {
+        case .done:
+            open.remove(from: run.first, to: run.end) { _ in }
+            exhausted.remove(from: run.first, to: run.end)
+        case .exhausted:
+            open.remove(from: run.first, to: run.end) { _ in }
+            for value in run.first.rawValue..<run.end.rawValue { exhausted.insert(Sequence(value)) }
+        case .open, .late:
+            for offset in 0..<run.length {
+                var message = OpenMessage(sequence: Sequence(run.first.rawValue + offset))
+                message.firstDelivery = run.firstDelivery == 0 ? 0 : run.firstDelivery &+ offset
+                message.deliveries = run.deliveries
+                message.notBefore = run.notBefore
+                message.isLate = run.kind == .late
+                open.insert(message)
+            }
+        }
+    }
+
+    /// The runs that describe all open and exhausted messages.
+    var allRuns: [ProgressRun] {
+        var runs: [ProgressRun] = []
+        open.forEach { runs.appendMerging(ProgressRun($0)) }
+        exhausted.forEachRun { first, end in
+            for start in stride(
+                from: first.rawValue,
+                to: end.rawValue,
+                by: Int(ProgressRun.lengthMax)
+            ) {
+                let stop = min(end, Sequence(start + ProgressRun.lengthMax))
+                runs.append(ProgressRun(.exhausted, first: Sequence(start), end: stop))
+            }
+        }
+        return runs
+    }
+}

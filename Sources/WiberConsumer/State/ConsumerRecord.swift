@@ -1,0 +1,177 @@
+import WiberBase
+
+/// One change to the consumers of a topic.
+///
+/// Applying a record that restates the present state changes nothing. Integers are little-endian.
+///
+///     record    fields
+///     define    1, id u64, created u64, start u64, firstStart u64, latestBefore u64,
+///               settings as a blob
+///     delete    2, id u64
+///     progress  3, id u64, the eight numbers of `ProgressMarks` as u64, count u32, runs
+///
+///     run       kind u8, first u64, then for `done`: end u64
+///                                   for `exhausted`: length u16
+///                                   otherwise: length u16, deliveries u32, firstDelivery u64,
+///                                              notBefore u64
+enum ConsumerRecord: Equatable {
+    /// Creates or updates the consumer with this ID, and replaces any other of the same name.
+    case define(ConsumerDefinition)
+    case delete(id: UInt64)
+    /// Moves a consumer on. It is skipped if the ID is unknown.
+    case progress(id: UInt64, ProgressMarks, [ProgressRun])
+
+    /// The maximum number of runs in one record.
+    static let runsMax = 4_096
+    /// Sequences are below this limit, so that sums of them cannot overflow.
+    private static let sequenceMax = UInt64.max / 2
+
+    func encode(into bytes: inout [UInt8]) {
+        switch self {
+        case .define(let definition):
+            bytes.append(1)
+            bytes.appendInteger(definition.id)
+            bytes.appendInteger(definition.created.rawValue)
+            bytes.appendInteger(definition.start.rawValue)
+            bytes.appendInteger(definition.firstStart.rawValue)
+            bytes.appendInteger(definition.latestBefore.rawValue)
+            bytes.appendBlob(definition.configuration.encoded)
+        case .delete(let id):
+            bytes.append(2)
+            bytes.appendInteger(id)
+        case .progress(let id, let marks, let runs):
+            bytes.append(3)
+            for number in [
+                id, marks.cursor.rawValue, marks.scanFrom.rawValue, marks.delivered.consumer,
+                marks.delivered.stream.rawValue, marks.ackFloor.consumer,
+                marks.ackFloor.stream.rawValue, marks.oldestTime.rawValue, marks.watermark.rawValue,
+            ] {
+                bytes.appendInteger(number)
+            }
+            bytes.appendInteger(UInt32(runs.count))
+            for run in runs { Self.encode(run, into: &bytes) }
+        }
+    }
+
+    private static func encode(_ run: ProgressRun, into bytes: inout [UInt8]) {
+        bytes.append(run.kind.rawValue)
+        bytes.appendInteger(run.first.rawValue)
+        guard run.kind != .done else { return bytes.appendInteger(run.end.rawValue) }
+        bytes.appendInteger(UInt16(run.length))
+        guard run.kind != .exhausted else { return }
+        bytes.appendInteger(run.deliveries)
+        bytes.appendInteger(run.firstDelivery)
+        bytes.appendInteger(run.notBefore.rawValue)
+    }
+
+    static func decode(_ reader: inout ByteReader) throws(CodecError) -> ConsumerRecord {
+        let tag = try reader.integer(UInt8.self)
+        let id = try reader.integer(UInt64.self)
+        switch tag {
+        case 1:
+            let created = try reader.identifier(Timestamp.self)
+            let (start, firstStart) = (try sequence(&reader), try sequence(&reader))
+            let latestBefore = try sequence(&reader)
+            let settings = try reader.slice(Int(try reader.integer(UInt32.self)))
+            var definition = ConsumerDefinition(
+                id: id,
+                configuration: try ConsumerConfiguration(encoded: settings),
+                created: created,
+                start: start
+            )
+            (definition.firstStart, definition.latestBefore) = (firstStart, latestBefore)
+            return .define(definition)
+        case 2: return .delete(id: id)
+        case 3:
+            var marks = ProgressMarks(start: try sequence(&reader))
+            marks.scanFrom = try sequence(&reader)
+            marks.delivered = try position(&reader)
+            marks.ackFloor = try position(&reader)
+            marks.oldestTime = try reader.identifier()
+            marks.watermark = try reader.identifier()
+            let count = try reader.integer(UInt32.self)
+            guard count <= runsMax else { throw .invalid(field: "runs", value: UInt64(count)) }
+            var runs: [ProgressRun] = []
+            for _ in 0..<count { runs.append(try run(&reader)) }
+            return .progress(id: id, marks, runs)
+        default: throw .invalid(field: "record", value: UInt64(tag))
+        }
+    }
+
+    private static func run(_ reader: inout ByteReader) throws(CodecError) -> ProgressRun {
+        let number = try reader.integer(UInt8.self)
+        guard let kind = ProgressRun.Kind(rawValue: number) else {
+            throw .invalid(field: "run", value: UInt64(number))
+        }
+        let first = try sequence(&reader)
+        let end =
+            kind == .done
+            ? try sequence(&reader)
+            : Sequence(first.rawValue + UInt64(try reader.integer(UInt16.self)))
+        var run = ProgressRun(kind, first: first, end: end)
+        guard first < end, kind == .done || run.length <= ProgressRun.lengthMax else {
+            throw .invalid(field: "run", value: end.rawValue)
+        }
+        guard kind == .open || kind == .late else { return run }
+        run.deliveries = try reader.integer()
+        run.firstDelivery = try reader.integer()
+        run.notBefore = try reader.identifier()
+        return run
+    }
+
+    private static func position(_ reader: inout ByteReader) throws(CodecError) -> ConsumerPosition
+    {
+        ConsumerPosition(consumer: try reader.integer(), stream: try sequence(&reader))
+    }
+
+    private static func sequence(_ reader: inout ByteReader) throws(CodecError) -> Sequence {
+        let value = try reader.integer(UInt64.self)
+        guard value < sequenceMax else { throw .invalid(field: "sequence", value: value) }
+        return Sequence(value)
+    }
+}
+
+/// Collects records, and cuts them into pieces that each fit into a log entry or a frame.
+public struct RecordWriter {
+    /// The size at which a piece is closed, in bytes; a piece may exceed it by one record.
+    private let pieceBytes: Int
+    /// The encoded records, which must be applied in order.
+    public private(set) var pieces: [[UInt8]] = []
+
+    /// Creates a writer whose pieces are closed once they have `pieceBytes` bytes.
+    public init(pieceBytes: Int = 256 << 10) { self.pieceBytes = pieceBytes }
+
+    /// Records that a consumer no longer exists.
+    public mutating func delete(id: UInt64) { append(.delete(id: id)) }
+
+    mutating func append(_ record: ConsumerRecord) {
+        if pieces.last.map({ $0.count >= pieceBytes }) ?? true { pieces.append([]) }
+        record.encode(into: &pieces[pieces.count - 1])
+    }
+
+    /// Appends progress in as many records as it needs.
+    ///
+    /// The log may end after any record. `partial` therefore gives the marks that hold after a run
+    /// that is not the last.
+    mutating func append(
+        id: UInt64,
+        _ marks: ProgressMarks,
+        _ runs: [ProgressRun],
+        partial: (ProgressRun) -> ProgressMarks
+    ) {
+        let most = min(ConsumerRecord.runsMax, max(1, pieceBytes / 32))
+        var rest = runs[...]
+        while rest.count > most {
+            let part = Array(rest.prefix(most))
+            rest.removeFirst(most)
+            append(.progress(id: id, partial(part[most - 1]), part))
+        }
+        append(.progress(id: id, marks, Array(rest)))
+    }
+
+    /// States everything about a consumer again.
+    mutating func restate(_ definition: ConsumerDefinition, _ progress: ConsumerProgress) {
+        append(.define(definition))
+        append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
+    }
+}

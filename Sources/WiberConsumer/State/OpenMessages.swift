@@ -1,0 +1,155 @@
+import WiberBase
+
+/// A message that a consumer has taken from the topic, and that is not done yet.
+struct OpenMessage: Sendable {
+    /// The leader's view of the message, which the log does not record.
+    enum Stage: Sendable {
+        /// The message waits for its first delivery, or for an acknowledgement.
+        case waiting
+        /// The message was delivered by an earlier leader, and waits for an acknowledgement.
+        case inherited
+        /// The message must be delivered again.
+        case due
+        /// The entry is a tombstone.
+        case done
+    }
+
+    var sequence: Sequence
+    /// The consumer sequence of the first delivery; 0 before it.
+    var firstDelivery: UInt64 = 0
+    /// The cluster time before which a nak forbids a redelivery; zero if the ack wait is longer.
+    var notBefore = Timestamp.zero
+    /// The time at which the leader redelivers the message.
+    var deadline = Instant.distantFuture
+    /// The number of deliveries; 0 while the message is held for event-time order.
+    var deliveries: UInt32 = 0
+    /// Whether the message arrived too late for event-time order.
+    var isLate = false
+    var stage = Stage.waiting
+    /// Whether the message is in the leader's list of changes to log.
+    var isChanged = false
+}
+
+/// A consumer's open messages, sorted by sequence.
+///
+/// Messages are added at the end and mostly removed near the start, so this is an array with
+/// tombstones. A position is valid until the next removal.
+struct OpenMessages: Sendable {
+    private var entries: [OpenMessage] = []
+    /// The position of the first entry that is not a tombstone.
+    private var head = 0
+    private(set) var count = 0
+    /// The number of messages that have not been delivered yet.
+    private(set) var heldCount = 0
+    /// The number of messages that were delivered more than once.
+    private(set) var redeliveredCount = 0
+
+    var isEmpty: Bool { count == 0 }
+    /// The number of messages that wait for an acknowledgement.
+    var deliveredCount: Int { count - heldCount }
+    var memoryBytes: Int { entries.capacity * MemoryLayout<OpenMessage>.stride }
+    var first: OpenMessage? { head < entries.count ? entries[head] : nil }
+
+    subscript(position: Int) -> OpenMessage { entries[position] }
+
+    /// The position of an open message.
+    func position(of sequence: Sequence) -> Int? {
+        let index = lowerBound(sequence)
+        guard index < entries.count, entries[index].sequence == sequence,
+            entries[index].stage != .done
+        else { return nil }
+        return index
+    }
+
+    /// The position of the first open message at or after `start`.
+    func position(from start: Sequence) -> Int? { position(atOrAfter: lowerBound(start)) }
+
+    /// The position of the open message that follows the one at `position`.
+    func position(after position: Int) -> Int? { self.position(atOrAfter: position + 1) }
+
+    /// Calls `visit` for each open message at or after `start`, in order.
+    func forEach(from start: Sequence = .zero, _ visit: (OpenMessage) -> Void) {
+        for entry in entries[lowerBound(start)...] where entry.stage != .done { visit(entry) }
+    }
+
+    /// Adds a message, or replaces the one with its sequence.
+    mutating func insert(_ message: OpenMessage) {
+        if entries.last.map({ $0.sequence < message.sequence }) ?? true {
+            entries.append(message)
+        } else {
+            if message.sequence < entries[head].sequence { compact() }
+            let index = lowerBound(message.sequence)
+            if entries[index].sequence == message.sequence {
+                if entries[index].stage != .done { tally(entries[index], -1) }
+                entries[index] = message
+            } else {
+                entries.insert(message, at: index)
+            }
+        }
+        tally(message, 1)
+    }
+
+    /// Changes a message, except for its sequence.
+    mutating func update(at position: Int, _ change: (inout OpenMessage) -> Void) {
+        tally(entries[position], -1)
+        change(&entries[position])
+        tally(entries[position], 1)
+    }
+
+    mutating func remove(at position: Int) {
+        tally(entries[position], -1)
+        entries[position].stage = .done
+        dropTombstones()
+    }
+
+    /// Removes the messages in `start..<end`, and calls `visit` with each.
+    mutating func remove(from start: Sequence, to end: Sequence, _ visit: (OpenMessage) -> Void) {
+        guard let first, first.sequence < end else { return }
+        for index in lowerBound(start)..<entries.count {
+            guard entries[index].sequence < end else { break }
+            guard entries[index].stage != .done else { continue }
+            visit(entries[index])
+            tally(entries[index], -1)
+            entries[index].stage = .done
+        }
+        dropTombstones()
+    }
+
+    private mutating func tally(_ message: OpenMessage, _ step: Int) {
+        count += step
+        if message.deliveries == 0 { heldCount += step }
+        if message.deliveries > 1 { redeliveredCount += step }
+    }
+
+    private mutating func dropTombstones() {
+        while head < entries.count, entries[head].stage == .done { head += 1 }
+        if count == 0 || entries.count > 4 * count + 64 { compact() }
+    }
+
+    private mutating func compact() {
+        entries.removeAll { $0.stage == .done }
+        if entries.capacity > 8 * count + 2_048 { entries = entries.map { $0 } }
+        head = 0
+    }
+
+    private func position(atOrAfter start: Int) -> Int? {
+        entries[start...].firstIndex { $0.stage != .done }
+    }
+
+    /// The index of the first entry from ``head`` on whose sequence is at least `sequence`.
+    private func lowerBound(_ sequence: Sequence) -> Int {
+        guard head < entries.count, entries[head].sequence < sequence else { return head }
+        var (low, high) = (head, entries.count)
+        // Without gaps, the distance between the sequences is the answer.
+        let distance = sequence.rawValue - entries[head].sequence.rawValue
+        if distance < UInt64(high - head) {
+            high = head + Int(distance)
+            if entries[high].sequence == sequence { return high }
+        }
+        while low < high {
+            let middle = (low + high) / 2
+            if entries[middle].sequence < sequence { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}

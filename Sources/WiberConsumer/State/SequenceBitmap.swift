@@ -1,0 +1,129 @@
+import WiberBase
+
+/// An ordered set of sequences, which mostly grows at its end and shrinks at its start.
+///
+/// It takes 16 bytes for each group of 64 sequences that has a member.
+struct SequenceBitmap: Sendable {
+    private struct Word {
+        /// The first sequence of the group, divided by 64.
+        let key: UInt64
+        var bits: UInt64
+    }
+
+    /// Sorted by key; the word at ``head`` is never empty, but later ones may be.
+    private var words: [Word] = []
+    private var head = 0
+    private var emptyCount = 0
+    private(set) var count: UInt64 = 0
+
+    var isEmpty: Bool { count == 0 }
+    var memoryBytes: Int { words.capacity * MemoryLayout<Word>.stride }
+
+    var first: Sequence? {
+        guard head < words.count else { return nil }
+        return Sequence(words[head].key << 6 | UInt64(words[head].bits.trailingZeroBitCount))
+    }
+
+    /// The first member at or after `start`.
+    func first(from start: Sequence) -> Sequence? {
+        for word in words[position(of: start.rawValue >> 6)...] {
+            let bits = word.bits & Self.mask(word.key, from: start, to: Sequence(.max))
+            if bits != 0 { return Sequence(word.key << 6 | UInt64(bits.trailingZeroBitCount)) }
+        }
+        return nil
+    }
+
+    func contains(_ sequence: Sequence) -> Bool {
+        let index = position(of: sequence.rawValue >> 6)
+        return index < words.count && words[index].key == sequence.rawValue >> 6
+            && words[index].bits & 1 << (sequence.rawValue & 63) != 0
+    }
+
+    /// Whether the `most` first members lie within `span` sequences.
+    func isDense(_ most: Int, within span: UInt64) -> Bool {
+        var found = 0
+        for word in words[head...] {
+            guard (word.key - words[head].key) << 6 < span else { return false }
+            found += word.bits.nonzeroBitCount
+            if found >= most { return true }
+        }
+        return false
+    }
+
+    mutating func insert(_ sequence: Sequence) {
+        let (key, bit) = (sequence.rawValue >> 6, UInt64(1) << (sequence.rawValue & 63))
+        let index =
+            !isEmpty && words[words.count - 1].key == key ? words.count - 1 : position(of: key)
+        if index == words.count || words[index].key != key {
+            words.insert(Word(key: key, bits: bit), at: index)
+        } else {
+            guard words[index].bits & bit == 0 else { return }
+            if words[index].bits == 0 { emptyCount -= 1 }
+            words[index].bits |= bit
+        }
+        count += 1
+    }
+
+    /// Removes the members in `start..<end`, and returns whether there were any.
+    @discardableResult
+    mutating func remove(from start: Sequence, to end: Sequence) -> Bool {
+        guard let first, first < end, start < end else { return false }
+        let before = count
+        var index = start <= first ? head : position(of: start.rawValue >> 6)
+        while index < words.count, words[index].key << 6 < end.rawValue {
+            let removed = words[index].bits & Self.mask(words[index].key, from: start, to: end)
+            words[index].bits ^= removed
+            count -= UInt64(removed.nonzeroBitCount)
+            if removed != 0, words[index].bits == 0 { emptyCount += 1 }
+            index += 1
+        }
+        while head < words.count, words[head].bits == 0 { head += 1 }
+        if emptyCount > words.count / 2 { compact() }
+        return count < before
+    }
+
+    /// Calls `visit` for each range of consecutive members, in order.
+    func forEachRun(_ visit: (_ first: Sequence, _ end: Sequence) -> Void) {
+        var run: (first: UInt64, end: UInt64)?
+        for word in words[head...] {
+            var bits = word.bits
+            while bits != 0 {
+                let value = word.key << 6 | UInt64(bits.trailingZeroBitCount)
+                bits &= bits - 1
+                if let open = run, open.end != value {
+                    visit(Sequence(open.first), Sequence(open.end))
+                    run = nil
+                }
+                run = (run?.first ?? value, value + 1)
+            }
+        }
+        if let run { visit(Sequence(run.first), Sequence(run.end)) }
+    }
+
+    private mutating func compact() {
+        if words.capacity <= 16 {
+            words.removeAll { $0.bits == 0 }
+        } else {
+            words = words.filter { $0.bits != 0 }
+        }
+        (head, emptyCount) = (0, 0)
+    }
+
+    /// The index of the first word from ``head`` on whose key is at least `key`.
+    private func position(of key: UInt64) -> Int {
+        var (low, high) = (head, words.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if words[middle].key < key { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    /// The bits of a word that lie in `start..<end`.
+    private static func mask(_ key: UInt64, from start: Sequence, to end: Sequence) -> UInt64 {
+        let base = key << 6
+        let below = start.rawValue > base ? start.rawValue - base : 0
+        let through = end.rawValue > base ? end.rawValue - base : 0
+        return UInt64.max << below & ~(UInt64.max << through)
+    }
+}

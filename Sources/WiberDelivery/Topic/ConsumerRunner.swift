@@ -1,0 +1,181 @@
+import WiberBase
+package import WiberConsumer
+import WiberJetStream
+import WiberReplica
+import WiberShard
+import WiberTopic
+import WiberWire
+
+/// One consumer on its topic's leader: runs its dispatcher against the log and the clients.
+package final class ConsumerRunner: Job {
+    private let context: DeliveryContext
+    private let host: RunnerHost
+    private unowned let topic: TopicConsumers
+    /// A number that is unique on this node, and orders the consumers by their arrival here.
+    let number: UInt64
+    /// The name in UTF-8.
+    let nameBytes: [UInt8]
+    /// Whether the consumer is copied to the replicas' memory instead of being logged.
+    package let isVolatile: Bool
+
+    private var dispatcher: Dispatcher
+    /// The memory for the settings, which changes only with an update.
+    private var fixedBytes = 0
+    /// The bytes that are charged to the node's budget.
+    private var chargedBytes = 0
+    /// The pause before a full connection is tried again, which doubles while it stays full.
+    private var congestionPause = Instant.Span.milliseconds(1)
+    /// Whether the consumer is in its topic's list of those that wait for messages.
+    var isWaitingForMessages = false
+    /// Whether the consumer is in the list of those with changes to log or to copy.
+    var isListedAsChanged = false
+
+    init(_ stored: StoredConsumer, origin: Dispatcher.Origin, in topic: TopicConsumers) {
+        let configuration = stored.definition.configuration
+        context = topic.context
+        self.topic = topic
+        number = context.shard.token()
+        nameBytes = Array(configuration.name.utf8)
+        isVolatile = configuration.isVolatile
+        host = RunnerHost(context, topic.slot, configuration)
+        dispatcher = Dispatcher(stored, origin: origin, host)
+        super.init()
+        host.job = self
+        measure(configuration)
+    }
+
+    /// The consumer's settings and start.
+    package var definition: ConsumerDefinition { dispatcher.definition }
+    /// The progress, including changes that are not in the log yet.
+    package var progress: ConsumerProgress { dispatcher.progress }
+    /// The number of matching messages that have not been delivered yet.
+    package var pendingCount: UInt64 { dispatcher.pendingCount(host) }
+    var scanPosition: Sequence? { dispatcher.scanPosition }
+    var urgency: LogUrgency { dispatcher.urgency }
+
+    /// Returns the consumer's settings and state, which may not be committed yet.
+    package func info() -> ConsumerInfo { dispatcher.info(host) }
+
+    // MARK: Clients
+
+    /// Allows deliveries, once the response to the create request has been sent.
+    package func start() {
+        dispatcher.start(at: context.shard.now)
+        context.scheduler.wake(self)
+    }
+
+    /// Serves a pull request, which waits if it cannot be filled at once.
+    package func pull(_ request: PullRequest, inbox: [UInt8]) {
+        dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
+        if context.scheduler.hasBudget { run() } else { context.scheduler.wake(self) }
+    }
+
+    /// Applies an acknowledgement, and confirms it to `reply` once it is committed.
+    package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
+        context.counters.acknowledgements += 1
+        let isKnown = dispatcher.acknowledge(verdict, of: delivery, host)
+        context.scheduler.wake(self)
+        guard let reply else { return }
+        if case .next(let request) = verdict { return pull(request, inbox: reply) }
+        guard isKnown else { return }
+        if Mutant.ackConfirmedAtOnce.isOn { return context.output.send(to: reply) }
+        topic.whenCommitted([self]) { [output = context.output] isCommitted in
+            if isCommitted { output.send(to: reply) }
+        }
+    }
+
+    /// Handles the reply to a flow control request.
+    package func confirmFlow(_ number: UInt64) {
+        dispatcher.confirmFlow(number)
+        context.scheduler.wake(self)
+    }
+
+    /// Publishes an advisory about this consumer.
+    package func report(_ event: ConsumerEvent) { host.report(event) }
+
+    override func run() {
+        let scheduler = context.scheduler
+        guard topic.mayDeliver else {
+            return scheduler.wake(self, by: context.shard.now + .milliseconds(50))
+        }
+        dispatcher.run(host)
+        host.endRun()
+        switch dispatcher.stop {
+        case .inactive: return topic.remove(self)
+        case .yielded: scheduler.yield(self)
+        case .caughtUp, .paused: topic.waitForMessages(self)
+        case .memoryFull: scheduler.wake(self, by: context.shard.now + .seconds(1))
+        case .congested:
+            scheduler.waitUntilWritable(self)
+            scheduler.wake(self, by: context.shard.now + congestionPause)
+        case .notStarted, .noClient, .scanning, .reading, .ackPendingFull, .stalled, .throttled:
+            break
+        }
+        congestionPause =
+            dispatcher.stop == .congested
+            ? min(congestionPause.scaled(by: 2), .seconds(1)) : .milliseconds(1)
+        scheduler.wake(self, by: dispatcher.deadline)
+        if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
+        charge()
+    }
+
+    // MARK: The topic
+
+    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
+        dispatcher.addMatch(sequence, subject: subject)
+        context.scheduler.wake(self)
+    }
+
+    func advanceScan(to position: Sequence) {
+        dispatcher.advanceScan(to: position, host)
+        context.scheduler.wake(self)
+    }
+
+    func didDelete(from start: Sequence, to end: Sequence) {
+        if dispatcher.didDelete(from: start, to: end) { context.scheduler.wake(self) }
+    }
+
+    func update(_ configuration: ConsumerConfiguration) {
+        dispatcher.update(configuration, host)
+        host.sendsHeadersOnly = configuration.sendsHeadersOnly
+        measure(configuration)
+        context.scheduler.wake(self)
+    }
+
+    func takePulls(from old: ConsumerRunner) { dispatcher.takePulls(from: old.dispatcher) }
+
+    func writeChanges(to writer: inout RecordWriter) { dispatcher.writeChanges(to: &writer, host) }
+
+    func writeCheckpoint(to writer: inout RecordWriter) {
+        dispatcher.writeCheckpoint(to: &writer, host)
+    }
+
+    /// An upper estimate of the size of ``writeCheckpoint(to:)``, in bytes.
+    var checkpointBytes: Int { fixedBytes / 8 + 32 * dispatcher.progress.ackPendingCount }
+
+    /// Ends the consumer on this node. If it `isDeleted`, its waiting pull requests are told.
+    func close(isDeleted: Bool) {
+        if isDeleted { dispatcher.close(host) }
+        context.scheduler.cancel(self)
+        context.memoryBytes -= chargedBytes
+        chargedBytes = 0
+    }
+
+    // MARK: Memory
+
+    private func measure(_ configuration: ConsumerConfiguration) {
+        let texts = [configuration.description] + configuration.filters
+        fixedBytes =
+            2_048 + texts.reduce(0) { $0 + 256 + 3 * $1.utf8.count }
+            + configuration.metadata.reduce(0) {
+                $0 + 96 + 2 * ($1.key.utf8.count + $1.value.utf8.count)
+            }
+        charge()
+    }
+
+    private func charge() {
+        let bytes = fixedBytes + dispatcher.memoryBytes
+        context.memoryBytes += bytes - chargedBytes
+        chargedBytes = bytes
+    }
+}

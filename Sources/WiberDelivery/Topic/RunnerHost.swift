@@ -1,0 +1,180 @@
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+import WiberReplica
+import WiberShard
+import WiberTopic
+import WiberWire
+
+/// Shows a dispatcher its topic, and turns its output into NATS messages.
+final class RunnerHost: DispatchHost {
+    private let context: DeliveryContext
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let slot: Int
+    private let name: String
+    private let ownSubject: [UInt8]
+    private let ackPrefixLength: Int
+
+    /// The job to wake when a disk read has finished.
+    unowned var job: Job?
+    var sendsHeadersOnly: Bool
+    /// The ack subject of the last delivery, whose prefix the next one reuses.
+    private var ackSubject: [UInt8]
+    /// The chunk of the last message, which is kept until the run ends.
+    private var cursor: MessageCursor?
+    private var sent = (messages: UInt64(0), again: UInt64(0), bytes: 0)
+
+    init(_ context: DeliveryContext, _ slot: Int, _ configuration: ConsumerConfiguration) {
+        self.context = context
+        self.slot = slot
+        shard = context.shard
+        groups = context.lower.replicas.groups
+        name = configuration.name
+        ownSubject = groups[slot].ownSubject
+        sendsHeadersOnly = configuration.sendsHeadersOnly
+        ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
+        ackPrefixLength = ackSubject.count
+    }
+
+    /// Releases the last chunk, and accounts for what the run has sent.
+    func endRun() {
+        cursor = nil
+        guard sent.messages > 0 else { return }
+        context.counters.deliveries += sent.messages
+        context.counters.redeliveries += sent.again
+        context.scheduler.charge(bytes: sent.bytes)
+        sent = (0, 0, 0)
+    }
+
+    // MARK: The topic
+
+    var now: Instant { shard.now }
+    var time: Timestamp { shard.clock.estimate }
+    var hasMemory: Bool { context.hasMemory }
+    var nextSequence: Sequence { groups.withTopic(slot) { $0.appliedNextSequence } }
+    var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
+
+    func firstKept(from start: Sequence) -> Sequence {
+        groups.withTopic(slot) { $0.firstKept(from: start) }
+    }
+
+    func liveCount(from start: Sequence) -> UInt64 {
+        groups.withTopic(slot) { topic in
+            start <= topic.firstSequence
+                ? topic.liveMessages : topic.liveCount(from: start, to: topic.appliedNextSequence)
+        }
+    }
+
+    func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
+        if cursor?.contains(sequence) != true {
+            guard let job,
+                let chunk = context.cache.chunk(
+                    containing: sequence,
+                    slot,
+                    readsAhead: readsAhead,
+                    for: job
+                )
+            else { return false }
+            cursor = MessageCursor(chunk)
+        }
+        cursor?.move(to: sequence)
+        if cursor?.withMessage(body) == true { return true }
+        if let job { context.cache.retryLater(job) }
+        return false
+    }
+
+    // MARK: The clients
+
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
+        context.output.reach(of: subject, audience)
+    }
+
+    func size(of message: Message, _ delivery: Delivery, isLate: Bool) -> Int {
+        withOutgoing(message, delivery, isLate: isLate) { _ in }
+    }
+
+    func send(_ message: Message, _ delivery: Delivery, isLate: Bool, to subject: [UInt8]) -> Int {
+        let size = withOutgoing(message, delivery, isLate: isLate) { outgoing in
+            subject.withUnsafeBytes { context.output.outlet?.send(outgoing, to: $0) }
+        }
+        sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
+        return size
+    }
+
+    func send(_ status: ConsumerStatus, to subject: [UInt8]) {
+        let stream = groups[slot].configuration.name
+        var reply: [UInt8]?
+        if case .flowControl(let number) = status {
+            reply = FlowControlSubject.make(stream: stream, consumer: name, number: number)
+        }
+        let headers = status.headers(stream: stream, consumer: name)
+        context.output.send(headers: headers, reply: reply, to: subject)
+    }
+
+    func report(_ event: ConsumerEvent) {
+        if case .exhausted = event { context.counters.exhausted += 1 }
+        let advisory = event.advisory(
+            stream: groups[slot].configuration.name,
+            consumer: name,
+            domain: shard.configuration.jetStream.domain,
+            id: "\(shard.selfID)-\(String(shard.token(), radix: 36))",
+            time: time
+        )
+        context.output.publish(advisory.json, to: Array(advisory.subject.utf8))
+    }
+
+    /// Lends the NATS message for a delivery to `body`, and returns its size in bytes.
+    private func withOutgoing(
+        _ message: Message,
+        _ delivery: Delivery,
+        isLate: Bool,
+        _ body: (NATSPublish) -> Void
+    ) -> Int {
+        ackSubject.removeLast(ackSubject.count - ackPrefixLength)
+        AckSubject.append(delivery, to: &ackSubject)
+        return ackSubject.withUnsafeBytes { reply in
+            ownSubject.withUnsafeBytes { ownSubject in
+                var outgoing = NATSPublish(
+                    subject: message.body.subject ?? ownSubject,
+                    reply: reply,
+                    headers: message.body.headers,
+                    payload: message.body.payload
+                )
+                guard isLate || sendsHeadersOnly else {
+                    body(outgoing)
+                    return outgoing.size
+                }
+                return extendedHeaders(of: message.body, isLate: isLate).withUnsafeBytes {
+                    headers in
+                    outgoing.headers = headers
+                    if sendsHeadersOnly { outgoing.payload = .init(start: nil, count: 0) }
+                    body(outgoing)
+                    return outgoing.size
+                }
+            }
+        }
+    }
+
+    private func extendedHeaders(of body: MessageBody, isLate: Bool) -> [UInt8] {
+        var headers = body.headers.map { Array($0) } ?? []
+        while headers.last == UInt8(ascii: "\n") || headers.last == UInt8(ascii: "\r") {
+            headers.removeLast()
+        }
+        if headers.isEmpty { headers.appendLiteral("NATS/1.0") }
+        if isLate { headers.appendLiteral("\r\nWiber-Late: true") }
+        if sendsHeadersOnly {
+            headers.appendLiteral("\r\nNats-Msg-Size: ")
+            headers.appendDecimal(UInt64(body.payload.count))
+        }
+        headers.appendLiteral("\r\n\r\n")
+        return headers
+    }
+}
+
+extension NATSPublish {
+    /// The bytes that count against the `max_bytes` of a pull request.
+    fileprivate var size: Int {
+        subject.count + (reply?.count ?? 0) + (headers?.count ?? 0) + payload.count
+    }
+}

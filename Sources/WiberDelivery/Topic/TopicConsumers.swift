@@ -1,0 +1,277 @@
+package import WiberBase
+import WiberBroker
+import WiberCluster
+package import WiberConsumer
+import WiberRaft
+import WiberReplica
+import WiberShard
+import WiberTopic
+import WiberTransport
+
+/// The consumers of one topic, for as long as this node leads it in one term.
+package final class TopicConsumers {
+    let context: DeliveryContext
+    private let groups: GroupTable
+    let slot: Int
+
+    private var consumers: [[UInt8]: ConsumerRunner] = [:]
+    /// The consumers in the order of their arrival, including some that have ended.
+    private var ordered: [ConsumerRunner] = []
+    /// The result of the last lookup, because acknowledgements come in long series.
+    private var lastFound: ConsumerRunner?
+    /// The consumers that run at the next commit, because a client waits for messages.
+    private var waiting: [ConsumerRunner] = []
+    private var nextID: UInt64 = 1
+    /// The topic's first sequence, as far as the consumers have been told.
+    private var firstSequence: Sequence
+    private var isHandingOver = false
+
+    // Most topics have no consumers, so these parts are made on first use.
+    private var writer: StateWriter?
+    private var copies: CopySender?
+    private var filters: FilterIndex?
+
+    /// Takes over the consumers in the log, and the copies of volatile ones.
+    init(_ context: DeliveryContext, _ slot: Int, logged: ConsumerState, copied: ConsumerState) {
+        self.context = context
+        self.slot = slot
+        groups = context.lower.replicas.groups
+        firstSequence = groups.withTopic(slot) { $0.firstSequence }
+        let isHandover = context.lower.broker.consumerLog.lastEntry(slot)?.isHandover == true
+        for stored in logged.all { insert(stored, origin: isHandover ? .handover : .failover) }
+        for stored in copied.all where logged[stored.definition.configuration.name] == nil {
+            noteDefinition(of: insert(stored, origin: .copy))
+        }
+        let name = context.shard.configuration.nodeName
+        for consumer in ordered {
+            consumer.didDelete(from: .zero, to: firstSequence)
+            if !consumer.isVolatile, groups[slot].hasOtherVoters {
+                consumer.report(.leaderElected(node: name))
+            }
+        }
+        context.lower.cluster.reports.setConsumerCount(count, slot)
+    }
+
+    // MARK: Finding consumers
+
+    package var count: Int { consumers.count }
+
+    /// All consumers, sorted by name.
+    package var sorted: [ConsumerRunner] {
+        consumers.values.sorted { $0.nameBytes.lexicographicallyPrecedes($1.nameBytes) }
+    }
+
+    package subscript(name: String) -> ConsumerRunner? { consumers[Array(name.utf8)] }
+
+    package subscript(name: UnsafeRawBufferPointer) -> ConsumerRunner? {
+        if let lastFound, lastFound.nameBytes.isEqual(to: name) { return lastFound }
+        lastFound = consumers[Array(name)]
+        return lastFound
+    }
+
+    /// Whether the node has memory for another consumer.
+    package var hasMemory: Bool { context.hasMemory }
+
+    /// The topic's next sequence, including the messages that are not committed yet.
+    var horizon: Sequence { groups.withTopic(slot) { $0.admittedNextSequence } }
+
+    // MARK: Commands
+
+    /// Creates a consumer, which delivers nothing before ``ConsumerRunner/start()``.
+    ///
+    /// - Precondition: The topic has no consumer of this name.
+    package func create(
+        _ configuration: ConsumerConfiguration,
+        start: Sequence,
+        latestBefore: Sequence
+    ) -> ConsumerRunner {
+        var definition = ConsumerDefinition(
+            id: nextID,
+            configuration: configuration,
+            created: context.shard.clock.estimate,
+            start: start
+        )
+        definition.latestBefore = latestBefore
+        let consumer = insert(StoredConsumer(definition), origin: .created)
+        noteDefinition(of: consumer)
+        context.lower.cluster.reports.setConsumerCount(count, slot)
+        return consumer
+    }
+
+    /// Changes a consumer's settings in a way that an update allows.
+    package func update(_ consumer: ConsumerRunner, to configuration: ConsumerConfiguration) {
+        unindex(consumer)
+        consumer.update(configuration)
+        index(consumer)
+        noteDefinition(of: consumer)
+    }
+
+    /// Replaces a consumer with one that starts at `start`, and has delivered nothing.
+    package func reset(_ old: ConsumerRunner, to start: Sequence) -> ConsumerRunner {
+        var definition = old.definition
+        (definition.id, definition.start) = (nextID, start)
+        discard(old, isDeleted: false)
+        let consumer = insert(StoredConsumer(definition), origin: .created)
+        consumer.takePulls(from: old)
+        noteDefinition(of: consumer)
+        return consumer
+    }
+
+    /// Deletes a consumer.
+    package func remove(_ consumer: ConsumerRunner) {
+        discard(consumer, isDeleted: true)
+        context.lower.cluster.reports.setConsumerCount(count, slot)
+        whenCommitted([]) { if $0 { consumer.report(.deleted) } }
+    }
+
+    /// Calls `completion` once these consumers' present state and all deletions are committed.
+    ///
+    /// It gets `false` if this node stops leading first, or if too many requests wait.
+    package func whenCommitted(_ consumers: [ConsumerRunner], completion: @escaping (Bool) -> Void)
+    {
+        guard let writer else { return completion(true) }
+        writer.whenCommitted(consumers, completion: completion)
+    }
+
+    /// Calls `completion` once these consumers know their pending messages, or have ended.
+    ///
+    /// It gets `false` if this node stops leading first, or if too many requests wait.
+    package func whenScanned(_ consumers: [ConsumerRunner], completion: @escaping (Bool) -> Void) {
+        guard let filters else { return completion(true) }
+        filters.whenScanned(consumers, completion: completion)
+    }
+
+    // MARK: Requests of consumers
+
+    /// Whether deliveries may go on. They stop after the last state entry of a handover.
+    var mayDeliver: Bool {
+        guard isHandingOver else { return true }
+        isHandingOver = context.shard.isStopping || groups[slot].raft?.refusal == .transferring
+        return !isHandingOver
+    }
+
+    func waitForMessages(_ consumer: ConsumerRunner) {
+        if !consumer.isWaitingForMessages { waiting.append(consumer) }
+        consumer.isWaitingForMessages = true
+    }
+
+    func noteChanges(of consumer: ConsumerRunner) {
+        guard consumer.isVolatile else { return writer?.noteChanges(of: consumer) ?? () }
+        copies?.noteChanges(of: consumer, isDefinition: false)
+    }
+
+    // MARK: The log
+
+    /// Tells the consumers about the messages that an applied chunk adds and deletes.
+    func didApply(_ chunk: Chunk) {
+        let header = chunk.header
+        let first = firstSequence
+        firstSequence = header.firstSequence
+        guard !consumers.isEmpty else { return }
+        filters?.didApply(chunk)
+        if header.firstSequence > first || header.removalCount > 0 {
+            let removals = chunk.removals
+            for consumer in ordered where !consumer.isCancelled {
+                consumer.didDelete(from: .zero, to: header.firstSequence)
+                for removal in removals { consumer.didDelete(from: removal.first, to: removal.end) }
+            }
+        }
+        guard header.kind != .state || header.awaitsTimeEntry else { return }
+        for consumer in waiting {
+            consumer.isWaitingForMessages = false
+            context.scheduler.wake(consumer)
+        }
+        waiting.removeAll(keepingCapacity: true)
+    }
+
+    func didCommit() { writer?.didCommit(through: groups[slot].applied) }
+
+    func sweep() { copies?.checkMembers() }
+
+    /// Logs and copies all changes, because leadership is about to move or the node to stop.
+    func handOver() {
+        isHandingOver = true
+        writer?.handOver()
+        copies?.run()
+    }
+
+    /// Ends all consumers on this node, and returns the records of the volatile ones.
+    func close() -> [[UInt8]] {
+        let records = copies?.completeCopy ?? []
+        for consumer in ordered where !consumer.isCancelled {
+            context.pushTargets.remove(
+                consumer,
+                subject: consumer.definition.configuration.push.subject
+            )
+            consumer.close(isDeleted: false)
+        }
+        (consumers, ordered, waiting, lastFound) = ([:], [], [], nil)
+        copies?.close()
+        filters?.close()
+        writer?.close()
+        return records
+    }
+
+    // MARK: Helpers
+
+    @discardableResult
+    private func insert(_ stored: StoredConsumer, origin: Dispatcher.Origin) -> ConsumerRunner {
+        let consumer = ConsumerRunner(stored, origin: origin, in: self)
+        nextID = max(nextID, stored.definition.id &+ 1)
+        consumers[consumer.nameBytes] = consumer
+        ordered.append(consumer)
+        if consumer.isVolatile {
+            copies = copies ?? CopySender(context, slot)
+            copies?.add(consumer)
+        } else {
+            writer = writer ?? StateWriter(context, slot)
+            writer?.add(consumer)
+        }
+        index(consumer)
+        context.scheduler.wake(consumer)
+        return consumer
+    }
+
+    private func discard(_ consumer: ConsumerRunner, isDeleted: Bool) {
+        unindex(consumer)
+        consumer.close(isDeleted: isDeleted)
+        consumers[consumer.nameBytes] = nil
+        lastFound = nil
+        if consumer.isVolatile {
+            copies?.remove(consumer)
+        } else {
+            writer?.remove(consumer, isDeleted: isDeleted)
+        }
+        guard ordered.count > 2 * consumers.count else { return }
+        ordered.removeAll(where: \.isCancelled)
+        waiting.removeAll(where: \.isCancelled)
+    }
+
+    private func index(_ consumer: ConsumerRunner) {
+        let configuration = consumer.definition.configuration
+        context.pushTargets.add(consumer, subject: configuration.push.subject)
+        guard !configuration.filters.isEmpty else { return }
+        filters = filters ?? FilterIndex(context, slot)
+        filters?.add(consumer)
+    }
+
+    private func unindex(_ consumer: ConsumerRunner) {
+        context.pushTargets.remove(
+            consumer,
+            subject: consumer.definition.configuration.push.subject
+        )
+        filters?.remove(consumer)
+    }
+
+    private func noteDefinition(of consumer: ConsumerRunner) {
+        guard consumer.isVolatile else { return noteChanges(of: consumer) }
+        copies?.noteChanges(of: consumer, isDefinition: true)
+    }
+}
+
+extension [UInt8] {
+    /// Returns whether the array has the same bytes as a buffer.
+    package func isEqual(to other: UnsafeRawBufferPointer) -> Bool {
+        count == other.count && withUnsafeBytes { $0.elementsEqual(other) }
+    }
+}

@@ -1,0 +1,87 @@
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberReplica
+import WiberShard
+import WiberSubject
+import WiberTransport
+import WiberWire
+
+/// Gives consumers and the JetStream API their way to clients.
+final class NATSOutlet: MessageOutlet {
+    private let peers: PeerTable
+    private let groups: GroupTable
+    private let publisher: Publisher
+    private let sessions: SessionTable
+    private let router: NATSRouter
+
+    /// The output of a turn at which a client counts as congested, in bytes.
+    private static let clientBytesMax = 1 << 20
+
+    init(_ lower: FrontendDependencies, _ sessions: SessionTable, _ router: NATSRouter) {
+        peers = lower.transport.peers
+        groups = lower.replicas.groups
+        publisher = lower.broker.publisher
+        self.sessions = sessions
+        self.router = router
+    }
+
+    /// Returns the best reach among the matching subscriptions.
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
+        let matches = subject.withUnsafeBytes { router.hub.table.match($0) }
+        let ids =
+            switch audience {
+            case .anyone: matches.queues.reduce(matches.plain) { $0 + $1.members }
+            case .plain: matches.plain
+            case .queue(let name): matches.queue(named: name)?.members ?? []
+            }
+        var best = Reach.none
+        for id in ids {
+            switch reach(of: id) {
+            case .open: return .open
+            case .congested: best = .congested
+            case .none: continue
+            }
+        }
+        return best
+    }
+
+    func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
+        router.route(message, by: target, from: nil)
+    }
+
+    func publish(_ payload: [UInt8], to subject: [UInt8]) {
+        payload.withUnsafeBytes { payload in
+            subject.withUnsafeBytes { subject in
+                let routing = router.route(
+                    NATSPublish(subject: subject, payload: payload),
+                    from: nil
+                )
+                guard let slot = routing.topic.flatMap({ groups.slotOfGroup[$0] }) else { return }
+                var body = MessageBody(payload: payload)
+                if groups[slot].stores(subject) { body.subject = subject }
+                publisher.publishUntracked(body, slot)
+            }
+        }
+    }
+
+    func takeInterestChanges() -> [[UInt8]]? { router.hub.watch.takeChanges() }
+
+    func flushInterest() { router.flushChanges() }
+
+    private func reach(of id: SubscriptionID) -> Reach {
+        switch router.hub[id]?.target {
+        case .client(let client, _):
+            guard !client.isClosing else { return .none }
+            let isFull =
+                client.unwritableSince != nil || client.output.count >= Self.clientBytesMax
+                || sessions.clientMemory.isExceeded
+            return isFull ? .congested : .open
+        case .node(let peerIndex):
+            let reach = peers[peerIndex].reach
+            return reach == .good ? .open : reach == .none ? .none : .congested
+        case .topic, nil: return .none
+        }
+    }
+}

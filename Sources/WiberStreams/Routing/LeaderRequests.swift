@@ -1,0 +1,222 @@
+import WiberBase
+import WiberBroker
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShard
+import WiberTopic
+package import WiberWire
+
+/// Receives the JetStream requests for the topics that this node leads.
+///
+/// Pulls, acknowledgements and flow control replies for a known consumer are performed at once.
+/// Every other request first waits until a majority has confirmed the leadership, and until the
+/// publishes before it are applied (docs/invariants.md, "Linearizable reads").
+package final class LeaderRequests: RequestHandler {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let readIndex: ReadIndex
+    private let publisher: Publisher
+    private let consumers: ConsumerService
+    private let output: ClientOutput
+    private let responder: Responder
+    private let streamAPI: StreamAPI
+    private let consumerAPI: ConsumerAPI
+
+    /// The maximum size of all waiting requests, in bytes.
+    private static let waitingBytesMax = 32 << 20
+    private static let timeout = Instant.Span.seconds(5)
+
+    private struct Waiting {
+        let request: StoredRequest
+        let horizon: Sequence
+        let deadline: Instant
+    }
+
+    private final class Queue {
+        var requests = RingBuffer<Waiting>()
+        /// The number of first requests that arrived before a successful confirmation began.
+        var confirmedCount = 0
+        /// The number of first requests that the confirmation in progress covers, if there is one.
+        var confirmingCount: Int?
+    }
+
+    /// The requests that wait, by slot.
+    private var queues: [Int: Queue] = [:]
+    private var waitingBytes = 0
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ streamAPI: StreamAPI,
+        _ consumerAPI: ConsumerAPI
+    ) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        readIndex = lower.replicas.readIndex
+        publisher = lower.broker.publisher
+        consumers = lower.consumers
+        output = lower.output
+        self.responder = responder
+        self.streamAPI = streamAPI
+        self.consumerAPI = consumerAPI
+    }
+
+    // MARK: - RequestHandler
+
+    package func perform(_ request: NATSPublish, _ slot: Int) {
+        guard let subject = JetStreamSubject(request.subject) else { return }
+        if subject.endpoint.isDataPath, let topic = consumers[slot] {
+            if let consumer = topic[subject.consumer] { return perform(request, subject, consumer) }
+            guard request.reply != nil else { return }
+        }
+        let stored = StoredRequest(request)
+        guard waitingBytes + stored.byteCount <= Self.waitingBytesMax else {
+            return responder.refuse(
+                request,
+                subject.endpoint,
+                .tooManyRequests,
+                or: .leadershipChange
+            )
+        }
+        waitingBytes += stored.byteCount
+        let queue = queues[slot] ?? Queue()
+        queues[slot] = queue
+        let horizon = groups.withTopic(slot) { $0.admittedNextSequence }
+        queue.requests.append(
+            Waiting(request: stored, horizon: horizon, deadline: shard.now + Self.timeout)
+        )
+        groups.markDirty(slot)
+    }
+
+    package func refuse(_ request: NATSPublish, isTopicDeleted: Bool) {
+        guard let endpoint = JetStreamSubject(request.subject)?.endpoint else { return }
+        if isTopicDeleted {
+            responder.refuse(request, endpoint, .streamNotFound, or: .noResponders)
+        } else {
+            responder.refuse(request, endpoint, .unavailable, or: .leadershipChange)
+        }
+    }
+
+    package func willForwardRequests() { output.outlet?.flushInterest() }
+
+    // MARK: - Waiting requests
+
+    /// Performs the waiting requests of a topic that are ready, in order.
+    package func endTurn(of slot: Int) {
+        guard !queues.isEmpty, let queue = queues[slot] else { return }
+        confirm(queue, slot)
+        while queue.confirmedCount > 0, let first = queue.requests.first, isReady(first, slot) {
+            popFirst(queue, slot)
+            first.request.withMessage { performConfirmed($0, horizon: first.horizon, slot) }
+        }
+    }
+
+    /// Passes the waiting requests on to the next leader. None of them has taken effect.
+    package func stopLeading(_ slot: Int) {
+        guard !queues.isEmpty, let queue = queues[slot] else { return }
+        while let first = queue.requests.first {
+            popFirst(queue, slot)
+            first.request.withMessage { publisher.enqueue(request: $0, slot) }
+        }
+    }
+
+    /// Refuses the requests that have waited too long, and retries the others.
+    func sweep() {
+        for slot in queues.keys.sorted() {
+            while let queue = queues[slot], let first = queue.requests.first,
+                first.deadline <= shard.now
+            {
+                popFirst(queue, slot)
+                first.request.withMessage { refuse($0, isTopicDeleted: false) }
+            }
+            groups.markDirty(slot)
+        }
+    }
+
+    private func confirm(_ queue: Queue, _ slot: Int) {
+        guard queue.confirmingCount == nil, queue.confirmedCount < queue.requests.count else {
+            return
+        }
+        queue.confirmingCount = queue.requests.count
+        readIndex.request(slot) { [unowned self] result in
+            if case .applied = result {
+                queue.confirmedCount = queue.confirmingCount ?? 0
+            }
+            queue.confirmingCount = nil
+            groups.markDirty(slot)
+        }
+    }
+
+    private func isReady(_ waiting: Waiting, _ slot: Int) -> Bool {
+        publisher.mayPerformRequests(slot)
+            && (consumers[slot] != nil || groups[slot].configuration.isRestoring)
+            && groups.withTopic(slot) { $0.appliedNextSequence } >= waiting.horizon
+    }
+
+    private func popFirst(_ queue: Queue, _ slot: Int) {
+        waitingBytes -= queue.requests.popFirst()?.request.byteCount ?? 0
+        queue.confirmedCount = max(0, queue.confirmedCount - 1)
+        queue.confirmingCount = queue.confirmingCount.map { max(0, $0 - 1) }
+        if queue.requests.isEmpty { queues[slot] = nil }
+    }
+
+    // MARK: - Performing requests
+
+    private func performConfirmed(_ message: NATSPublish, horizon: Sequence, _ slot: Int) {
+        guard let subject = JetStreamSubject(message.subject) else { return }
+        guard !subject.endpoint.isDataPath else {
+            if let consumer = consumers[slot]?[subject.consumer] {
+                return perform(message, subject, consumer)
+            }
+            if let reply = message.reply { output.send(.noResponders, to: Array(reply)) }
+            return
+        }
+        var request = APIRequest(subject, message)
+        request.horizon = horizon
+        guard request.endpoint.row.prefix.hasPrefix("CONSUMER") else {
+            return streamAPI.perform(request, asLeaderOf: slot)
+        }
+        guard let topic = consumers[slot] else { return responder.fail(request, .streamRestoring) }
+        if request.endpoint == .consumerStepDown, topic[request.consumer] != nil {
+            return streamAPI.stepDown(request, slot)
+        }
+        consumerAPI.perform(request, topic, slot)
+    }
+
+    private func perform(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        _ consumer: ConsumerRunner
+    ) {
+        let reply = message.reply.map { Array($0) }
+        if subject.endpoint == .acknowledge {
+            guard let delivery = AckSubject.parse(subject.rest) else { return }
+            consumer.acknowledge(
+                Acknowledgement(payload: message.payload),
+                of: delivery,
+                reply: reply
+            )
+        } else if subject.endpoint == .flowControl {
+            if let number = FlowControlSubject.parse(subject.rest) { consumer.confirmFlow(number) }
+        } else if let reply {
+            switch PullRequest.parse(message.payload) {
+            case .success(let request): consumer.pull(request, inbox: reply)
+            case .failure(let error): output.send(error.status, to: reply)
+            }
+        }
+    }
+
+    var queueLimits: [QueueLimit] {
+        [QueueLimit("bytes of requests on the leader", waitingBytes, limit: Self.waitingBytesMax)]
+    }
+}
+
+extension APIError {
+    fileprivate static let streamRestoring = APIError(
+        500,
+        10_118,
+        "stream is offline: its consumers start when `wiber restore` has finished"
+    )
+}

@@ -1,0 +1,145 @@
+import WiberBase
+import WiberBroker
+import WiberCluster
+import WiberConsumer
+import WiberDelivery
+import WiberJetStream
+import WiberReplica
+import WiberShard
+package import WiberWire
+
+/// Decides where a JetStream request goes, on the node that has the client's connection.
+///
+/// The router reads only the subject. The request travels as the client's bytes, and is parsed by
+/// the node that performs it.
+package final class RequestRouter {
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let lookups: TopicLookups
+    private let publisher: Publisher
+    private let responder: Responder
+    private let gateway: APIGateway
+    private let streams: StreamAPI
+    private let pulls: RememberedPulls
+
+    /// The maximum size of the requests that wait until the topic list is confirmed, in bytes.
+    private static let lookupBytesMax = 16 << 20
+
+    private let domain: [UInt8]
+    private var lookupBytes = 0
+    /// The result of the last lookup by name, because acknowledgements come in long series.
+    private var lastFound: (name: [UInt8], slot: Int, version: UInt64) = ([], 0, 0)
+
+    init(
+        _ lower: StreamsDependencies,
+        _ responder: Responder,
+        _ gateway: APIGateway,
+        _ streams: StreamAPI,
+        _ pulls: RememberedPulls
+    ) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        lookups = lower.cluster.lookups
+        publisher = lower.broker.publisher
+        self.responder = responder
+        self.gateway = gateway
+        self.streams = streams
+        self.pulls = pulls
+        domain = Array(shard.configuration.jetStream.domain.utf8)
+    }
+
+    /// Routes a client's message whose subject starts with `$JS.`.
+    ///
+    /// `inbox` identifies the client's subscription to the reply subject, if it has one.
+    ///
+    /// - Returns: `false` if the subject addresses no endpoint of this cluster.
+    package func route(_ message: NATSPublish, inbox: () -> UInt64?) -> Bool {
+        guard let subject = JetStreamSubject(message.subject),
+            subject.domain.isEmpty || domain.isEqual(to: subject.domain)
+        else { return false }
+        let endpoint = subject.endpoint
+        if let headers = message.headers, APILevel.isRequiredAbove(headers) {
+            responder.refuse(message, endpoint, .apiLevelRequired, or: .apiLevelRequired)
+            return true
+        }
+        switch endpoint.isDataPath ? .leader : endpoint.row.performer {
+        case .entryNode: streams.perform(APIRequest(subject, message))
+        case .leader: sendToLeader(message, subject, inbox: endpoint == .pull ? inbox() : nil)
+        case .unsupported:
+            let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
+            responder.refuse(message, endpoint, error, or: .noResponders)
+        }
+        return true
+    }
+
+    /// Refuses a request below `$JS.API.` that addresses no endpoint and has no subscriber.
+    ///
+    /// - Returns: `false` for any other subject.
+    package func refuseUnknown(_ message: NATSPublish) -> Bool {
+        guard message.subject.starts(with: "$JS.API.".utf8) else { return false }
+        let subject = String(decoding: message.subject.prefix(256), as: UTF8.self)
+        responder.fail(nil, reply: message.reply.map { Array($0) }, .unsupported(subject))
+        return true
+    }
+
+    /// Performs the request of an admin command, which ends with the response.
+    package func submit(_ token: UInt64, subject: String, payload: [UInt8]) {
+        let subject = Array("$JS.API.\(subject)".utf8)
+        let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
+        guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
+            payload.count <= shard.limits.clients.payloadBytes
+        else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
+        guard let reply = gateway.begin(token) else { return }
+        StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
+            _ = route(message) { nil }
+        }
+    }
+
+    private func sendToLeader(_ message: NATSPublish, _ subject: JetStreamSubject, inbox: UInt64?) {
+        if let slot = slot(named: subject.stream) { return submit(message, slot, inbox: inbox) }
+        // Without a reply subject, nothing would tell the client about an unknown stream.
+        guard message.reply != nil || !subject.endpoint.isDataPath else { return }
+        let (request, endpoint, name) = (
+            StoredRequest(message), subject.endpoint, Array(subject.stream)
+        )
+        guard lookupBytes + request.byteCount <= Self.lookupBytesMax else {
+            return responder.refuse(message, endpoint, .tooManyRequests, or: .leadershipChange)
+        }
+        lookupBytes += request.byteCount
+        lookups.lookUp { [unowned self] result in
+            lookupBytes -= request.byteCount
+            request.withMessage { message in
+                if let slot = groups.slotOfName[name] { return submit(message, slot, inbox: inbox) }
+                guard case .current = result else {
+                    return responder.refuse(message, endpoint, .unavailable, or: .leadershipChange)
+                }
+                responder.refuse(message, endpoint, .streamNotFound, or: .noResponders)
+            }
+        }
+    }
+
+    private func submit(_ message: NATSPublish, _ slot: Int, inbox: UInt64?) {
+        if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
+        publisher.submit(request: message, slot)
+    }
+
+    private func slot(named name: UnsafeRawBufferPointer) -> Int? {
+        if lastFound.version == groups.topicsVersion, lastFound.name.isEqual(to: name) {
+            return lastFound.slot
+        }
+        let key = Array(name)
+        guard let slot = groups.slotOfName[key] else { return nil }
+        lastFound = (key, slot, groups.topicsVersion)
+        return slot
+    }
+
+    var queueLimits: [QueueLimit] {
+        [
+            QueueLimit(
+                "bytes of requests for unknown streams",
+                lookupBytes,
+                limit: Self.lookupBytesMax
+            )
+        ]
+    }
+}

@@ -57,6 +57,8 @@ package struct BenchResult: Sendable {
     package var latencies: LatencyHistogram?
     /// The number of acknowledgements that reported a duplicate.
     package var duplicates = 0
+    /// The plural of what ``messages`` counts, such as `streams`; `nil` for messages.
+    package var noun: String?
 
     /// Messages per second.
     package var rate: Double { seconds > 0 ? Double(messages) / seconds : 0 }

@@ -14,17 +14,14 @@ package struct BenchReport {
     /// One line for each role, followed by its latencies.
     package var text: String {
         results.map { result in
-            let bytes = Double(result.size) * result.rate / 1e6
+            let noun = result.noun ?? "messages of \(result.size) bytes"
             var lines = [
-                "\(result.role) (\(result.clients)): \(result.messages) messages of "
-                    + "\(result.size) bytes in "
-                    + String(
-                        format: "%.3f s: %.0f/s, %.1f MB/s",
-                        result.seconds,
-                        result.rate,
-                        bytes
-                    )
+                "\(result.role) (\(result.clients)): \(result.messages) \(noun) in "
+                    + String(format: "%.3f s: %.0f/s", result.seconds, result.rate)
             ]
+            if result.noun == nil {
+                lines[0] += String(format: ", %.1f MB/s", Double(result.size) * result.rate / 1e6)
+            }
             if result.duplicates > 0 { lines.append("\(result.duplicates) were duplicates") }
             if let latencies = result.latencies {
                 let times = Self.shares.map { name, share in

@@ -14,10 +14,11 @@ struct BenchCommand: ParsableCommand {
               wiber bench pubsub load --subscribers 8
               wiber bench request echo --messages 10000
               wiber bench topic orders.new --window 1000
+              wiber bench pull orders --batch 500
             """,
         subcommands: [
             Publish.self, Subscribe.self, PublishAndSubscribe.self, Request.self, Service.self,
-            Topic.self, Lines.self,
+            Topic.self, Lines.self, Ordered.self, Pull.self, Streams.self, Consumers.self,
         ]
     )
 }
@@ -27,13 +28,47 @@ enum BenchOutput: String, ExpressibleByArgument, CaseIterable {
     case text, json, csv
 }
 
-/// The options that all NATS benchmarks share.
+/// The options of the benchmarks that publish or subscribe to a subject.
 struct BenchOptions: ParsableArguments {
     @Argument(help: "The subject.") var subject: ProtocolToken
     @Option(name: [.customLong("messages"), .customLong("msgs")], help: "Number of messages.")
     var messages = 100_000
     @Option(help: "Payload size in bytes.") var size = 128
     @Option(help: "Number of client connections.") var clients = 1
+    @OptionGroup var client: BenchClientOptions
+
+    func validate() throws {
+        guard (1...1_000_000_000).contains(messages), (0...1 << 26).contains(size),
+            (1...1_000).contains(clients)
+        else {
+            throw ValidationError(
+                "--messages must be from 1 to 1000000000, --size from 0 to 67108864,"
+                    + " and --clients from 1 to 1000."
+            )
+        }
+    }
+
+    /// Runs a benchmark with this workload, and prints its result.
+    func measure(
+        _ what: String,
+        goal: Int? = nil,
+        _ body: @escaping (BenchLoad, BenchProgress) throws -> [BenchResult]
+    ) throws {
+        try client.measure(what, goal: goal ?? messages) { servers, progress in
+            let load = BenchLoad(
+                servers: servers,
+                subject: subject.text,
+                messages: messages,
+                size: size,
+                clients: clients
+            )
+            return try body(load, progress)
+        }
+    }
+}
+
+/// The options that choose a benchmark's server and its output.
+struct BenchClientOptions: ParsableArguments {
     @Flag(help: "Hide the progress bar.") var noProgress = false
     // These mirror `ClientOptions`, which has no CSV format.
     @Option(
@@ -50,41 +85,24 @@ struct BenchOptions: ParsableArguments {
 
     private var output: BenchOutput { json ? .json : format }
 
-    func validate() throws {
-        guard (1...1_000_000_000).contains(messages), (0...1 << 26).contains(size),
-            (1...1_000).contains(clients)
-        else {
-            throw ValidationError(
-                "--messages must be from 1 to 1000000000, --size from 0 to 67108864,"
-                    + " and --clients from 1 to 1000."
-            )
-        }
-    }
-
     /// Runs a benchmark and prints its result.
     ///
     /// A failure prints one line and exits with status 1.
     func measure(
         _ what: String,
-        goal: Int? = nil,
-        _ body: (BenchLoad, BenchProgress) throws -> [BenchResult]
+        goal: Int,
+        _ body: ([ServerAddress], BenchProgress) throws -> [BenchResult]
     ) throws {
         do {
             let environment = ProcessInfo.processInfo.environment
-            let load = BenchLoad(
-                servers: try ServerAddress.list(
-                    server ?? DefaultServers.find(environment: environment)
-                ),
-                subject: subject.text,
-                messages: messages,
-                size: size,
-                clients: clients
+            let servers = try ServerAddress.list(
+                server ?? DefaultServers.find(environment: environment)
             )
-            var bar = ProgressBar(what: what, goal: goal ?? messages)
+            var bar = ProgressBar(what: what, goal: goal)
             let results: [BenchResult]
             do {
                 defer { bar.finish() }
-                results = try body(load) { if !noProgress { bar.show($0) } }
+                results = try body(servers) { if !noProgress { bar.show($0) } }
             }
             let report = BenchReport(results)
             switch output {

@@ -113,22 +113,21 @@ public enum NATSServerScanner {
         guard let subject = line.next(), let sid = line.next(), var size = line.next() else {
             return line.isIncomplete ? .needMore : .failed
         }
-        var spare: [Range<Int>] = []
+        // The optional words before the size. An array would cost an allocation for each message.
+        var (earlier, later): (Range<Int>?, Range<Int>?) = (nil, nil)
         while !line.hasEnded {
-            guard spare.count < 2, let word = line.next() else {
+            guard earlier == nil, let word = line.next() else {
                 return line.isIncomplete ? .needMore : .failed
             }
-            spare.append(size)
-            size = word
+            (earlier, later, size) = (later, size, word)
         }
         var headers = 0
         if hasHeaders {
-            guard let word = spare.popLast(), let length = number(bytes, word) else {
-                return .failed
-            }
+            guard let word = later, let length = number(bytes, word) else { return .failed }
+            (earlier, later) = (nil, earlier)
             headers = length
         }
-        guard spare.count <= 1, let total = number(bytes, size), headers <= total else {
+        guard earlier == nil, let total = number(bytes, size), headers <= total else {
             return .failed
         }
         let start = line.position
@@ -139,7 +138,7 @@ public enum NATSServerScanner {
         let delivery = NATSDelivery(
             subject: UnsafeRawBufferPointer(rebasing: bytes[subject]),
             sid: UnsafeRawBufferPointer(rebasing: bytes[sid]),
-            reply: spare.first.map { UnsafeRawBufferPointer(rebasing: bytes[$0]) },
+            reply: later.map { UnsafeRawBufferPointer(rebasing: bytes[$0]) },
             headers: hasHeaders
                 ? UnsafeRawBufferPointer(rebasing: bytes[start..<start + headers]) : nil,
             payload: UnsafeRawBufferPointer(rebasing: bytes[start + headers..<start + total])

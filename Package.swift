@@ -302,7 +302,12 @@ let package = Package(
             swiftSettings: settings
         ),
         // Shared by the fuzzer and the tests that replay its corpus.
-        pure("WiberFuzz", ["WiberBase", "WiberSubject", "WiberWire"]),
+        pure(
+            "WiberFuzz",
+            [
+                "WiberBase", "WiberConsumer", "WiberJetStream", "WiberSubject", "WiberWire",
+            ]
+        ),
         // An in-memory disk, shared by the log and node tests.
         .target(
             name: "TestDisk",
@@ -322,7 +327,13 @@ let package = Package(
         tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),
-        tests("WiberFuzzTests", ["WiberFuzz"], exclude: ["nats.corpus", "nats.dict"]),
+        tests(
+            "WiberFuzzTests",
+            [
+                "WiberBase", "WiberFuzz",
+            ],
+            exclude: ["nats.corpus", "nats.dict"]
+        ),
         tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
         tests(
             "WiberShardTests",
@@ -410,7 +421,13 @@ let package = Package(
                 "WiberBase", "WiberWire",
             ]
         ),
-        tests("WiberJetStreamTests", ["WiberBase", "WiberJetStream", "WiberWire"]),
+        tests(
+            "WiberJetStreamTests",
+            [
+                "WiberBase", "WiberConsumer", "WiberJetStream", "WiberWire",
+            ],
+            exclude: ["Consumers/create-requests.txt"]
+        ),
         tests(
             "WiberDropInTests",
             [

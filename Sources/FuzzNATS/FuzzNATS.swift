@@ -3,6 +3,6 @@ import WiberFuzz
 /// The libFuzzer entry point, which `./dev fuzz` builds and runs.
 @c(LLVMFuzzerTestOneInput)
 public func fuzz(_ bytes: UnsafeRawPointer?, _ count: Int) -> CInt {
-    NATSProbe.check(UnsafeRawBufferPointer(start: bytes, count: count))
+    Probe.check(UnsafeRawBufferPointer(start: bytes, count: count))
     return 0
 }

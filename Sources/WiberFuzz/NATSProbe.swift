@@ -4,8 +4,6 @@ import WiberWire
 
 /// Checks properties that must hold for any bytes that a NATS client sends.
 ///
-/// Both the fuzzer and the corpus tests call it.
-///
 /// 1. Nothing traps.
 ///
 /// 2. The parsed operations do not depend on how the bytes are split into reads.
@@ -13,7 +11,7 @@ import WiberWire
 /// 3. Each operation consumes input, and the unparsed remainder is bounded.
 ///
 /// 4. Every subscription that the subject table accepts can be removed again.
-public struct NATSProbe {
+struct NATSProbe {
     /// The maximum number of short pieces.
     ///
     /// The rest of the input follows as one piece.
@@ -29,7 +27,7 @@ public struct NATSProbe {
     private var inserted: [(id: SubscriptionID, subject: [UInt8], queue: [UInt8]?)] = []
 
     /// Parses the bytes in one piece and in pseudorandom pieces, and traps if a property fails.
-    public static func check(_ bytes: UnsafeRawBufferPointer) {
+    static func check(_ bytes: UnsafeRawBufferPointer) {
         var unsplit = NATSProbe()
         unsplit.receive([bytes])
         var pieces: [UnsafeRawBufferPointer] = []

@@ -1,0 +1,13 @@
+import WiberJetStream
+
+/// The entry point that the fuzzer and the corpus tests share.
+public enum Probe {
+    /// Passes an input to the probe that its first bytes select, and traps if a property fails.
+    public static func check(_ bytes: UnsafeRawBufferPointer) {
+        if JetStreamSubject.isJetStream(bytes) {
+            JetStreamProbe.check(bytes)
+        } else {
+            NATSProbe.check(bytes)
+        }
+    }
+}

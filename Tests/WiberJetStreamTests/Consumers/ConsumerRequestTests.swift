@@ -1,0 +1,134 @@
+import Testing
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+
+@Suite("Requests about consumers")
+struct ConsumerRequestTests {
+    private func create(_ config: String) throws(APIError) -> ConsumerConfiguration {
+        try create(payload: Array(#"{"stream_name":"S","config":{\#(config)}}"#.utf8)).configuration
+    }
+
+    private func create(payload: [UInt8]) throws(APIError) -> ConsumerCreateRequest {
+        try ConsumerCreateRequest(
+            payload: payload,
+            endpoint: .consumerCreate,
+            stream: "S",
+            consumer: "C",
+            filter: "",
+            topic: TopicConfiguration(name: "S", replicas: 3)
+        )
+    }
+
+    /// Returns the `err_code`, or 0 if the settings are accepted.
+    private func code(_ config: String) -> UInt64 {
+        do { _ = try create(config) } catch { return error.code }
+        return 0
+    }
+
+    private func letters(_ count: Int) -> String { String(repeating: "x", count: count) }
+
+    private func list(_ count: Int, _ element: (Int) -> String) -> String {
+        "[\((0..<count).map(element).joined(separator: ","))]"
+    }
+
+    @Test func `every length has a limit`() {
+        let cases: [(limit: Int, code: UInt64, config: (Int) -> String)] = [
+            (4_096, 10_107, { #""description":"\#(letters($0))""# }),
+            (128 << 10, 10_135, { #""metadata":{"k":"\#(letters($0 - 1))"}"# }),
+            (4_096, 10_112, { #""deliver_subject":"\#(letters($0))""# }),
+            (4_096, 10_003, { #""deliver_group":"\#(letters($0))""# }),
+            (64 << 10, 10_003, { #""filter_subject":"\#(letters($0))""# }),
+            (1_024, 10_003, { #""filter_subjects":\#(list($0) { "\"\($0)\"" })"# }),
+            (1_024, 10_003, { #""backoff":\#(list($0) { _ in "1" })"# }),
+            (3, 10_126, { #""num_replicas":\#($0)"# }),
+            (
+                1 << 62 - 1, 10_094,
+                { #""deliver_policy":"by_start_sequence","opt_start_seq":\#($0)"# }
+            ),
+        ]
+        for (limit, expected, config) in cases {
+            #expect(code(config(limit)) == 0, "\(config(1))")
+            #expect(code(config(limit + 1)) == expected, "\(config(1))")
+        }
+        #expect(code(#""unknown":"\#(letters(256 << 10))""#) == 10_003)
+    }
+
+    @Test func `unknown fields are ignored, and missing features are refused`() {
+        #expect(code(#""unknown":{"a":[1]}"#) == 0)
+        #expect(throws: APIError.unsupported("priority groups")) {
+            try create(#""priority_groups":["a"]"#)
+        }
+        for config in [
+            #""priority_policy":"overflow""#, #""direct":true"#, #""ack_policy":"flow_control""#,
+        ] {
+            #expect(code(config) == 10_003)
+        }
+    }
+
+    @Test func `metadata selects event-time order`() throws {
+        let order = #""wiber.order":"event-time""#
+        #expect(try create(#""metadata":{\#(order)}"#).reorderWindow == 250_000_000)
+        let settings = try create(#""metadata":{\#(order),"wiber.order.window":"1.5s"}"#)
+        #expect(settings.reorderWindow == 1_500_000_000)
+        #expect(settings.metadata.count == 2)
+        for config in [
+            #""metadata":{\#(order)},"ack_policy":"all""#, #""metadata":{"wiber.order":"time"}"#,
+            #""metadata":{\#(order),"wiber.order.window":"2h"}"#, #""metadata":{"wiber.dlq":"a"}"#,
+            #""metadata":{\#(order),"wiber.order.window":"5"}"#,
+            #""metadata":{"wiber.order.window":"1s"}"#,
+        ] {
+            #expect(code(config) == 10_003, "\(config)")
+        }
+    }
+
+    @Test(arguments: [
+        #""durable_name":"C""#, #""num_replicas":3"#, #""metadata":{"wiber.order":"event-time"}"#,
+    ])
+    func `an update cannot change the order or where the state is kept`(config: String) throws {
+        let (old, new) = (try create(""), try create(config))
+        #expect(old.refusal(ofUpdateTo: new)?.code == 10_012)
+        #expect(new.refusal(ofUpdateTo: old)?.code == 10_012)
+        #expect(new.refusal(ofUpdateTo: new) == nil)
+    }
+
+    @Test func `a client's request is parsed as it was meant`() throws {
+        var settings = try create(
+            #""durable_name":"C","ack_policy":"explicit","max_ack_pending":-1"#
+        )
+        settings.reorderWindow = 2_000_000
+        let request = try create(payload: settings.json(stream: "S", action: .update))
+        settings.metadata = ["wiber.order": "event-time", "wiber.order.window": "2ms"]
+        #expect(request.configuration == settings)
+        #expect(request.action == .update)
+    }
+
+    @Test(arguments: [
+        ("", 0, false), (#"{"offset":7,"wiber_explain":true}"#, 7, true),
+        (#"{"offset":-1}"#, 0, false), (#"{"offset":9223372036854775807}"#, 2_147_483_647, false),
+    ])
+    func `a query has a bounded offset`(payload: String, offset: Int, explains: Bool) throws {
+        let query = try ConsumerQuery(payload: Array(payload.utf8))
+        #expect(query.offset == offset)
+        #expect(query.explains == explains)
+    }
+
+    @Test func `a pause without a time resumes`() throws {
+        func time(_ payload: String) throws -> UInt64? {
+            try ConsumerRequests.pauseTime(Array(payload.utf8))?.rawValue
+        }
+        #expect(try time("") == nil)
+        #expect(try time(#"{"pause_until":"0001-01-01T00:00:00Z"}"#) == nil)
+        #expect(try time(#"{"pause_until":"1970-01-01T01:00:02+01:00"}"#) == 2_000_000_000)
+        #expect(throws: APIError.self) { try time(#"{"pause_until":5}"#) }
+    }
+
+    @Test func `a reset has a bounded sequence`() throws {
+        #expect(try ConsumerRequests.resetSequence([]) == 0)
+        #expect(try ConsumerRequests.resetSequence(Array(#"{"seq":9}"#.utf8)) == 9)
+        let error = #expect(throws: APIError.self) {
+            try ConsumerRequests.resetSequence(Array(#"{"seq":\#(UInt64.max)}"#.utf8))
+        }
+        #expect(error?.code == 10_204)
+    }
+}

@@ -3,7 +3,7 @@
 /// As in Go's `flag` package, a flag has one or two dashes, and its value follows or is joined with
 /// `=`. A Boolean flag takes a value only after `=`.
 struct ServerArguments: Sendable {
-    /// What the process is asked to do.
+    /// The task that the flags select.
     enum Action {
         case serve
         case checkFile

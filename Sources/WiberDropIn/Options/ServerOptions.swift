@@ -2,7 +2,7 @@ import WiberBase
 import WiberConfig
 import WiberShard
 
-/// What nats-server's flags and configuration file ask of a server.
+/// The settings from nats-server's flags and configuration file.
 struct ServerOptions: Equatable, Sendable {
     /// The port that stands for any free port.
     static let anyPort = -1

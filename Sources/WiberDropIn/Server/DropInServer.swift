@@ -108,6 +108,7 @@ package struct DropInServer {
         runner.logFile = options.logFile
         runner.listeners.http = http.map { .at($0.host) } ?? .off
         runner.listeners.waitsUntilReady = true
+        runner.listeners.isDualStack = true
         // Some clients try to reconnect for only 100 ms, into which a restart must fit.
         runner.listeners.drainTime = .milliseconds(10)
         // Test suites start hundreds of servers, and WAL files are filled with zeros when created.

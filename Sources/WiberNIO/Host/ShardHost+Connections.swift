@@ -11,9 +11,10 @@ extension ShardHost {
 
     func listen(
         _ address: ListenAddress,
-        _ origin: ConnectionHandler.Origin
+        _ origin: ConnectionHandler.Origin,
+        isIPv6Only: Bool = false
     ) async throws(ListenError) -> Int {
-        let bootstrap = ServerBootstrap(group: loop)
+        var bootstrap = ServerBootstrap(group: loop)
             .serverChannelOption(.backlog, value: 1_024)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelInitializer { channel in
@@ -35,6 +36,10 @@ extension ShardHost {
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try self.accept(channel, origin) }
             }
+        if isIPv6Only {
+            let option = ChannelOptions.Types.SocketOption(level: .ipv6, name: .ipv6_v6only)
+            bootstrap = bootstrap.serverChannelOption(option, value: 1)
+        }
         do {
             let channel = try await bootstrap.bind(host: address.host, port: address.port).get()
             try await loop.submit {

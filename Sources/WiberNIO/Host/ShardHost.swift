@@ -139,11 +139,13 @@ public final class ShardHost: @unchecked Sendable {
 
     /// Starts a shard that has no peers, and binds its port once it is ready.
     ///
-    /// A shard that is not ready after `limit`, for example on a full disk, listens anyway.
+    /// A shard that is not ready after `limit`, for example on a full disk, listens anyway. With
+    /// `isDualStack`, a fixed port on 0.0.0.0 also accepts IPv6 clients, if that is possible.
     ///
     /// - Throws: ``ListenError`` if the port cannot be bound.
     public func start(
         client: ListenAddress,
+        isDualStack: Bool,
         whenReadyOrAfter limit: Duration
     ) async throws(ListenError) -> Ports {
         startThreads()
@@ -153,6 +155,11 @@ public final class ShardHost: @unchecked Sendable {
             (try? await loop.submit { self.core.readiness() == nil }.get()) == false
         {
             try? await Task.sleep(for: .milliseconds(1))
+        }
+        if isDualStack, client.host == "0.0.0.0", client.port != 0 {
+            // This fails on a machine without IPv6.
+            let ipv6 = ListenAddress(host: "::", port: client.port)
+            _ = try? await listen(ipv6, .client, isIPv6Only: true)
         }
         return Ports(client: try await listen(client, .client), peer: nil)
     }

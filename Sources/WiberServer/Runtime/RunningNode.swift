@@ -116,7 +116,11 @@ struct RunningNode: Sendable {
         guard listeners.waitsUntilReady, peer == nil else {
             return try await host.start(client: client, peer: peer)
         }
-        return try await host.start(client: client, whenReadyOrAfter: Self.readyTime)
+        return try await host.start(
+            client: client,
+            isDualStack: listeners.isDualStack,
+            whenReadyOrAfter: Self.readyTime
+        )
     }
 
     private func routes(clientPort: Int) -> NodeRoutes {

@@ -50,7 +50,7 @@ private final class DropIn {
         let port = try obtain("the server is ready") { () -> Int? in
             let text = try read(log ?? "\(starts).err")
             guard text.contains("[INF] Server is ready") else { return nil }
-            let line = #/\[INF\] Listening for client connections on 127\.0\.0\.1:(\d+)\n/#
+            let line = #/\[INF\] Listening for client connections on [\d.]+:(\d+)\n/#
             return text.firstMatch(of: line).flatMap { Int($0.1) }
         }
         return (process, port)
@@ -71,12 +71,13 @@ extension EndToEnd {
             return try client.line()
         }
 
-        private func listenerCount(of process: ChildProcess) throws -> Int {
+        private func listenerCount(of process: ChildProcess, in name: String = "tcp") throws -> Int
+        {
             let folder = "/proc/\(process.pid)/fd"
             let open = try FileManager.default.contentsOfDirectory(atPath: folder).compactMap {
                 try? FileManager.default.destinationOfSymbolicLink(atPath: "\(folder)/\($0)")
             }
-            let table = try String(contentsOfFile: "/proc/net/tcp", encoding: .utf8)
+            let table = try String(contentsOfFile: "/proc/net/" + name, encoding: .utf8)
             return table.split(separator: "\n").map { $0.split(separator: " ") }
                 .count { $0[3] == "0A" && open.contains("socket:[\($0[9])]") }
         }
@@ -99,6 +100,15 @@ extension EndToEnd {
             #expect(try server.end(SIGINT) == .code(0))
             #expect(try dropIn.stores().isEmpty)
             #expect(!FileManager.default.fileExists(atPath: dropIn.path("unused")))
+        }
+
+        @Test(.enabled(if: FileManager.default.fileExists(atPath: "/proc/net/tcp6")))
+        func `only the wildcard address also listens on IPv6`() throws {
+            let dropIn = try DropIn()
+            for (host, count) in [("0.0.0.0", 1), ("127.0.0.1", 0)] {
+                let (server, _) = try dropIn.start("-a", host)
+                #expect(try listenerCount(of: server, in: "tcp6") == count)
+            }
         }
 
         @Test func `a stream outlives a kill, under another name and port`() throws {

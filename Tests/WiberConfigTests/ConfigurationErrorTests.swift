@@ -39,7 +39,8 @@ struct ConfigurationErrorTests {
                 "c.yaml:5:5: Duplicate node ID 'n1'. Each node needs its own ID.",
                 "c.yaml:5:44: Unknown key 'prot' in a node. Did you mean 'port'?",
                 "c.yaml:6:13: `durability: interval` is not supported in this version. Use fsync.",
-                "c.yaml:8:11: Invalid topic name 'a b': use 1 to 255 letters, digits, `_` or `-`.",
+                "c.yaml:8:11: Invalid topic name 'a b': use 1 to 255 bytes without spaces, dots,"
+                    + " slashes, `*` or `>`.",
                 "c.yaml:10:27: Invalid max_age: expected a duration with a unit, such as"
                     + " 100ms, 2m or 24h.",
             ]

@@ -79,9 +79,9 @@ public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
     /// The directory of a topic's objects, relative to the archive's root.
     ///
     /// The cluster and group IDs identify the topic. Its name is included only for readability, and
-    /// is truncated to fit file system limits.
+    /// is filtered and truncated to suit every file system.
     public static func folder(cluster: UniqueID, group: GroupID, topic: String) -> String {
-        "\(cluster)/\(group)-\(topic.prefix(200))"
+        "\(cluster)/\(group)-\(TopicConfiguration.pathComponent(for: topic))"
     }
 }
 

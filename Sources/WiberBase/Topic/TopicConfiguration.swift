@@ -126,6 +126,9 @@ public struct TopicConfiguration: Equatable, Sendable {
         }
     }
 
+    /// The rule of ``isValidName(_:)``, for error messages.
+    public static let nameRule = "use 1 to 255 bytes without spaces, dots, slashes, `*` or `>`"
+
     /// Whether `name` has 1 to 255 bytes and no space, control character or any of `. * > / \`.
     public static func isValidName(_ name: some Collection<UInt8>) -> Bool {
         !name.isEmpty && name.count <= 255

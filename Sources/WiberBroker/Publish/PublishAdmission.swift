@@ -26,6 +26,9 @@ final class PublishAdmission {
     private let commits: CommitQueue
     private let idle: IdleExpiry
 
+    /// The time that a batch may wait for the subject index, which is less than for a leader.
+    private static let indexWaitMax = Instant.Span.seconds(1)
+
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
     private var counters = Counters()
@@ -82,6 +85,34 @@ final class PublishAdmission {
             && !log.withStore { $0.mustWait(group.id) } && disk.fullDisk == nil
             && shard.clock.isReady(electedAt: group.electedAt) && isSafeFromIdleExpiry(slot)
             && (!group.configuration.isRestoring || meta.isCurrent)
+    }
+
+    /// Returns whether a publish needs the subject index, which is still loading.
+    func awaitsIndex(_ slot: Int, _ body: MessageBody) -> Bool {
+        let needsIndex =
+            groups[slot].configuration.stream.discardsNewPerSubject
+            || body.headers.map(PublishHeaders.needsIndex) ?? false
+        guard needsIndex, groups.withTopic(slot, { $0.awaitsIndex() }) else { return false }
+        shard.requestSweep(by: shard.now + .milliseconds(5))
+        return true
+    }
+
+    /// Returns whether a batch should wait for the subject index.
+    ///
+    /// The wait is limited, because it holds up all publishes to the topic. After it, only the
+    /// publishes that need the index are refused.
+    func awaitsIndex(_ slot: Int, _ batch: PublishBatch) -> Bool {
+        guard !groups.withTopic(slot, { $0.isIndexComplete }),
+            shard.now.since(batch.since) < Self.indexWaitMax
+        else { return false }
+        var isWaiting = false
+        batch.visitBodies { encoded in
+            guard !isWaiting, let encoded, let body = try? MessageBody.decode(encoded) else {
+                return
+            }
+            isWaiting = awaitsIndex(slot, body)
+        }
+        return isWaiting
     }
 
     /// Admits one publish from a client of this node.

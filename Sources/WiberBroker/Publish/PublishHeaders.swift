@@ -84,6 +84,12 @@ package struct PublishHeaders {
         )
     }
 
+    /// Returns whether a header makes the publish depend on the earlier messages of a subject.
+    static func needsIndex(_ headers: UnsafeRawBufferPointer) -> Bool {
+        NATSHeaders.value(of: "Nats-Expected-Last-Subject-Sequence", in: headers) != nil
+            || (try? rollup(headers)) == .subject
+    }
+
     /// Returns the scope of the `Nats-Rollup` header, or `nil` if it is absent.
     static func rollup(
         _ headers: UnsafeRawBufferPointer,

@@ -102,7 +102,7 @@ package final class Publisher {
         // because the direct path records only sequences.
         if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
             admission.mayAdmit(slot),
-            !body.wantsStamp
+            !body.wantsStamp, !admission.awaitsIndex(slot, body)
         {
             return admission.admit(slot, body, from: connection)
         }
@@ -216,6 +216,7 @@ package final class Publisher {
                 popOutbox(slot)
                 perform(requests: batch, slot)
             } else if !batch.isRequests, admission.mayAdmit(slot), outstanding == 0 {
+                if admission.awaitsIndex(slot, batch) { return }
                 popOutbox(slot)
                 admission.admit(slot, batch)
             } else if !batch.isRequests, refusesForFullDisk(slot) {

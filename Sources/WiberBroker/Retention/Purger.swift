@@ -84,6 +84,7 @@ package final class Purger {
                 "Topic \(groups[slot].configuration.name) is being restored. Wait for `wiber"
                 + " restore` to finish, or delete the topic."
         }
+        if let text = Self.protectionText(command, groups[slot].configuration) { return text }
         let isHeld = groups[slot].topic.reachesFloor(command)
         switch command {
         case .purge, .keep: return isHeld ? retentionHoldText(slot) : nil
@@ -114,6 +115,23 @@ package final class Purger {
             }
             return isHeld ? retentionHoldText(slot) : nil
         }
+    }
+
+    /// Returns why `sealed`, `deny_purge` or `deny_delete` forbids a command, if one of them does.
+    private static func protectionText(
+        _ command: TopicCommand,
+        _ topic: TopicConfiguration
+    ) -> String? {
+        let (isDenied, setting) =
+            switch command {
+            case .purge, .keep, .purgeSubject: (topic.stream.deniesPurge, "deny_purge")
+            case .remove, .erase: (topic.stream.deniesDelete, "deny_delete")
+            case .importBlock: (false, "")
+            }
+        guard isDenied else { return nil }
+        // Sealing a stream sets both flags.
+        let reason = topic.stream.isSealed ? "is sealed" : "has \(setting) set"
+        return "Nothing was removed: topic \(topic.name) \(reason), which cannot be undone."
     }
 
     private func retentionHoldText(_ slot: Int) -> String {

@@ -13,12 +13,16 @@ struct ProtocolToken: ExpressibleByArgument, CustomStringConvertible {
     var isSubject: Bool { text.contains(".") || text == "*" || text == ">" }
 
     /// Whether it is a valid topic name.
-    var isName: Bool { TopicConfiguration.isPlainName(text.utf8) }
+    var isName: Bool { TopicConfiguration.isValidName(text.utf8) }
+
+    /// Whether it is a name for which a first publish creates a topic.
+    var isPlainName: Bool { TopicConfiguration.isPlainName(text.utf8) }
 
     /// Whether the text protocol accepts it as a topic or subject.
     ///
     /// NATS allows more characters.
     var fitsTextProtocol: Bool {
+        if isName { return true }
         let tokens = text.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         return text.utf8.count <= 255 && tokens.allSatisfy { TopicConfiguration.isPlainName($0) }
     }

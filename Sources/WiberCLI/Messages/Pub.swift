@@ -92,7 +92,7 @@ struct Pub: ParsableCommand {
             let line = try LineClient(servers: client.server)
             guard line.isWiber else { return try publishLive(body, isStorageExpected: false) }
             let found = try line.findTopic(topic.text)
-            guard found != nil || topic.isName else {
+            guard found != nil || topic.isPlainName else {
                 return try publishLive(body, isStorageExpected: true)
             }
             var report = PublishReport(

@@ -73,6 +73,9 @@ struct Sub: ParsableCommand {
             if core || queue != nil || !topic.isName && !needsTopic { return try listen() }
             let line = try LineClient(servers: read.client.server)
             if !line.isWiber, !needsTopic { return try listen() }
+            if !topic.isPlainName, !needsTopic, try line.findTopic(topic.text)?.name != topic.text {
+                return try listen()
+            }
             var subscription = try subscription(on: line)
             try subscription.run(on: line)
         }
@@ -80,7 +83,7 @@ struct Sub: ParsableCommand {
 
     private func subscription(on line: LineClient) throws -> TopicSubscription {
         let found = try line.findTopic(topic.text)
-        guard found != nil || topic.isName else { throw ClientError.noTopic(topic) }
+        guard found != nil || topic.isPlainName else { throw ClientError.noTopic(topic) }
         let name = found?.name ?? topic.text
         let selection = read.selection(topic, in: name)
         var start = all ? 1 : read.from

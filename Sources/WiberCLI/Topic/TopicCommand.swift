@@ -43,7 +43,7 @@ struct TopicCommand: ParsableCommand {
                 """,
             aliases: ["create", "new"]
         )
-        @Argument(help: "The topic's name: 1 to 255 letters, digits, `_` or `-`.") var topic:
+        @Argument(help: "The topic's name, without spaces, dots or slashes.") var topic:
             ProtocolToken
         @Option(help: "Number of replicas. (default: 3, or 1 with fewer than three nodes)")
         var replicas: Int?

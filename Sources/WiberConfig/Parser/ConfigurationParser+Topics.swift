@@ -68,11 +68,11 @@ extension ConfigurationParser {
     private mutating func parseName(_ node: Node?, of topic: Node) -> String? {
         if node == nil { reader.error(topic, "The topic has no `name`.") }
         guard let name = reader.text(node, "name") else { return nil }
-        guard TopicConfiguration.isPlainName(Array(name.utf8)) else {
+        guard TopicConfiguration.isValidName(Array(name.utf8)) else {
             let shown = ConfigurationReader.shown(name)
             reader.error(
                 node,
-                "Invalid topic name '\(shown)': use 1 to 255 letters, digits, `_` or `-`."
+                "Invalid topic name '\(shown)': \(TopicConfiguration.nameRule)."
             )
             return nil
         }

@@ -113,6 +113,9 @@ final class LineRequests {
                     + " --core`."
             )
         }
+        guard TopicConfiguration.isPlainName(publish.topic) else {
+            return sessions.reply(connection, error: .noTopic, noTopicText(Array(publish.topic)))
+        }
         router.routeTextPublish(publish, connection)
         let ticket = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
         autoCreation.waitForTopic(Array(publish.topic), connection, body, at: ticket)

@@ -143,7 +143,7 @@ struct BackupRoutes: Sendable {
     ) throws -> TopicConfiguration {
         guard TopicConfiguration.isValidName(Array(name.utf8)) else {
             throw BadParameter(
-                text: "Invalid topic name: use 1 to 255 letters, digits, `_` or `-`."
+                text: "Invalid topic name: \(TopicConfiguration.nameRule)."
             )
         }
         var topic = try TopicBlock(try Block.decode(block[...])).restored(as: name)

@@ -34,7 +34,7 @@ extension MetaState {
 
     private func refusal(ofNew topic: TopicConfiguration) -> String? {
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
-            return "Invalid topic name: use 1 to 255 bytes without spaces or any of . * > / \\"
+            return "Invalid topic name: \(TopicConfiguration.nameRule)."
         }
         let existing = group(named: topic.name)
         if let other = existing.flatMap({ self.topic($0) }), !other.isLost || !topic.isRestoring {

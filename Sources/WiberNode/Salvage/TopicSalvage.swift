@@ -34,7 +34,11 @@ public struct TopicSalvage {
         self.log = log
         self.configuration = configuration
         contents = state.contents
-        nextSequence = max(state.appliedNextSequence, end.nextSequence)
+        nextSequence = max(
+            state.appliedNextSequence,
+            end.nextSequence,
+            Sequence(state.configuration.stream.firstSequence)
+        )
         isEndLost = end.isLost
         (totals, gaps) = try survey()
     }

@@ -14,9 +14,9 @@ final class LeaderStepDown {
     private let reports: TopicReports
     private let commands: CommandRouter
     private let responder: Responder
-    private let queue: CommandQueue
+    private let queue: CommandThrottle
 
-    init(_ lower: StreamsDependencies, _ responder: Responder, _ queue: CommandQueue) {
+    init(_ lower: StreamsDependencies, _ responder: Responder, _ queue: CommandThrottle) {
         shard = lower.shard
         groups = lower.replicas.groups
         meta = lower.cluster.meta

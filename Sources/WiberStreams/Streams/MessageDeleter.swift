@@ -17,13 +17,13 @@ final class MessageDeleter {
     private let commands: CommandRouter
     private let responder: Responder
     private let scans: SubjectScans
-    private let queue: CommandQueue
+    private let queue: CommandThrottle
 
     init(
         _ lower: StreamsDependencies,
         _ responder: Responder,
         _ scans: SubjectScans,
-        _ queue: CommandQueue
+        _ queue: CommandThrottle
     ) {
         groups = lower.replicas.groups
         commands = lower.cluster.commands

@@ -4,7 +4,7 @@ import WiberShard
 /// Answers the account and stream endpoints of the JetStream API.
 final class StreamAPI {
     private let responder: Responder
-    private let queue: CommandQueue
+    private let queue: CommandThrottle
     private let scans: SubjectScans
     private let catalog: StreamCatalog
     private let editor: StreamEditor
@@ -15,7 +15,7 @@ final class StreamAPI {
 
     init(_ lower: StreamsDependencies, _ responder: Responder) {
         self.responder = responder
-        queue = CommandQueue(lower)
+        queue = CommandThrottle(lower)
         scans = SubjectScans(lower)
         let describer = StreamDescriber(lower)
         catalog = StreamCatalog(lower, responder, describer)

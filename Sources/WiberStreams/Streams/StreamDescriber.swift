@@ -32,13 +32,13 @@ struct StreamDescriber {
             group.configuration,
             created: meta.state.topic(group.id)?.created ?? .zero
         )
-        if usesReplica(group, besides: report) {
+        if usesReplica(group, besides: report), group.topic.appliedNextSequence >= info.next {
             (info.messages, info.bytes) = (group.topic.liveMessages, group.topic.countedBytes)
             (info.first, info.next) = (group.topic.firstSequence, group.topic.appliedNextSequence)
             let reported = report?.first == info.first ? report?.firstTime : nil
             info.firstTime = reports.firstTime(slot) ?? reported ?? .zero
             info.lastTime = group.lastMessageTime ?? .zero
-        } else if let report {
+        } else if let report, report.next >= info.next {
             (info.messages, info.bytes) = (report.messages, report.bytes)
             (info.first, info.next) = (report.first, report.next)
             (info.firstTime, info.lastTime) = (report.firstTime, report.lastTime)

@@ -35,7 +35,7 @@ final class StreamEditor {
     private let responder: Responder
     private let describer: StreamDescriber
     private let planner: StreamPlanner
-    private let queue: CommandQueue
+    private let queue: CommandThrottle
 
     /// The total size of the jobs in progress.
     private var byteCount = 0
@@ -44,7 +44,7 @@ final class StreamEditor {
         _ lower: StreamsDependencies,
         _ responder: Responder,
         _ describer: StreamDescriber,
-        _ queue: CommandQueue
+        _ queue: CommandThrottle
     ) {
         shard = lower.shard
         groups = lower.replicas.groups
@@ -115,7 +115,8 @@ final class StreamEditor {
         }
     }
 
-    private func finish(_ step: StreamPlanner.Step, of job: Job, _ outcome: CommandQueue.Outcome) {
+    private func finish(_ step: StreamPlanner.Step, of job: Job, _ outcome: CommandThrottle.Outcome)
+    {
         var job = job
         switch outcome {
         case .done:

@@ -50,6 +50,13 @@ extension TopicState {
         indexRequest = .whileSmall
     }
 
+    /// Requests the index for a publish that needs it, and returns whether it is still loading.
+    public mutating func awaitsIndex() -> Bool {
+        askForIndex()
+        beginIndexIfEmpty()
+        return wantsIndex && !isIndexComplete
+    }
+
     /// Whether the topic needs to read its messages, for the subject index or for TTLs.
     public var readsMessages: Bool { wantsIndex || wantsDeadlines }
     /// Whether the subject index or the TTL tracking is needed and still incomplete.
@@ -229,7 +236,6 @@ extension TopicState {
             progress.left = left
             found.sort { $0.sequence < $1.sequence }
             for row in found { removals.add(row) }
-            progress.count += UInt64(found.count)
             progress.last = found.last?.sequence ?? progress.last
             progress.fence = (openFirst, removals.lastOpen)
         }
@@ -298,8 +304,6 @@ public struct SubjectPurge: Equatable, Sendable {
         var left: Int?
         /// The last message that the purge has queued for removal, or 0 if there is none.
         public internal(set) var last = Sequence.zero
-        /// The number of messages that the purge has queued for removal.
-        public internal(set) var count: UInt64 = 0
         /// The first retained sequence and the last pending removal after the latest batch.
         ///
         /// The purge must wait for both, because it skips messages that other pending deletions

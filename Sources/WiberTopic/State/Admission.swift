@@ -75,6 +75,5 @@ public struct PublishConditions: Equatable, Sendable {
     /// Creates the conditions of an unconditional publish.
     public init() {}
 
-    /// Whether the conditions can be checked only with a complete subject index.
-    public var needsIndex: Bool { lastSubjectSequence != nil || rollup == .subject }
+    var needsIndex: Bool { lastSubjectSequence != nil || rollup == .subject }
 }

@@ -24,16 +24,13 @@ public struct Tail: Equatable, Sendable {
     /// Creates the state of an empty log.
     public init() {}
 
-    /// Creates the state of an empty log, for a topic whose sequences may not start at 1.
-    init(_ configuration: TopicConfiguration) {
-        nextSequence = Sequence(max(1, configuration.stream.firstSequence))
-        firstSequence = nextSequence
-    }
-
     /// Creates the state after a chunk whose latest timestamp is `lastTime`.
-    init(after header: ChunkHeader, lastTime: Timestamp) {
-        nextSequence = header.nextSequence
-        firstSequence = header.firstSequence
+    ///
+    /// A topic whose sequences start above 1 skips to `start` after its first entry, which has no
+    /// messages. Every log thus begins with sequence 1, on which the repair of a header relies.
+    init(after header: ChunkHeader, lastTime: Timestamp, start: Sequence) {
+        nextSequence = max(header.nextSequence, start)
+        firstSequence = max(header.firstSequence, start)
         self.lastTime = lastTime
         nextLamport = header.baseLamport &+ UInt64(max(1, header.count))
         liveMessages = header.liveMessages

@@ -84,13 +84,9 @@ extension TopicState {
     /// Checks the conditions of a publish, and returns the outcome if one of them fails.
     private mutating func check(_ conditions: PublishConditions, _ body: MessageBody) -> Admission?
     {
-        if conditions.needsIndex, indexRequest == .whileSmall { askForIndex() }
-        if conditions.needsIndex || configuration.stream.discardsNewPerSubject, !isIndexComplete {
-            askForIndex()
-            beginIndexIfEmpty()
-            guard isIndexComplete else {
-                return .refused(isIndexTooLarge ? .subjectMemoryFull : .subjectsUnknown)
-            }
+        if conditions.needsIndex || configuration.stream.discardsNewPerSubject {
+            if awaitsIndex() { return .refused(.subjectsUnknown) }
+            guard isIndexComplete else { return .refused(.subjectMemoryFull) }
         }
         if let expected = conditions.lastSubjectSequence {
             let newest =

@@ -8,7 +8,11 @@ extension TopicState {
     /// `digester` is called only if the topic deduplicates.
     public mutating func appended(_ chunk: Chunk, digester: Digester) {
         rememberIDs(chunk, digester)
-        tail = Tail(after: chunk.header, lastTime: max(tail.lastTime, chunk.lastTime))
+        tail = Tail(
+            after: chunk.header,
+            lastTime: max(tail.lastTime, chunk.lastTime),
+            start: startSequence
+        )
         followLastID(chunk)
         followEventTimes(chunk)
         removals.appended(chunk)
@@ -20,7 +24,11 @@ extension TopicState {
     /// Replays a committed chunk at startup, faster than appending and then applying it.
     public mutating func recovered(_ chunk: Chunk, digester: Digester) {
         rememberIDs(chunk, digester)
-        tail = Tail(after: chunk.header, lastTime: max(tail.lastTime, chunk.lastTime))
+        tail = Tail(
+            after: chunk.header,
+            lastTime: max(tail.lastTime, chunk.lastTime),
+            start: startSequence
+        )
         committed = tail
         followLastID(chunk)
         lastEventStamp = nil  // A replay skips some chunks.
@@ -38,7 +46,9 @@ extension TopicState {
         forgetIDs(from: index)
         head.reset()
         removals.truncated(from: index)
-        tail = last.map { Tail(after: $0.header, lastTime: $0.lastTime) } ?? Tail(configuration)
+        tail =
+            last.map { Tail(after: $0.header, lastTime: $0.lastTime, start: startSequence) }
+            ?? Tail()
         truncateLastID(last)
         lastEventStamp = nil
         deadlines?.truncate(from: tail.nextSequence)
@@ -56,7 +66,7 @@ extension TopicState {
     public mutating func applied(_ chunk: Chunk) {
         let lastTime = max(committed.lastTime, chunk.lastTime)
         let first = committed.firstSequence
-        committed = Tail(after: chunk.header, lastTime: lastTime)
+        committed = Tail(after: chunk.header, lastTime: lastTime, start: startSequence)
         head.drop(before: committed.firstSequence)
         head.dropAhead(before: committed.nextSequence)
         unfinishedRollups.committed(chunk.header)
@@ -136,6 +146,8 @@ extension TopicState {
         let window = configuration.dedupWindow
         return time.rawValue > window ? Timestamp(time.rawValue - window) : .zero
     }
+
+    private var startSequence: Sequence { Sequence(configuration.stream.firstSequence) }
 
     mutating func resetOpen() {
         openNext = tail.nextSequence

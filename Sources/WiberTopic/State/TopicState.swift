@@ -21,12 +21,12 @@ public struct TopicState {
     /// The topic's settings, as this node last learned them.
     public internal(set) var configuration: TopicConfiguration
     /// The state after the last appended chunk.
-    public internal(set) var tail: Tail
+    public internal(set) var tail = Tail()
     /// The state after the last applied chunk.
-    public internal(set) var committed: Tail
+    public internal(set) var committed = Tail()
     var builder = ChunkBuilder()
     /// The next sequence, after the messages in the open chunk.
-    var openNext: Sequence
+    var openNext = Sequence(1)
     var openTime = Timestamp.zero
     var openBytes: UInt64 = 0
     /// The open message that rolls up the entire topic, and the size of the open messages before
@@ -91,9 +91,6 @@ public struct TopicState {
         deadlineBudget = deadlines
         nameBytes = Array((configuration.ownSubject ?? configuration.name).utf8)
         dedup = DedupTable(budget: budget)
-        tail = Tail(configuration)
-        committed = tail
-        openNext = tail.nextSequence
     }
 
     /// Applies new settings, or ignores them if they would change the deduplication key.

@@ -233,7 +233,11 @@ struct LineParser {
             case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
                 UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"), UInt8(ascii: "-"):
                 break
-            default: throw Self.badName
+            default:
+                guard TopicConfiguration.isValidName(name), UTF8Check.isValid(name) else {
+                    throw Self.badName
+                }
+                return false
             }
             wasDot = byte == UInt8(ascii: ".")
         }
@@ -243,8 +247,8 @@ struct LineParser {
 
     private static let badName = LineError(
         code: .badName,
-        text: "Invalid name: use 1 to 255 letters, digits, `_` or `-` for a topic. A subject"
-            + " is several such tokens separated by dots."
+        text: "Invalid name: \(TopicConfiguration.nameRule) for a topic. A subject is several"
+            + " tokens of letters, digits, `_` or `-`, separated by dots."
     )
 
     /// Whether `id` is valid UTF-8 without spaces or control characters.

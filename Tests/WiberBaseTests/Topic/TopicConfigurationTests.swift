@@ -12,13 +12,23 @@ struct TopicConfigurationTests {
     }
 
     @Test(arguments: ["a", "A-Z_09", String(repeating: "x", count: 255)])
-    func `a name of letters, digits, dash and underscore is valid`(name: String) {
+    func `a name of letters, digits, dash and underscore is plain`(name: String) {
         #expect(TopicConfiguration.isPlainName(Array(name.utf8)))
     }
 
-    @Test(arguments: ["", "a b", "a.b", "größe", "a/b", "a\0", String(repeating: "x", count: 256)])
+    @Test(arguments: ["größe", "a:b", "$x", "\"%\""])
+    func `other names that NATS allows are valid, and are filtered for a path`(name: String) {
+        #expect(TopicConfiguration.isValidName(name.utf8))
+        #expect(!TopicConfiguration.isPlainName(name.utf8))
+        #expect(TopicConfiguration.isPlainName(TopicConfiguration.pathComponent(for: name).utf8))
+    }
+
+    @Test(arguments: [
+        "", "a b", "a.b", "a*", ">", "a/b", "a\\b", "a\0", String(repeating: "x", count: 256),
+    ])
     func `any other name is invalid`(name: String) {
-        #expect(!TopicConfiguration.isPlainName(Array(name.utf8)))
+        #expect(!TopicConfiguration.isValidName(name.utf8))
+        #expect(!TopicConfiguration.isPlainName(name.utf8))
     }
 
     @Test func `a single limit makes retention limited`() {

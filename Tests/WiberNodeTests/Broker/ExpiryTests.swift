@@ -389,9 +389,10 @@ struct ExpiryTests {
             harness.publish(client, "news.c", "\(sequence): 1", "\(subject): news.a")
                 .contains("\"seq\":3")
         )
-        for header in ["\(subject): news.*", "\(subject): news..a"] {
-            #expect(harness.publish(client, "news.c", "\(sequence): 1", header).contains("10193"))
-        }
+        let (all, invalid) = ("\(subject): news.*", "\(subject): news..a")
+        #expect(harness.publish(client, "news.c", "\(sequence): 1", all).contains("sequence: 3"))
+        #expect(harness.publish(client, "news.c", "\(sequence): 3", all).contains("\"seq\":4"))
+        #expect(harness.publish(client, "news.c", "\(sequence): 1", invalid).contains("10193"))
         #expect(harness.publish(client, "news.c", "\(subject): news.a").contains("10193"))
     }
 }

@@ -106,7 +106,10 @@ enum LineModel {
     }
 
     private static func isName(_ name: [UInt8]) -> Bool {
-        name.count <= 255
+        if TopicConfiguration.isValidName(name) {
+            return Array(String(decoding: name, as: UTF8.self).utf8) == name
+        }
+        return name.count <= 255
             && name.split(separator: 46, omittingEmptySubsequences: false).allSatisfy {
                 TopicConfiguration.isPlainName($0)
             }

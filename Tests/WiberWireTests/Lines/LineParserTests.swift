@@ -67,7 +67,7 @@ struct LineParserTests {
         ("HELP me", .badArguments),
         ("QUIT now", .badArguments),
         ("PUB a/b x", .badName),
-        ("PUB é x", .badName),
+        ("PUB é.a x", .badName),
         ("PUB .a x", .badName),
         ("PUB a. x", .badName),
         ("PUB a..b x", .badName),

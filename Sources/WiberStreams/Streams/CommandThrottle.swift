@@ -6,7 +6,7 @@ import WiberShard
 ///
 /// Clients send many requests at once. Without this queue they would be refused, and would leave
 /// no capacity for an operator's commands.
-final class CommandQueue {
+final class CommandThrottle {
     /// The end of a command.
     enum Outcome {
         case done

@@ -434,6 +434,7 @@ let package = Package(
                 "WiberBase", "WiberConfig", "WiberDropIn", "WiberShard",
             ]
         ),
+        tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests(
             "WiberBackupTests",

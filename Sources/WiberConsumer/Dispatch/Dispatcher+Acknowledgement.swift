@@ -79,7 +79,9 @@ extension Dispatcher {
         return max(1, count < backoff.count ? backoff[Int(max(1, count)) - 1] : last)
     }
 
-    /// Handles a nak. Its delay is logged only if a new leader would otherwise redeliver earlier.
+    /// Handles a nak.
+    ///
+    /// Its delay is logged only if a new leader would otherwise redeliver earlier.
     private mutating func redeliver(at position: Int, after delay: UInt64, _ host: any DispatchHost)
     {
         guard delay > 0 else { return makeDue(at: position, host) }
@@ -107,7 +109,7 @@ extension Dispatcher {
         due.insert(open.sequence)
         guard due.count > 2 * tracker.progress.open.count + 64 else { return }
         due = Heap()
-        tracker.progress.open.forEach { if $0.stage == .due { due.insert($0.sequence) } }
+        tracker.progress.open.visitAll { if $0.stage == .due { due.insert($0.sequence) } }
     }
 
     private func isLastDelivery(_ open: OpenMessage) -> Bool {
@@ -132,7 +134,7 @@ extension Dispatcher {
     mutating func expireDeliveries(_ host: any DispatchHost) {
         let now = host.now
         var (overdue, next) = ([Sequence](), Instant.distantFuture)
-        tracker.progress.open.forEach { open in
+        tracker.progress.open.visitAll { open in
             if open.deadline <= now {
                 overdue.append(open.sequence)
             } else {
@@ -180,7 +182,7 @@ extension Dispatcher {
         if mayHaveLostAcks { inheritedDeadline = now + Self.inheritedWait }
         // The topic may have deleted messages before the earlier leader could log that.
         var deleted: [Sequence] = []
-        tracker.progress.open.forEach { open in
+        tracker.progress.open.visitAll { open in
             if host.firstKept(from: open.sequence) != open.sequence {
                 deleted.append(open.sequence)
             }
@@ -197,7 +199,7 @@ extension Dispatcher {
         guard let deadline = inheritedDeadline, deadline <= now else { return false }
         inheritedDeadline = nil
         var inherited: UInt64 = 0
-        tracker.progress.open.forEach { if $0.stage == .inherited { inherited += 1 } }
+        tracker.progress.open.visitAll { if $0.stage == .inherited { inherited += 1 } }
         // If most of the limit is free for new deliveries, the consumer is only slowed down.
         guard 2 * inherited > definition.configuration.ackPendingMax else { return false }
         forEachDelivered { dispatcher, position, open in

@@ -14,7 +14,7 @@ extension Dispatcher {
         /// Reads a message to sort it by event time.
         case hold(Sequence)
         /// Reads a message that an earlier leader held.
-        case resume(Sequence)
+        case resume(OpenMessage)
         case stop(Stop)
     }
 
@@ -78,7 +78,7 @@ extension Dispatcher {
         let threshold = definition.configuration.inactiveThreshold
         guard threshold > 0, push?.isBound != true else { return .distantFuture }
         if lastActive.adding(limit: threshold) <= host.now, push == nil {
-            tracker.progress.open.forEach { message in
+            tracker.progress.open.visitAll { message in
                 guard message.deliveries > 0, message.stage != .due else { return }
                 lastActive = max(lastActive, message.deadline)
             }
@@ -138,7 +138,7 @@ extension Dispatcher {
             var position = tracker.progress.open.position(from: start)
             while let found = position {
                 let message = tracker.progress.open[found]
-                if message.deliveries == 0 { return .resume(message.sequence) }
+                if message.deliveries == 0 { return .resume(message) }
                 position = tracker.progress.open.position(after: found)
             }
             order?.finishResuming()
@@ -215,9 +215,9 @@ extension Dispatcher {
                 noteWatermark()
                 run.budget -= 64
             }
-        case .resume(let sequence):
-            return host.withMessage(at: sequence, readsAhead: true) { message in
-                order?.resume(message)
+        case .resume(let open):
+            return host.withMessage(at: open.sequence, readsAhead: true) { message in
+                order?.resume(message, isLate: open.isLate)
                 run.budget -= 64
             }
         }

@@ -62,7 +62,7 @@ extension Dispatcher {
 
     private func nextRedelivery(_ now: Instant) -> UInt64? {
         var earliest = Instant.distantFuture
-        tracker.progress.open.forEach { earliest = min(earliest, $0.deadline) }
+        tracker.progress.open.visitAll { earliest = min(earliest, $0.deadline) }
         return earliest == .distantFuture ? nil : earliest.since(now).nanoseconds
     }
 }

@@ -28,10 +28,12 @@ struct EventTimeOrder {
     mutating func removeNext() { ready.popFirst() }
 
     /// Takes back a message that an earlier leader held.
-    mutating func resume(_ message: Message) {
+    mutating func resume(_ message: Message, isLate: Bool) {
         resumeFrom = message.sequence.next
         guard add(message) == .repeated else { return }
-        inherited.append((message.body.eventTime ?? .zero, message.sequence))
+        // A message outside the order was read last, because reading waits while any is ready.
+        let key = isLate ? nil : message.body.eventTime
+        inherited.append((key ?? Timestamp(.max), message.sequence))
     }
 
     mutating func finishResuming() {

@@ -13,7 +13,9 @@ struct Pacer {
     private let replayEnd: Sequence
     private var previous: (stored: Timestamp, sent: Instant)?
 
-    /// Returns `nil` if the settings delay nothing. `end` follows the topic's last message.
+    /// Returns `nil` if the settings delay nothing.
+    ///
+    /// `end` follows the topic's last message.
     init?(_ configuration: ConsumerConfiguration, end: Sequence, now: Instant) {
         guard configuration.push.rateMax > 0 || configuration.replayPolicy == .original else {
             return nil

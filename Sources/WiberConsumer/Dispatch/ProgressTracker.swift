@@ -72,7 +72,9 @@ struct ProgressTracker {
         if wasFirst || progress.open.deliveredCount == 0 { raiseFloor() }
     }
 
-    /// Stops delivering an open message. The ack floor stays, as in nats-server.
+    /// Stops delivering an open message.
+    ///
+    /// The ack floor stays, as in nats-server.
     mutating func exhaust(at position: Int) {
         let sequence = progress.open[position].sequence
         close(at: position)
@@ -135,7 +137,7 @@ struct ProgressTracker {
         guard urgency > .none else { return }
         var runs = takeChangedRuns()
         let oldCount = runs.count
-        progress.open.forEach(from: logged.cursor) { message in
+        progress.open.visitAll(from: logged.cursor) { message in
             // An old run and a new one must stay apart, for the cursor of a partial record.
             let run = ProgressRun(message)
             if runs.count == oldCount { runs.append(run) } else { runs.appendMerging(run) }

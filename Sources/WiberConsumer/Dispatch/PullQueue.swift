@@ -1,6 +1,8 @@
 import WiberBase
 
-/// The pull requests that wait for messages. They are served in turn, one message each.
+/// The pull requests that wait for messages.
+///
+/// They are served in turn, one message each.
 struct PullQueue {
     struct Pull {
         let inbox: [UInt8]

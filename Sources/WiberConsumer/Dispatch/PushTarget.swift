@@ -29,7 +29,9 @@ struct PushTarget {
     var isStalled: Bool { request != nil && unconfirmedBytes > window }
     var deadline: Instant { isBound ? nextHeartbeat : .distantFuture }
 
-    /// Looks up the subscriber. A new one starts with a fresh window.
+    /// Looks up the subscriber.
+    ///
+    /// A new one starts with a fresh window.
     mutating func checkInterest(_ host: any DispatchHost) {
         let wasBound = isBound
         reach = host.reach(of: subject, audience)
@@ -58,7 +60,9 @@ struct PushTarget {
         self.request = nil
     }
 
-    /// Sends a heartbeat if one is due. It repeats an unanswered request, which may have been lost.
+    /// Sends a heartbeat if one is due.
+    ///
+    /// It repeats an unanswered request, which may have been lost.
     mutating func sendHeartbeatIfDue(_ host: any DispatchHost, last: ConsumerPosition) {
         guard deadline <= host.now else { return }
         nextHeartbeat = host.now.adding(limit: settings.heartbeat)

@@ -130,7 +130,7 @@ public struct ConsumerProgress: Sendable {
     /// The runs that describe all open and exhausted messages.
     var allRuns: [ProgressRun] {
         var runs: [ProgressRun] = []
-        open.forEach { runs.appendMerging(ProgressRun($0)) }
+        open.visitAll { runs.appendMerging(ProgressRun($0)) }
         exhausted.forEachRun { first, end in
             for start in stride(
                 from: first.rawValue,

@@ -68,7 +68,7 @@ struct OpenMessages: Sendable {
     func position(after position: Int) -> Int? { self.position(atOrAfter: position + 1) }
 
     /// Calls `visit` for each open message at or after `start`, in order.
-    func forEach(from start: Sequence = .zero, _ visit: (OpenMessage) -> Void) {
+    func visitAll(from start: Sequence = .zero, _ visit: (OpenMessage) -> Void) {
         for entry in entries[lowerBound(start)...] where entry.stage != .done { visit(entry) }
     }
 

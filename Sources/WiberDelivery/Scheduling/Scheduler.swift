@@ -9,7 +9,9 @@ package class Job {
     /// Whether the job has ended, and must not run again.
     fileprivate(set) var isCancelled = false
 
-    /// Does the work. A job may run more often than it has asked for.
+    /// Does the work.
+    ///
+    /// A job may run more often than it has asked for.
     func run() {}
 }
 

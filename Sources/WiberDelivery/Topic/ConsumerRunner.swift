@@ -153,7 +153,9 @@ package final class ConsumerRunner: Job {
     /// An upper estimate of the size of ``writeCheckpoint(to:)``, in bytes.
     var checkpointBytes: Int { fixedBytes / 8 + 32 * dispatcher.progress.ackPendingCount }
 
-    /// Ends the consumer on this node. If it `isDeleted`, its waiting pull requests are told.
+    /// Ends the consumer on this node.
+    ///
+    /// If it `isDeleted`, its waiting pull requests are told.
     func close(isDeleted: Bool) {
         if isDeleted { dispatcher.close(host) }
         context.scheduler.cancel(self)

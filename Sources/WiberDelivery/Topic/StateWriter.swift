@@ -53,7 +53,9 @@ final class StateWriter: Job {
 
     func add(_ consumer: ConsumerRunner) { consumers[consumer.number] = consumer }
 
-    /// Removes a consumer. If it `isDeleted` and not just replaced, a record says so.
+    /// Removes a consumer.
+    ///
+    /// If it `isDeleted` and not just replaced, a record says so.
     func remove(_ consumer: ConsumerRunner, isDeleted: Bool) {
         consumers[consumer.number] = nil
         guard isDeleted else { return }

@@ -143,7 +143,9 @@ package final class TopicConsumers {
 
     // MARK: Requests of consumers
 
-    /// Whether deliveries may go on. They stop after the last state entry of a handover.
+    /// Whether deliveries may go on.
+    ///
+    /// They stop after the last state entry of a handover.
     var mayDeliver: Bool {
         guard isHandingOver else { return true }
         isHandingOver = context.shard.isStopping || groups[slot].raft?.refusal == .transferring

@@ -54,7 +54,7 @@ public enum MetaCommand: Equatable, Sendable {
     case markTestLevel
 
     /// The version of the encoding; a new one may be written only from a new feature level on.
-    static let version: UInt8 = 5
+    static let version: UInt8 = 6
     static let nodesMax = 1_024
 
     private enum Tag: UInt8 {

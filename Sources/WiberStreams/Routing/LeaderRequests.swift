@@ -113,7 +113,9 @@ package final class LeaderRequests: RequestHandler {
         }
     }
 
-    /// Passes the waiting requests on to the next leader. None of them has taken effect.
+    /// Passes the waiting requests on to the next leader.
+    ///
+    /// None of them has taken effect.
     package func stopLeading(_ slot: Int) {
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         while let first = queue.requests.first {

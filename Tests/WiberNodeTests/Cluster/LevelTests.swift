@@ -202,7 +202,7 @@ struct LevelTests {
     @Test func `nodes use the highest protocol version that both support`() throws {
         let harness = harness(.new)
         var next = Release.new
-        next.wire = WireVersions(5, 6)
+        next.wire = WireVersions(6, 7)
         change(harness, 0, to: next)
         #expect(harness.run { isReady(harness) })
         change(harness, 1, to: next)
@@ -212,10 +212,10 @@ struct LevelTests {
         #expect(harness.publish(node: 0, "news", "b") != nil)
         #expect(harness.run { harness.isSettled("news") })
 
-        next.wire = WireVersions(6, 6)
+        next.wire = WireVersions(7, 7)
         change(harness, 0, to: next)
         harness.run(for: .seconds(5))
-        let expected = "Node n1 supports peer protocol version 6, but node n3 supports version 5"
+        let expected = "Node n1 supports peer protocol version 7, but node n3 supports version 6"
         #expect(
             harness.logLines.contains {
                 $0.contains("n3: peer handshake rejected") && $0.contains(expected)

@@ -1,0 +1,219 @@
+import Testing
+import WiberBase
+
+@testable import WiberConsumer
+
+/// A topic and its clients in memory.
+final class FakeHost: DispatchHost {
+    struct Stored {
+        var subject: String
+        var time: Timestamp
+        var eventTime: Timestamp?
+    }
+
+    static let second: UInt64 = 1_000_000_000
+
+    var now = Instant(nanoseconds: second)
+    var hasMemory = true
+    var messages: [UInt64: Stored] = [:]
+    var nextSequence = Sequence(1)
+    var logTime = Timestamp.zero
+    var messageSize = 100
+    /// The subjects that are not reachable; all others are.
+    var reaches: [String: Reach] = [:]
+    var isOnDisk = false
+    var deliveries: [(inbox: String, delivery: Delivery, isLate: Bool)] = []
+    var statuses: [ConsumerStatus] = []
+    var events: [ConsumerEvent] = []
+
+    var time: Timestamp { Timestamp(1_000 * Self.second + now.nanoseconds) }
+
+    func firstKept(from start: Sequence) -> Sequence {
+        Sequence(
+            messages.keys.filter { $0 >= start.rawValue }.min() ?? max(start, nextSequence).rawValue
+        )
+    }
+
+    func liveCount(from start: Sequence) -> UInt64 {
+        UInt64(messages.keys.count { $0 >= start.rawValue })
+    }
+
+    func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
+        guard let stored = messages[sequence.rawValue] else {
+            Issue.record("message \(sequence) does not exist")
+            return false
+        }
+        guard !isOnDisk else { return false }
+        var fields = MessageBody(payload: UnsafeRawBufferPointer(start: nil, count: 0))
+        fields.eventTime = stored.eventTime
+        body(Message(sequence: sequence, time: stored.time, lamport: 0, length: 1, body: fields))
+        return true
+    }
+
+    func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
+        reaches[String(decoding: subject, as: UTF8.self)] ?? .open
+    }
+
+    func size(of message: Message, _ delivery: Delivery, isLate: Bool) -> Int { messageSize }
+
+    func send(_ message: Message, _ delivery: Delivery, isLate: Bool, to subject: [UInt8]) -> Int {
+        deliveries.append((String(decoding: subject, as: UTF8.self), delivery, isLate))
+        return messageSize
+    }
+
+    func send(_ status: ConsumerStatus, to subject: [UInt8]) { statuses.append(status) }
+
+    func report(_ event: ConsumerEvent) { events.append(event) }
+}
+
+/// One consumer with its leader's duties: matching, running, logging and failing over.
+final class Rig {
+    let host = FakeHost()
+    private(set) var log = ConsumerState()
+    /// The consumer, once ``create(start:latestBefore:_:)`` has been called.
+    private var created: Dispatcher?
+    var pieceBytes = 256 << 10
+
+    var dispatcher: Dispatcher {
+        get {
+            guard let created else { preconditionFailure("the consumer has not been created") }
+            return created
+        }
+        set { created = newValue }
+    }
+
+    /// Creates a durable pull consumer with explicit acks, an ack wait of 30 s and the changes.
+    func create(
+        start: UInt64 = 1,
+        latestBefore: UInt64 = 0,
+        _ change: (inout ConsumerConfiguration) -> Void = { _ in }
+    ) {
+        var configuration = ConsumerConfiguration()
+        (configuration.name, configuration.isDurable) = ("C", true)
+        (configuration.ackPolicy, configuration.ackWait) = (.explicit, 30 * FakeHost.second)
+        change(&configuration)
+        var definition = ConsumerDefinition(
+            id: 1,
+            configuration: configuration,
+            created: host.time,
+            start: Sequence(start)
+        )
+        definition.latestBefore = Sequence(latestBefore)
+        dispatcher = Dispatcher(StoredConsumer(definition), origin: .created, host)
+        dispatcher.start(at: host.now)
+        scan()
+    }
+
+    func publish(_ subjects: String..., eventTime: Timestamp? = nil) {
+        for subject in subjects {
+            let sequence = host.nextSequence
+            host.logTime = max(host.time, host.logTime.next)
+            host.messages[sequence.rawValue] = .init(
+                subject: subject,
+                time: host.logTime,
+                eventTime: eventTime
+            )
+            host.nextSequence = sequence.next
+            if created != nil, dispatcher.scanPosition == nil { offer(sequence) }
+        }
+    }
+
+    func delete(_ sequences: Range<UInt64>) {
+        for sequence in sequences { host.messages[sequence] = nil }
+        _ = dispatcher.didDelete(
+            from: Sequence(sequences.lowerBound),
+            to: Sequence(sequences.upperBound)
+        )
+    }
+
+    /// Scans up to `end`, or to the end of the topic.
+    func scan(to end: UInt64? = nil) {
+        guard let start = dispatcher.scanPosition else { return }
+        let end = end ?? host.nextSequence.rawValue
+        for sequence in start.rawValue..<max(end, start.rawValue) { offer(Sequence(sequence)) }
+        dispatcher.advanceScan(to: Sequence(end), host)
+    }
+
+    func matches(_ subject: String) -> Bool {
+        let filters = dispatcher.configuration.filters
+        return filters.isEmpty || filters.contains(subject)
+    }
+
+    /// Runs the dispatcher, and returns its new deliveries as `s2/c3/d1/p0`.
+    @discardableResult
+    func run() -> [String] {
+        let count = host.deliveries.count
+        repeat { dispatcher.run(host) } while dispatcher.stop == .yielded
+        return host.deliveries[count...].map { _, delivery, _ in
+            "s\(delivery.sequence)/c\(delivery.consumerSequence)/d\(delivery.count)/p\(delivery.pending)"
+        }
+    }
+
+    @discardableResult
+    func pull(
+        _ batch: UInt64,
+        to inbox: String = "inbox",
+        _ change: (inout PullRequest) -> Void = { $0.isNoWait = true }
+    ) -> [String] {
+        var request = PullRequest()
+        request.batch = batch
+        change(&request)
+        dispatcher.pull(request, inbox: Array(inbox.utf8), horizon: host.nextSequence, host)
+        return run()
+    }
+
+    /// Sends a verdict on the last delivery of a message.
+    @discardableResult
+    func ack(_ sequence: UInt64, _ verdict: Acknowledgement = .ack) -> Bool {
+        guard let last = host.deliveries.last(where: { $0.delivery.sequence.rawValue == sequence })
+        else { return false }
+        return dispatcher.acknowledge(verdict, of: last.delivery, host)
+    }
+
+    /// Advances the clock, and runs the dispatcher at each of its deadlines.
+    @discardableResult
+    func wait(milliseconds: UInt64) -> [String] {
+        let end = host.now + .milliseconds(milliseconds)
+        var delivered = run()
+        while dispatcher.deadline <= end, dispatcher.stop != .inactive {
+            host.now = max(host.now, dispatcher.deadline)
+            delivered += run()
+        }
+        host.now = end
+        return delivered
+    }
+
+    /// Writes the changes, of which the log keeps at most the first `kept` pieces.
+    @discardableResult
+    func flush(kept: Int = .max) throws -> Int {
+        var writer = RecordWriter(pieceBytes: pieceBytes)
+        dispatcher.writeChanges(to: &writer, host)
+        for piece in writer.pieces.prefix(kept) { try log.apply(piece) }
+        return writer.pieces.count
+    }
+
+    /// Replaces the dispatcher with one that knows only the log.
+    func failOver(_ origin: Dispatcher.Origin = .failover, scans: Bool = true) throws {
+        dispatcher = Dispatcher(try #require(log["C"]), origin: origin, host)
+        if scans { scan() }
+    }
+
+    var info: ConsumerInfo { dispatcher.info(host) }
+
+    var floor: String { "c\(info.ackFloor.consumer)/s\(info.ackFloor.stream)" }
+
+    private func offer(_ sequence: Sequence) {
+        guard let subject = host.messages[sequence.rawValue]?.subject, matches(subject) else {
+            return
+        }
+        Array(subject.utf8).withUnsafeBytes { dispatcher.addMatch(sequence, subject: $0) }
+    }
+}
+
+extension ConsumerState {
+    mutating func apply(_ records: [UInt8]) throws { try records.withUnsafeBytes { try apply($0) } }
+}
+
+extension RandomSource {
+    mutating func below(_ limit: UInt64) -> UInt64 { next() % limit }
+}

@@ -46,13 +46,15 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     /// Parses and checks a request.
     ///
     /// `stream`, `consumer` and `filter` come from the subject, and the last two may be empty.
+    /// `isDurable` tells whether a durable consumer with a given name exists.
     public init(
         payload: [UInt8],
         endpoint: Endpoint,
         stream: String,
         consumer: String,
         filter: String,
-        topic: TopicConfiguration
+        topic: TopicConfiguration,
+        isDurable: (String) -> Bool = { _ in false }
     ) throws(APIError) {
         let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
         guard envelope.stream == stream else { throw .streamMismatch }
@@ -60,6 +62,10 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         try Self.checkName(consumer, of: fields, endpoint: endpoint)
         try Self.checkFilter(filter, of: fields.plain)
         if !consumer.isEmpty { fields.plain.name = consumer }
+        // Clients may omit the durable name from an update, which must not make the consumer expire.
+        if envelope.action != .create, fields.durableName.isEmpty, isDurable(fields.plain.name) {
+            fields.durableName = fields.plain.name
+        }
         if envelope.isPedantic, let refusal = fields.pedanticRefusal(limits: topic.stream) {
             throw refusal
         }

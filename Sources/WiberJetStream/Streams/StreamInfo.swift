@@ -67,7 +67,7 @@ public struct StreamInfo: Sendable {
         json.field("created", created.apiText)
         json.object("state", writeState)
         if !domain.isEmpty { json.field("domain", domain) }
-        json.object("cluster", writeCluster)
+        if leader != nil || !replicas.isEmpty { json.object("cluster", writeCluster) }
         json.field("ts", now.apiText)
     }
 

@@ -86,7 +86,8 @@ final class ConsumerAPI {
             stream: request.stream,
             consumer: request.consumer,
             filter: request.filter,
-            topic: groups[slot].configuration
+            topic: groups[slot].configuration,
+            isDurable: { topic[$0]?.definition.configuration.isDurable == true }
         )
         if wanted.configuration.name.isEmpty { wanted.configuration.name = unusedName(in: topic) }
         guard let time = wanted.configuration.startTime, topic[wanted.configuration.name] == nil

@@ -44,9 +44,20 @@ struct StreamDescriber {
             (info.firstTime, info.lastTime) = (report.firstTime, report.lastTime)
         }
         info.consumerCount = UInt64(report?.consumers ?? 0)
-        info.leader = group.leader.map { peers.name(of: $0) }
-        info.replicas = group.members.map(\.node).filter { $0 != group.leader }
-            .map { replica(on: $0, report) }
+        let nodes = group.members.map(\.node)
+        // A create does not wait for the first election, which a sole replica cannot lose.
+        let leader = group.leader ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)
+        info.leader = leader.map { peers.name(of: $0) }
+        info.replicas = nodes.filter { $0 != leader }.map { replica(on: $0, report) }
+        return info
+    }
+
+    /// Describes a stream after a create or an update.
+    ///
+    /// A single nats-server omits `cluster` from these responses, and clients' tests rely on that.
+    func changedInfo(_ slot: Int) -> StreamInfo {
+        var info = info(slot)
+        if peers.present.count == 1 { (info.leader, info.replicas) = (nil, []) }
         return info
     }
 

@@ -168,7 +168,7 @@ final class StreamEditor {
             }
             let isCreate = request.endpoint == .streamCreate
             responder.respond(to: request) { json in
-                describer.write(describer.info(slot), into: &json)
+                describer.write(describer.changedInfo(slot), into: &json)
                 if isCreate { json.field("did_create", true) }
             }
             if job.hasChanged || !isCreate {

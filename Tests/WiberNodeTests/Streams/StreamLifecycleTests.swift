@@ -18,6 +18,18 @@ struct StreamLifecycleTests {
         }
     }
 
+    @Test func `a new stream names its sole replica as the leader, except on a single node`() {
+        let cluster = NodeHarness.stream(nodes: 3)
+        for node in 0..<3 {
+            let created = cluster.streams("CREATE.T\(node)", #"{"name":"T\#(node)"}"#, at: node)
+            #expect(created.contains(#""cluster":{"leader":"n"#), "\(created)")
+            #expect(!created.contains(#""replicas":["#), "\(created)")
+        }
+        let single = NodeHarness.stream()
+        #expect(!single.streams("CREATE.T", #"{"name":"T"}"#).contains(#""cluster""#))
+        #expect(single.streams("INFO.T").contains(#""cluster":{"leader":"n1"}"#))
+    }
+
     @Test func `conflicts with the cluster have nats-server's codes`() {
         let harness = NodeHarness.stream()
         func code(_ subject: String, _ payload: String) -> UInt64? {

@@ -12,8 +12,8 @@ public enum Reach: Sendable {
 public enum Audience: Equatable, Sendable {
     /// All subscriptions.
     case anyone
-    /// The subscriptions without a queue group.
+    /// The subscriptions to exactly this subject, without a queue group.
     case plain
-    /// The members of this queue group.
+    /// The members of this queue group that subscribe to exactly this subject.
     case queue([UInt8])
 }

@@ -37,7 +37,9 @@ final class NATSOutlet: MessageOutlet {
             case .queue(let name): matches.queue(named: name)?.members ?? []
             }
         var best = Reach.none
-        for id in ids {
+        // As in nats-server, a wildcard subscriber does not start a push consumer. Otherwise a
+        // client that watches all subjects would use up its messages.
+        for id in ids where audience == .anyone || router.hub[id]?.interest.subject == subject {
             switch reach(of: id) {
             case .open: return .open
             case .congested: best = .congested

@@ -214,8 +214,8 @@ let package = Package(
         .target(
             name: "WiberAdminClient",
             dependencies: [
-                "WiberBackup", "WiberBase", "WiberConfig", "WiberSubject", "WiberTopic",
-                "WiberWire",
+                "WiberBackup", "WiberBase", "WiberConfig", "WiberConsumer", "WiberJetStream",
+                "WiberSubject", "WiberTopic", "WiberWire",
             ],
             swiftSettings: settings
         ),
@@ -242,8 +242,8 @@ let package = Package(
             name: "WiberHTTP",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
-                "WiberConsole", "WiberFrontend", "WiberNIO", "WiberNode", "WiberShard",
-                "WiberWire",
+                "WiberConsole", "WiberConsumer", "WiberFrontend", "WiberJetStream", "WiberNIO",
+                "WiberNode", "WiberShard", "WiberWire",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -276,9 +276,9 @@ let package = Package(
             name: "WiberCLI",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench",
-                "WiberConfig", "WiberConsole", "WiberDropIn", "WiberHTTP", "WiberLog",
-                "WiberNIO", "WiberNode", "WiberServer", "WiberShard", "WiberSim",
-                "WiberSimRunner", "WiberTime", "WiberWire",
+                "WiberConfig", "WiberConsole", "WiberConsumer", "WiberDropIn", "WiberHTTP",
+                "WiberJetStream", "WiberLog", "WiberNIO", "WiberNode", "WiberServer",
+                "WiberShard", "WiberSim", "WiberSimRunner", "WiberTime", "WiberWire",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -396,7 +396,8 @@ let package = Package(
         tests(
             "WiberHTTPTests",
             [
-                "WiberAdminClient", "WiberHTTP", "WiberNode", "WiberShard",
+                "WiberAdminClient", "WiberFrontend", "WiberHTTP", "WiberJetStream",
+                "WiberNode", "WiberShard",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
             ]

@@ -15,6 +15,7 @@ struct Wiber: AsyncParsableCommand {
               wiber sub notifications             Print messages as they arrive.
               wiber topic view notifications      Read stored messages.
               wiber topic ls                      List the topics.
+              wiber consumer ls                   List the consumers and their backlogs.
               wiber cluster status                Check the nodes and the topics.
             """,
         version: Version.current,
@@ -23,7 +24,10 @@ struct Wiber: AsyncParsableCommand {
                 name: "Messaging",
                 subcommands: [Pub.self, Sub.self, Req.self, Reply.self, History.self, Shell.self]
             ),
-            CommandGroup(name: "Topic", subcommands: [TopicCommand.self, Topics.self, Stats.self]),
+            CommandGroup(
+                name: "Topic",
+                subcommands: [TopicCommand.self, ConsumerCommand.self, Topics.self, Stats.self]
+            ),
             CommandGroup(
                 name: "Cluster",
                 subcommands: [

@@ -130,6 +130,12 @@ package final class TopicReports {
         groups[slot].isLeader ? report(slot) : states[slot].received
     }
 
+    /// The number of consumers in ``current(_:)``, without the cost of a whole report.
+    package func consumerCount(_ slot: Int) -> Int {
+        let state = states[slot]
+        return Int(groups[slot].isLeader ? state.consumerCount : state.received?.consumers ?? 0)
+    }
+
     // MARK: Helpers
 
     /// Clears the state of a slot that is being freed or reused.

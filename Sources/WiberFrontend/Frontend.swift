@@ -26,6 +26,7 @@ package final class Frontend {
     package let proxy: ReadProxy
     package let listing: TopicListing
     package let monitor: NATSMonitor
+    package let jetStreamMonitor: JetStreamMonitor
     private let nats: NATSFrontend
     private let outlet: NATSOutlet
     private let meter: SessionMeter
@@ -74,7 +75,8 @@ package final class Frontend {
         listing = TopicListing(lower, subscriptions)
         requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
         lines = LineFrontend(lower, sessions, router, nats, meter, requests)
-        monitor = NATSMonitor(lower, sessions, router, announcer)
+        jetStreamMonitor = JetStreamMonitor(lower)
+        monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
     }
 
     // MARK: Connections

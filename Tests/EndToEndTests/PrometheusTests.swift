@@ -43,10 +43,11 @@ extension EndToEnd {
             }
         }
 
-        /// Three nodes with one message in the topic `notes`, and that topic's leader.
+        /// Three nodes with one message and a consumer in the topic `notes`, and that topic's leader.
         private func startCluster() throws -> (cluster: Cluster, leader: Node) {
             let cluster = try Cluster.started(nodes: 3)
             try cluster.nodes[0].client().store("notes", "first")
+            try #require(cluster.nodes[0].run("consumer add notes reader").isSuccess)
             return (cluster, try cluster.leader(of: "notes"))
         }
 

@@ -12,7 +12,7 @@ extension EndToEnd {
         ///
         /// No command names a server, so each must find the cluster by itself.
         @Test func `the commands of README work as printed`() throws {
-            let commands = Self.shellBlocks(of: try read("README.md")).flatMap { $0 }
+            let commands = Self.blocks("sh", of: try read("README.md")).flatMap { $0 }
             #expect(commands.contains("./dev up"))
             #expect(commands.contains("./dev check"))
             let (cluster, ports) = try startAsDevUpDoes()
@@ -30,6 +30,27 @@ extension EndToEnd {
                     within: .seconds(30)
                 )
                 #expect(command.isSuccess, "\(line)\n\(command.output)\(command.errors)")
+            }
+            try runWorker(in: cluster.folder, ports: ports)
+        }
+
+        /// Runs the README's Python worker until it has printed the output that the README shows.
+        private func runWorker(in folder: URL, ports: [(old: String, new: String)]) throws {
+            let readme = try read("README.md")
+            let programs = Self.blocks("python", of: readme).map { $0.joined(separator: "\n") }
+            var program = try #require(programs.first { $0.contains("ack_sync") })
+            for (old, new) in ports { program = program.replacing(old, with: new) }
+            let output = folder.appending(path: "worker.out")
+            let worker = try ChildProcess(
+                [Settings.projectRoot.appending(path: ".venv/bin/python").path, "-c", program],
+                folder: folder,
+                output: output,
+                errors: folder.appending(path: "worker.err")
+            )
+            defer { _ = try? worker.end(SIGKILL) }
+            try eventually("the worker prints what the README shows") {
+                let text = try String(contentsOf: output, encoding: .utf8)
+                return !text.isEmpty && readme.contains("```text\n\(text)```")
             }
         }
 
@@ -104,15 +125,15 @@ extension EndToEnd {
             try String(contentsOf: Settings.projectRoot.appending(path: path), encoding: .utf8)
         }
 
-        /// The lines of each block that is marked `sh`.
-        private static func shellBlocks(of text: String) -> [[String]] {
+        /// The lines of each block that is marked with the language.
+        private static func blocks(_ language: String, of text: String) -> [[String]] {
             var blocks: [[String]] = []
-            var isShell = false
+            var isWanted = false
             for line in text.split(separator: "\n") {
                 if line.hasPrefix("```") {
-                    isShell = line == "```sh"
-                    if isShell { blocks.append([]) }
-                } else if isShell {
+                    isWanted = line == "```" + language
+                    if isWanted { blocks.append([]) }
+                } else if isWanted {
                     blocks[blocks.count - 1].append(String(line))
                 }
             }

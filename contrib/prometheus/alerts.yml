@@ -75,6 +75,33 @@ groups:
           summary: "{{ $labels.instance }} disconnected a slow consumer."
           description: "The client did not read its messages in time. See `/connz?state=closed` on the node."
 
+  - name: wiber-consumers
+    rules:
+      - alert: WiberConsumerBacklogGrowing
+        expr: >-
+          max by (job, topic, consumer) (wiber_consumer_pending) > 1000
+          and max by (job, topic, consumer) (deriv(wiber_consumer_pending[10m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Consumer {{ $labels.consumer }} of topic {{ $labels.topic }} is falling behind."
+          description: "Run `wiber consumer explain {{ $labels.topic }} {{ $labels.consumer }}`."
+
+      - alert: WiberDeliveriesExhausted
+        expr: increase(wiber_consumer_exhausted_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A consumer on {{ $labels.instance }} gave up on a message."
+          description: "The message reached max_deliver. The MAX_DELIVERIES advisory names it."
+
+      - alert: WiberConsumerMemoryLow
+        expr: wiber_consumer_bytes > 0.9 * wiber_consumer_bytes_limit
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Consumers on {{ $labels.instance }} use over 90% of consumer_memory."
+          description: "Delivery stops at the limit. Delete unused consumers, or raise the limit."
+
   - name: wiber-storage
     rules:
       - alert: WiberFsyncSlow

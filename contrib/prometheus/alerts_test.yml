@@ -339,3 +339,54 @@ tests:
             exp_annotations:
               summary: "a:8222 has committed entries that their leader has lost."
               description: "Save them with `wiber data export`. The node's /healthz names the topic."
+
+  - name: a growing backlog alerts, and a small or shrinking one does not
+    interval: 1m
+    input_series:
+      - series: 'wiber_consumer_pending{job="wiber",instance="a:8222",topic="orders",consumer="slow"}'
+        values: 2000+100x30
+      - series: 'wiber_consumer_pending{job="wiber",instance="a:8222",topic="orders",consumer="recovering"}'
+        values: 9000-100x30
+      - series: 'wiber_consumer_pending{job="wiber",instance="a:8222",topic="orders",consumer="small"}'
+        values: 0+1x30
+    alert_rule_test:
+      - { eval_time: 14m, alertname: WiberConsumerBacklogGrowing, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: WiberConsumerBacklogGrowing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, topic: orders, consumer: slow }
+            exp_annotations:
+              summary: "Consumer slow of topic orders is falling behind."
+              description: "Run `wiber consumer explain orders slow`."
+
+  - name: a message that reaches max_deliver alerts for ten minutes
+    interval: 1m
+    input_series:
+      - series: 'wiber_consumer_exhausted_total{job="wiber",instance="a:8222"}'
+        values: 0 0 1x20
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: WiberDeliveriesExhausted
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "A consumer on a:8222 gave up on a message."
+              description: "The message reached max_deliver. The MAX_DELIVERIES advisory names it."
+      - { eval_time: 15m, alertname: WiberDeliveriesExhausted, exp_alerts: [] }
+
+  - name: consumer memory near its limit alerts
+    interval: 1m
+    input_series:
+      - series: 'wiber_consumer_bytes{job="wiber",instance="a:8222"}'
+        values: 80x4 95x10
+      - series: 'wiber_consumer_bytes_limit{job="wiber",instance="a:8222"}'
+        values: 100x15
+    alert_rule_test:
+      - { eval_time: 8m, alertname: WiberConsumerMemoryLow, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: WiberConsumerMemoryLow
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222" }
+            exp_annotations:
+              summary: "Consumers on a:8222 use over 90% of consumer_memory."
+              description: "Delivery stops at the limit. Delete unused consumers, or raise the limit."

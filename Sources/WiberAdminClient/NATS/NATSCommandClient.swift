@@ -12,6 +12,8 @@ package struct NATSMessage: Sendable, Equatable {
     package var headers: [NATSHeaderField]
     /// The code of the status line, such as 503.
     package var status: Int?
+    /// The text after the status code, such as `Consumer Deleted`; empty if there is none.
+    package var statusText = ""
     /// The message body, without headers.
     package var payload: [UInt8]
 
@@ -21,6 +23,9 @@ package struct NATSMessage: Sendable, Equatable {
         headers = delivery.headers.map(NATSHeaderField.fields) ?? []
         status = delivery.status
         payload = Array(delivery.payload)
+        guard status != nil, let block = delivery.headers else { return }
+        let line = String(decoding: block.prefix { $0 != 13 }, as: UTF8.self)
+        statusText = line.split(separator: " ").dropFirst(2).joined(separator: " ")
     }
 
     /// The message as a JSON object, with `data_base64` instead of `data` if it is not UTF-8.
@@ -175,13 +180,30 @@ package final class NATSCommandClient {
                 ? ClientError.refused(error.description) : .unavailable(error.description)
         }
         guard let found, let sequence = found.seq else {
-            throw ClientError.timeout(
-                address: "\(session.connection.address)",
-                seconds: Connection.replyWait
-            )
+            throw ClientError.timeout(address: address, seconds: Connection.replyWait)
         }
         return (sequence, found.duplicate ?? false)
     }
+
+    /// Sends a request, and returns its first reply or status; `nil` if none arrives in time.
+    ///
+    /// With `isPull`, a consumer's message counts as a reply, although it has its stored subject.
+    func firstReply(
+        _ subject: String,
+        _ payload: [UInt8],
+        isPull: Bool = false,
+        within limit: Duration
+    ) throws -> NATSMessage? {
+        var first: NATSMessage?
+        try exchange(subject, payload, [], isPull: isPull, within: limit) { answer in
+            first = answer
+            return false
+        }
+        return first
+    }
+
+    /// The address of the server.
+    var address: String { "\(session.connection.address)" }
 
     /// Publishes with a reply subject.
     ///
@@ -190,6 +212,7 @@ package final class NATSCommandClient {
         _ subject: String,
         _ payload: [UInt8],
         _ headers: [NATSHeaderField],
+        isPull: Bool = false,
         within limit: Duration,
         wantsMore: (NATSMessage) throws -> Bool
     ) throws {
@@ -199,8 +222,9 @@ package final class NATSCommandClient {
         try publish(subject, payload, headers: headers, reply: reply)
         let end = ContinuousClock.now + limit
         while let answer = try next(within: end - .now) {
+            let isDelivery = isPull && answer.reply?.hasPrefix("$JS.ACK.") == true
             // Other subjects are late replies to earlier requests.
-            if answer.subject == reply, try !wantsMore(answer) { return }
+            if answer.subject == reply || isDelivery, try !wantsMore(answer) { return }
         }
     }
 }

@@ -1,4 +1,6 @@
 import Foundation
+import WiberBase
+import WiberConsumer
 
 /// A message of a topic, as `HISTORY` and `SUB … JSON` return it.
 package struct StoredMessage: Decodable, Equatable, Sendable {
@@ -56,6 +58,27 @@ package struct StoredMessage: Decodable, Equatable, Sendable {
         if let data { fields["data"] = data }
         if let dataBase64 { fields["data_base64"] = dataBase64 }
         return fields
+    }
+}
+
+extension StoredMessage {
+    /// Describes a message that a consumer has delivered.
+    init(_ message: NATSMessage, _ delivery: Delivery) {
+        let values = Dictionary(grouping: message.headers, by: \.name).mapValues { $0.map(\.value) }
+        let text = String(validating: message.payload, as: UTF8.self)
+        self.init(
+            sequence: delivery.sequence.rawValue,
+            time: delivery.time.rfc3339,
+            lamport: nil,
+            eventTime: nil,
+            isLate: values["Wiber-Late"].map { $0 == ["true"] },
+            subject: message.subject,
+            id: values["Nats-Msg-Id"]?.first,
+            headers: values.isEmpty ? nil : values,
+            headersBase64: nil,
+            data: text,
+            dataBase64: text == nil ? Data(message.payload).base64EncodedString() : nil
+        )
     }
 }
 

@@ -391,6 +391,8 @@ final class ClusterLauncher: Sendable {
         var examples: [(command: String, purpose: String)] = [
             ("\(program) pub \(topic) \"hello\"", "store a message"),
             ("\(program) history \(topic)", "read it back"),
+            ("\(program) consumer add \(topic) worker", "create a consumer"),
+            ("\(program) consumer next \(topic) worker", "fetch and acknowledge a message"),
             ("\(program) cluster status", "show nodes and topics"),
         ]
         // A smaller cluster does not survive the loss of a node.

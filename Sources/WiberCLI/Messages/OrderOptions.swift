@@ -45,7 +45,7 @@ struct OrderOptions: ParsableArguments {
         }
     }
 
-    private static func milliseconds(_ text: String) throws -> UInt64 {
+    static func milliseconds(_ text: String) throws -> UInt64 {
         guard let nanoseconds = Quantities.nanoseconds(text),
             ReorderWindow.range.contains(Instant.Span(nanoseconds: nanoseconds))
         else { throw ValidationError("Use a duration from 1ms to 1h, such as 250ms.") }

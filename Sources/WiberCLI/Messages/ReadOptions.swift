@@ -57,7 +57,7 @@ struct ReadOptions: ParsableArguments {
         try from ?? since.map(reader.sequence(since:))
     }
 
-    private static func time(_ text: String) throws -> Timestamp {
+    static func time(_ text: String) throws -> Timestamp {
         if let time = Timestamp(rfc3339: text) { return time }
         guard let age = Quantities.nanoseconds(text) else {
             throw ValidationError("Use an age such as 1h, or a time such as 2026-11-23T08:00:00Z.")
@@ -66,7 +66,7 @@ struct ReadOptions: ParsableArguments {
         return Timestamp(rawValue: now - min(now, age))
     }
 
-    private static func filter(_ text: String) throws -> SubjectFilter {
+    static func filter(_ text: String) throws -> SubjectFilter {
         guard let filter = SubjectFilter(text) else {
             throw ValidationError("Use tokens separated by dots, such as 'orders.*' or 'orders.>'.")
         }

@@ -1,9 +1,6 @@
 /// The grouped description of one topic that `topic info` prints.
 struct TopicDetails {
-    /// A label and its value, which is `nil` for a row that is left out.
-    private typealias Row = (label: String, value: String?)
-
-    private static let labelWidth = 20
+    private typealias Row = DetailSection.Row
 
     private let fields: [String: Any]
     private let topic: TopicOverview
@@ -15,19 +12,11 @@ struct TopicDetails {
     }
 
     func print() {
-        let groups = [
-            section("Configuration", configuration), section("Limits", limits),
-            section("State", state), ["Replicas"] + replicas.lines,
-        ]
-        Terminal.say(groups.map { $0.joined(separator: "\n") }.joined(separator: "\n\n"))
-    }
-
-    private func section(_ title: String, _ rows: [Row]) -> [String] {
-        let cells = rows.compactMap { row in
-            let padding = String(repeating: " ", count: max(0, Self.labelWidth - row.label.count))
-            return row.value.map { [row.label + padding, $0] }
-        }
-        return [title] + Table(columns: [.label, .text], rows: cells, indent: 2).lines
+        DetailSection.print([
+            DetailSection.lines("Configuration", configuration),
+            DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
+            ["Replicas"] + replicas.lines,
+        ])
     }
 
     private var configuration: [Row] {
@@ -73,6 +62,7 @@ struct TopicDetails {
             ("Distinct subjects", count("subject_count")),
             ("Publish rate", "\(Units.rate(topic.publishRate)) messages/s"),
             ("Subscribers", count("subscribers").map { "\($0) on this node" }),
+            ("Consumers", count("consumers")),
             ("Leader", topic.leader.map { "\($0) (term \(count("term") ?? "0"))" } ?? "none"),
             ("Moving to", list("moving_to")),
         ]

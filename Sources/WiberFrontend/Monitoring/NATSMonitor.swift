@@ -14,6 +14,7 @@ package final class NATSMonitor {
     private let sessions: SessionTable
     private let router: NATSRouter
     private let announcer: InfoAnnouncer
+    private let jetStream: JetStreamMonitor
 
     private static let closedConnectionsMax = 1_024
 
@@ -24,7 +25,8 @@ package final class NATSMonitor {
         _ lower: FrontendDependencies,
         _ sessions: SessionTable,
         _ router: NATSRouter,
-        _ announcer: InfoAnnouncer
+        _ announcer: InfoAnnouncer,
+        _ jetStream: JetStreamMonitor
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -32,6 +34,7 @@ package final class NATSMonitor {
         self.sessions = sessions
         self.router = router
         self.announcer = announcer
+        self.jetStream = jetStream
     }
 
     // MARK: Connections
@@ -259,13 +262,7 @@ package final class NATSMonitor {
                 json.string("\(peer.address.host):\(peer.address.rpcPort ?? 0)")
             }
         }
-        json.object("jetstream") { json in
-            let settings = shard.configuration.jetStream
-            guard settings.isEnabled else { return }
-            json.object("config") { json in
-                if !settings.domain.isEmpty { json.field("domain", settings.domain) }
-            }
-        }
+        json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
         if !announcer.clientURLs.isEmpty {
             json.array("connect_urls", announcer.clientURLs) { $0.string($1) }
         }

@@ -200,18 +200,9 @@ package struct AdminRoutes: Sendable {
     ) {
         let host = host
         router.on(path, method: method) { request, context in
-            guard request.headers[.contentType]?.hasPrefix("application/json") == true,
-                let body = try? await request.body.collect(upTo: Self.bodyMax)
-            else {
-                let text =
-                    "Send Content-Type: application/json and a JSON object of at most"
-                    + " \(Self.bodyMax) bytes. See docs/reference/http-api.md."
-                return Response.error(.badRequest, text)
-            }
             let asked: AdminCommand
             do {
-                let name = context.name
-                asked = try command(name, Data(body.readableBytesView))
+                asked = try command(context.name, try await Self.body(of: request))
             } catch let error as BadBody {
                 return Response.error(.badRequest, error.text)
             } catch {
@@ -223,6 +214,19 @@ package struct AdminRoutes: Sendable {
 
     private static let purgeExample =
         #"{"before":1000}, {"keep":10}, {"subject":"orders.eu.*"}, or {} for all messages"#
+
+    /// Reads a request's body, which must be declared as JSON.
+    static func body(of request: Request) async throws(BadBody) -> Data {
+        guard request.headers[.contentType]?.hasPrefix("application/json") == true,
+            let body = try? await request.body.collect(upTo: bodyMax)
+        else {
+            let text =
+                "Send Content-Type: application/json and a JSON object of at most"
+                + " \(bodyMax) bytes. See docs/reference/http-api.md."
+            throw BadBody(text: text)
+        }
+        return Data(body.readableBytesView)
+    }
 
     static func decode<Body: RequestBody>(
         _ type: Body.Type,

@@ -22,6 +22,7 @@ final class RequestCounts: Sendable {
 /// The monitoring pages: those that nats-server's tools read, and `/timez`.
 struct MonitoringRoutes: Sendable {
     let host: ShardHost
+    let api: JetStreamCalls
     let requests: RequestCounts
 
     func add(to router: Router<BasicRequestContext>) {
@@ -34,6 +35,14 @@ struct MonitoringRoutes: Sendable {
         page("/timez", router) { _ in .json(try await host.inspect { $0.timeJSON() }) }
         page("/connz", router) { query in .json(try await host.inspect { $0.connzJSON(query) }) }
         page("/subsz", router) { query in .json(try await host.inspect { $0.subszJSON(query) }) }
+        router.get("/jsz") { request, _ in
+            requests.count("/jsz")
+            return try await JetStreamFailure.responding {
+                let page = try JetStreamPage(request.parameters)
+                let summary = try await host.inspect { $0.jetStreamSummary() }
+                return .json(try await page.json(summary, api))
+            }
+        }
     }
 
     private func page(

@@ -52,7 +52,9 @@ package struct NodeRoutes: Sendable {
         router.add(middleware: ErrorsAsJSON())
         router.add(middleware: BodyBudget(host: host))
         ConsoleRoutes(mode: .node, access: settings.console, version: version).add(to: router)
-        MonitoringRoutes(host: host, requests: RequestCounts()).add(to: router)
+        let api = JetStreamCalls { try await host.administer(.jetStream(subject: $0, payload: $1)) }
+        MonitoringRoutes(host: host, api: api, requests: RequestCounts()).add(to: router)
+        ConsumerRoutes(host: host, api: api).add(to: router)
         AdminRoutes(host: host).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)

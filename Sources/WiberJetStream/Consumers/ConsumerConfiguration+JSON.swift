@@ -1,6 +1,9 @@
 public import WiberConsumer
 
 extension ConsumerConfiguration {
+    /// The names of all settings that the API knows.
+    public static var fieldNames: [String] { ConsumerFields.table.rows.map(\.name) }
+
     /// Returns the reason why an update may not replace these settings with `new`.
     public func refusal(ofUpdateTo new: ConsumerConfiguration) -> APIError? {
         if !isPush, new.isPush {

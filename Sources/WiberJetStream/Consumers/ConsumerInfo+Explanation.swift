@@ -1,6 +1,13 @@
-import WiberBase
+public import WiberBase
 public import WiberConsumer
 import WiberWire
+
+extension Timestamp {
+    /// The start of the year 2200, which stands for a pause that lasts until it is ended.
+    ///
+    /// The API has no other way to ask for such a pause.
+    public static let endOfLongestPause = Timestamp(rawValue: 7_258_118_400 * 1_000_000_000)
+}
 
 extension ConsumerCondition {
     /// The value of `wiber_condition`.
@@ -27,6 +34,8 @@ extension ConsumerInfo {
     public var explanation: String {
         let push = configuration.push
         switch condition {
+        case .paused(let until) where until >= .endOfLongestPause:
+            return "The consumer is paused, with \(backlog). Resume it to continue."
         case .paused(let until):
             return "The consumer is paused until \(until.apiText), with \(backlog)."
                 + " Resume it to deliver earlier."

@@ -82,6 +82,12 @@ extension ShardCore {
     /// The JSON of `/varz`.
     public func varzJSON(_ process: ProcessFacts) -> [UInt8] { frontend.monitor.varzJSON(process) }
 
+    /// The totals of `/jsz`, over the topics of which this node has a replica.
+    public func jetStreamSummary() -> JetStreamSummary { frontend.jetStreamMonitor.summary() }
+
+    /// The topics of the cluster that have consumers, in no particular order.
+    public func consumerCounts() -> [ConsumerCount] { frontend.jetStreamMonitor.consumerCounts() }
+
     /// The JSON of `/connz`.
     public func connzJSON(_ query: MonitoringQuery) -> [UInt8] { frontend.monitor.connzJSON(query) }
 

@@ -58,6 +58,8 @@ public struct TopicStatus: Sendable {
     public var lastTime: Timestamp?
     /// The number of the answering node's connections that subscribe to the topic.
     public var subscribers: UInt64 = 0
+    /// The number of consumers, as the leader last reported it.
+    public var consumers: UInt64 = 0
     /// Messages per second over the last ten seconds, multiplied by 1,000.
     public var publishRateThousandths: UInt64 = 0
 
@@ -100,6 +102,7 @@ public struct TopicStatus: Sendable {
             json.field("first_time", firstTime?.rfc3339)
             json.field("last_time", lastTime?.rfc3339)
             json.field("subscribers", subscribers)
+            json.field("consumers", consumers)
             json.field("publish_rate", thousandths: publishRateThousandths)
             writeLimits(into: &json)
         }

@@ -98,6 +98,49 @@ export interface Topic {
   moving_to?: string[];
 }
 
+/** The settings of a consumer, with the names of the JetStream API. Durations are in nanoseconds. */
+export interface ConsumerConfig {
+  durable_name?: string;
+  description?: string;
+  filter_subject?: string;
+  filter_subjects?: string[];
+  deliver_policy: string;
+  opt_start_seq?: number;
+  opt_start_time?: string;
+  deliver_subject?: string;
+  deliver_group?: string;
+  ack_policy: "none" | "all" | "explicit";
+  ack_wait?: number;
+  backoff?: number[];
+  max_deliver?: number;
+  max_ack_pending?: number;
+  inactive_threshold?: number;
+  metadata?: Record<string, string | undefined>;
+}
+
+export interface Consumer {
+  stream_name: string;
+  name: string;
+  created: string;
+  config: ConsumerConfig;
+  delivered: { stream_seq: number; last_active?: string };
+  ack_floor: { stream_seq: number; last_active?: string };
+  num_pending: number;
+  num_ack_pending: number;
+  num_redelivered: number;
+  num_waiting: number;
+  paused?: boolean;
+  wiber_condition: string;
+  wiber_explanation: string;
+}
+
+export interface ConsumerList {
+  consumers: Consumer[];
+  total: number;
+  /** The topics on this page whose leader did not answer. */
+  unavailable: string[];
+}
+
 export interface Message {
   sequence: number;
   time: string;

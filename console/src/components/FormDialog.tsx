@@ -1,4 +1,5 @@
 import { FormEvent, ReactNode, useEffect, useId, useRef, useState } from "react";
+import { Field, TextInput } from "./Inputs";
 import { Notice } from "./Status";
 import { showToast } from "./Toasts";
 
@@ -71,5 +72,24 @@ export function DialogButton({ label, className = "", disabled, children }: Butt
       <button className={`button ${className}`} disabled={disabled} onClick={() => setOpen(true)}>{label}</button>
       {isOpen && children(() => setOpen(false))}
     </>
+  );
+}
+
+interface ConfirmProps {
+  verb: string;
+  name: string;
+  onSubmit: () => Promise<string>;
+  onClose: () => void;
+  children: ReactNode;
+}
+
+/** A destructive action that the user confirms by typing a name. */
+export function ConfirmDialog({ verb, name, children, ...handlers }: ConfirmProps) {
+  const [typed, setTyped] = useState("");
+  return (
+    <FormDialog title={`${verb} ${name}?`} submitLabel={verb} isDestructive canSubmit={typed === name} {...handlers}>
+      {children}
+      <Field label={`Type “${name}” to confirm`} isWide><TextInput value={typed} onChange={setTyped} /></Field>
+    </FormDialog>
   );
 }

@@ -6,6 +6,8 @@ import { ClusterPage } from "../cluster/ClusterPage";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { Toasts } from "../components/Toasts";
 import { ConnectionsPage } from "../connections/ConnectionsPage";
+import { ConsumerPage } from "../consumers/ConsumerPage";
+import { ConsumersPage } from "../consumers/ConsumersPage";
 import { Guides } from "../guides";
 import { describeHealth } from "../overview/health";
 import { OverviewPage } from "../overview/OverviewPage";
@@ -22,6 +24,7 @@ const sections = [
   overview,
   { id: "cluster", title: "Cluster" },
   { id: "topics", title: "Topics" },
+  { id: "consumers", title: "Consumers" },
   { id: "connections", title: "Connections" },
   { id: "time", title: "Time" },
   guides,
@@ -73,6 +76,9 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
       return <ClusterPage />;
     case "topics":
       return rest.length ? <TopicPage key={rest[0]} name={rest[0]} tab={rest[1]} /> : <TopicsPage />;
+    case "consumers":
+      if (rest.length < 2) return <ConsumersPage />;
+      return <ConsumerPage key={rest.join("/")} topic={rest[0]} name={rest[1]} />;
     case "connections":
       return <ConnectionsPage />;
     case "time":

@@ -4,6 +4,7 @@ import { Topic } from "../api/types";
 import { formatBytes, formatCount, formatRate, missing } from "../components/format";
 import { Facts, PageHeader } from "../components/Layout";
 import { Badge, Empty, Loaded } from "../components/Status";
+import { ConsumerTable } from "../consumers/ConsumerTable";
 import { MessageBrowser } from "../messages/MessageBrowser";
 import { PublishButton } from "../messages/PublishButton";
 import { Tail } from "../messages/Tail";
@@ -15,6 +16,7 @@ import { TopicSettings } from "./TopicSettings";
 const tabs = [
   { id: "messages", title: "Messages", View: MessageBrowser },
   { id: "tail", title: "Live tail", View: Tail },
+  { id: "consumers", title: "Consumers", View: ConsumerTable },
   { id: "replicas", title: "Replicas", View: Replicas },
   { id: "settings", title: "Settings", View: TopicSettings },
 ];

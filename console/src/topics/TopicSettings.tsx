@@ -1,8 +1,8 @@
-import { ReactNode, useState } from "react";
+import { useState } from "react";
 import { change, endpoint } from "../api/client";
 import { Topic } from "../api/types";
 import { plural } from "../components/format";
-import { DialogButton, FormDialog } from "../components/FormDialog";
+import { ConfirmDialog, DialogButton } from "../components/FormDialog";
 import { Field, TextInput } from "../components/Inputs";
 import { Fact, Facts, Panel } from "../components/Layout";
 import { navigate } from "../shell/route";
@@ -91,24 +91,5 @@ function DeleteDialog({ topic: { name, messages }, onClose }: DialogProps) {
     <ConfirmDialog verb="Delete" name={name} onSubmit={remove} onClose={onClose}>
       <p className="wide">This deletes the topic and its {plural(messages, "message")}. You cannot undo it.</p>
     </ConfirmDialog>
-  );
-}
-
-interface ConfirmProps {
-  verb: string;
-  name: string;
-  onSubmit: () => Promise<string>;
-  onClose: () => void;
-  children: ReactNode;
-}
-
-/** A destructive action that the user confirms by typing the topic's name. */
-function ConfirmDialog({ verb, name, children, ...handlers }: ConfirmProps) {
-  const [typed, setTyped] = useState("");
-  return (
-    <FormDialog title={`${verb} ${name}?`} submitLabel={verb} isDestructive canSubmit={typed === name} {...handlers}>
-      {children}
-      <Field label={`Type “${name}” to confirm`} isWide><TextInput value={typed} onChange={setTyped} /></Field>
-    </FormDialog>
   );
 }

@@ -18,8 +18,11 @@ PAGES = {
     "topics": "Publish rate",
     "topics/orders/messages": "Sequences",
     "topics/orders/tail": "Waiting for messages",
+    "topics/orders/consumers": "Ack pending",
     "topics/orders/replicas": "Match index",
     "topics/orders/settings": "Maximum age",
+    "consumers": "Ack pending",
+    "consumers/orders/billing": "Maximum deliveries",
     "connections": "Pending",
     "time": "Hybrid logical clock",
 }
@@ -182,6 +185,42 @@ class Steps:
         self.page.get_by_label("Search topics").fill("dit-3")
         expect(self.page.locator("tbody a")).to_have_text([re.compile("audit-3")])
 
+    def test_consumers_show_pending_and_ack_pending_apart(self):
+        page = self.page
+        self.visit("consumers")
+        expect(page.get_by_text("No consumers yet")).to_be_visible()
+        settings = {"filter_subject": "orders.eu", "max_ack_pending": 2, "ack_wait": 3600 * 10**9}
+        for consumer in [settings | {"name": "billing"}, {"name": "mail", "description": HOSTILE}]:
+            self.cluster.api("POST", "/api/topics/orders/consumers", consumer)
+        row = page.get_by_role("row").filter(has_text="billing")
+        expect(row.locator("td.numeric")).to_have_text(["3", "0", "0", "0"])
+        pull = "SUB inbox 1\r\nPUB $JS.API.CONSUMER.MSG.NEXT.orders.billing inbox 1\r\n3\r\n"
+        with self.connect("n2", 'CONNECT {"verbose":false}\r\n' + pull):
+            expect(row.locator("td.numeric")).to_have_text(["1", "2", "0", "1"])
+            expect(row).to_contain_text("Waiting for acks")
+            consumer = self.cluster.api("GET", "/api/topics/orders/consumers/billing")
+            expect(row).to_contain_text(consumer["wiber_explanation"][:20])
+        page.get_by_label("Search topics").fill("audit")
+        expect(page.get_by_text("No matching consumers")).to_be_visible()
+
+    def test_a_consumer_is_paused_resumed_and_deleted(self):
+        page = self.page
+        self.visit("topics/orders/consumers")
+        page.get_by_role("link", name="mail").click()
+        expect(page.get_by_text(HOSTILE, exact=True)).to_be_visible()
+        dialog = fill_dialog(page, "Pause", {"Duration": "soon"})
+        button(dialog, "Pause").click()
+        expect(dialog.get_by_role("alert")).to_contain_text("must be a duration")
+        dialog.get_by_label("Duration").fill("1h")
+        submit(dialog, "Pause")
+        expect(page.get_by_text("Paused", exact=True)).to_be_visible()
+        button(page, "Resume").click()
+        expect(page.get_by_text("No pull request", exact=True)).to_be_visible()
+        submit(fill_dialog(page, "Delete", {"Type “mail” to confirm": "mail"}), "Delete")
+        expect(page.locator("tbody a")).to_have_text(["billing"])
+        self.visit("consumers/orders/mail")
+        expect(page.get_by_text("The topic orders has no consumer mail")).to_be_visible()
+
     def test_every_page_fits_a_phone(self):
         phone = self.browser.open(self.cluster.console, viewport=PHONE, color_scheme="dark")
         expect(phone.locator("html")).to_have_attribute("data-theme", "dark")
@@ -279,7 +318,9 @@ class Steps:
             page = self.browser.open(cluster.console)
             expect(page.get_by_text("Read-only")).to_be_visible()
             changes = re.compile("Create|Publish|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
-            for path in ["cluster", "topics", "topics/orders/replicas", "topics/orders/settings"]:
+            cluster.api("POST", "/api/topics/orders/consumers", {"name": "billing"})
+            paths = ["cluster", "topics", "topics/orders/replicas", "topics/orders/settings"]
+            for path in paths + ["consumers/orders/billing"]:
                 page.goto(f"{cluster.console}/#/{path}")
                 expect(page.locator("main")).to_contain_text(PAGES[path])
                 expect(page.get_by_role("button", name=changes)).to_have_count(0)

@@ -1,6 +1,7 @@
-"""Takes the README's pictures. Usage: screenshots.py DIRECTORY
+"""Takes the pictures of the README and the docs. Usage: screenshots.py DIRECTORY
 
 console.png shows the overview of a cluster with traffic, and guide.png the replication guide.
+consumers.png shows consumers in several states.
 """
 
 import contextlib
@@ -79,6 +80,30 @@ class Traffic:
         return f"PUB {topic}.{region} _INBOX.{topic}-service {len(payload)}\r\n{payload}\r\n"
 
 
+def show_consumers(cluster, browser, path):
+    """Creates consumers in several states, and takes a picture of their list."""
+    hour = 3600 * 10**9
+    for topic, settings in [
+        ("orders", {"name": "billing", "deliver_policy": "new"}),
+        ("orders", {"name": "export"}),
+        ("orders", {"name": "shipping", "max_ack_pending": 50, "ack_wait": hour}),
+        ("payments", {"name": "audit", "deliver_subject": "audit.in"}),
+        ("payments", {"name": "fraud-check"}),
+    ]:
+        cluster.api("POST", f"/api/topics/{topic}/consumers", settings)
+    cluster.api("POST", "/api/topics/payments/consumers/fraud-check/pause", {})
+    with socket.create_connection(("127.0.0.1", cluster.ports["n1"])) as client:
+        client.sendall(b"CONNECT {}\r\nSUB inbox 1\r\n")
+        for name in ["billing", "billing", "billing", "shipping"]:
+            pull = f"PUB $JS.API.CONSUMER.MSG.NEXT.orders.{name} inbox 3\r\n100\r\n"
+            client.sendall(pull.encode())
+        viewport = {"width": 1280, "height": 700}
+        page = browser.open(cluster.console + "/#/consumers", viewport=viewport)
+        expect(page.get_by_text("Waiting for acks").last).to_be_visible()
+        expect(page.get_by_text("Paused", exact=True).last).to_be_visible()
+        page.screenshot(path=path)
+
+
 def main(directory):
     directory.mkdir(parents=True, exist_ok=True)
     with Cluster(config=TOPICS) as cluster, Browser() as browser:
@@ -94,6 +119,7 @@ def main(directory):
             expect(page.get_by_text(f"Step {step} of")).to_be_visible()
         page.wait_for_timeout(1000)  # Lets the transitions finish.
         page.screenshot(path=directory / "guide.png")
+        show_consumers(cluster, browser, directory / "consumers.png")
 
 
 if __name__ == "__main__":

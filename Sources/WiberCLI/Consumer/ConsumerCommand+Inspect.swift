@@ -1,0 +1,112 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberConsumer
+
+extension ConsumerCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List the consumers of one topic, or of all topics.",
+            discussion: """
+                PENDING counts the messages that have not been delivered yet. ACK PENDING counts \
+                those that were delivered and are not acknowledged. PULLS counts the pull requests \
+                that wait for messages.
+
+                Examples:
+                  wiber consumer ls
+                  wiber consumer ls orders --json
+                """,
+            aliases: ["list", "report"]
+        )
+        @Argument(help: "The topic. (default: all topics)", transform: ConsumerNames.name)
+        var topic: String?
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let server = try ConsumerClient(servers: client.server)
+                if let topic { return print(try server.list(topic: topic)) }
+                var reports: [ConsumerReport] = []
+                let topics = try server.topicsWithConsumers()
+                var missing = topics.filter { !$0.hasLeader }.map(\.name)
+                for (topic, hasLeader) in topics where hasLeader {
+                    do {
+                        reports += try server.list(topic: topic)
+                    } catch ClientError.unavailable {
+                        missing.append(topic)
+                    } catch let error as ClientError where error.code == "NO_TOPIC" {
+                        continue
+                    }
+                }
+                if missing.isEmpty || !reports.isEmpty { print(reports) }
+                guard !missing.isEmpty else { return }
+                throw ClientError.unavailable(
+                    "The consumers of these topics are missing, because no leader answered: "
+                        + "\(Terminal.safe(missing.joined(separator: ", "))). Check the nodes with "
+                        + "`wiber cluster status`."
+                )
+            }
+        }
+
+        private func print(_ reports: [ConsumerReport]) {
+            switch client.output {
+            case .json: Terminal.say("[\(reports.map(\.json).joined(separator: ","))]")
+            case .text: ConsumerTable.print(reports, topic: topic)
+            }
+        }
+    }
+
+    struct Info: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show a consumer's settings and state.",
+            discussion: """
+                Examples:
+                  wiber consumer info orders billing
+                  wiber consumer info orders billing --json
+                """,
+            aliases: ["state"]
+        )
+        @OptionGroup var names: ConsumerNames
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let report = try ConsumerClient(servers: client.server)
+                    .info(topic: names.topic, consumer: names.consumer)
+                switch client.output {
+                case .json: Terminal.say(report.json)
+                case .text: ConsumerDetails(report).print()
+                }
+            }
+        }
+    }
+
+    struct Explain: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Say why a consumer is or is not delivering.",
+            discussion: """
+                Examples:
+                  wiber consumer explain orders billing
+                  wiber consumer explain orders billing --json
+                """
+        )
+        @OptionGroup var names: ConsumerNames
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.guarded {
+                let report = try ConsumerClient(servers: client.server)
+                    .info(topic: names.topic, consumer: names.consumer)
+                guard let condition = report.condition, let text = report.explanation else {
+                    throw ClientError.refused(
+                        "Only a Wiber server can explain a consumer. Use `wiber consumer info`."
+                    )
+                }
+                switch client.output {
+                case .json: Terminal.printJSON(["condition": condition, "explanation": text])
+                case .text: Terminal.say(Terminal.safe(text))
+                }
+            }
+        }
+    }
+}

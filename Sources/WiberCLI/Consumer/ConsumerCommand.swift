@@ -1,0 +1,179 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+
+/// The command `wiber consumer`.
+struct ConsumerCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "consumer",
+        abstract: "List, create, read from, pause and delete consumers.",
+        discussion: """
+            A consumer delivers a topic's messages to workers, and remembers which ones they have \
+            acknowledged. It delivers an unacknowledged message again. These are JetStream \
+            consumers, so any NATS client can use them. Any node accepts these commands.
+
+            Examples:
+              wiber consumer add orders billing
+              wiber consumer next orders billing
+              wiber consumer ls
+              wiber consumer explain orders billing
+            """,
+        subcommands: [
+            List.self, Info.self, Explain.self, Create.self, Next.self, Pause.self, Resume.self,
+            Delete.self,
+        ]
+    )
+
+    struct Create: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "add",
+            abstract: "Create a consumer.",
+            discussion: """
+                By default, the consumer is durable, starts at the oldest message, delivers when a \
+                worker pulls, and needs an acknowledgement for each message. Repeating the command \
+                with the same settings changes nothing.
+
+                Examples:
+                  wiber consumer add orders billing
+                  wiber consumer add orders mail --filter 'orders.*.paid' --deliver new
+                  wiber consumer add orders export --backoff 1s,30s,5m --max-deliver 5
+                  wiber consumer add orders audit --target audit.in --deliver-group auditors
+                  wiber consumer add sensors charts --order event-time --window 250ms
+                """,
+            aliases: ["create", "new"]
+        )
+        @OptionGroup var names: ConsumerNames
+        @OptionGroup var options: ConsumerOptions
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            let settings = options.settings(named: names.consumer)
+            let payload = settings.json(stream: names.topic, action: .create)
+            let request = ConsumerRequest(
+                .consumerCreate,
+                topic: names.topic,
+                consumer: names.consumer,
+                payload: payload
+            )
+            try client.send(request) { reply in
+                let pending = Units.count(reply.number("num_pending") ?? 0, "pending message")
+                return "Created \(names). It has \(pending)."
+            }
+        }
+    }
+
+    struct Pause: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Stop a consumer's deliveries for a while.",
+            discussion: """
+                The topic continues to store messages, and workers can still acknowledge the ones \
+                that they have.
+
+                Examples:
+                  wiber consumer pause orders billing
+                  wiber consumer pause orders billing 15m
+                  wiber consumer pause orders billing 2030-01-31T08:00:00Z
+                """
+        )
+        @OptionGroup var names: ConsumerNames
+        @Argument(
+            help: "How long to pause, or until when. (default: until resumed)",
+            transform: Self.end
+        )
+        var until: Timestamp?
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            let end = until ?? .endOfLongestPause
+            try client.send(.pause(topic: names.topic, consumer: names.consumer, until: end)) { _ in
+                "Paused \(names) \(ConsumerDetails.pause(until: end))."
+            }
+        }
+
+        private static func end(_ text: String) throws -> Timestamp {
+            guard let end = ConsumerRequest.pauseEnd(text) else {
+                throw ValidationError(
+                    "Use a duration such as 15m, or a future time such as 2030-01-31T08:00:00Z."
+                )
+            }
+            return end
+        }
+    }
+
+    struct Resume: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "End a consumer's pause.",
+            discussion: """
+                Examples:
+                  wiber consumer resume orders billing
+                """
+        )
+        @OptionGroup var names: ConsumerNames
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.send(.pause(topic: names.topic, consumer: names.consumer, until: nil)) { _ in
+                "Resumed \(names)."
+            }
+        }
+    }
+
+    struct Delete: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "rm",
+            abstract: "Delete a consumer.",
+            discussion: """
+                This deletes the record of which messages were acknowledged, and cannot be undone. \
+                The topic keeps the messages.
+
+                Examples:
+                  wiber consumer rm orders billing
+                  wiber consumer rm orders billing --yes
+                """,
+            aliases: ["delete", "del"]
+        )
+        @OptionGroup var names: ConsumerNames
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try confirmation.require(to: "permanently delete \(names)", output: client.output)
+            let request = ConsumerRequest(
+                .consumerDelete,
+                topic: names.topic,
+                consumer: names.consumer
+            )
+            try client.send(request) { _ in "Deleted \(names)." }
+        }
+    }
+}
+
+/// The two arguments that name a consumer.
+struct ConsumerNames: ParsableArguments, CustomStringConvertible {
+    @Argument(help: "The topic.", transform: Self.name) var topic: String
+    @Argument(help: "The consumer's name.", transform: Self.name) var consumer: String
+
+    var description: String { "consumer \(consumer) of topic \(topic)" }
+
+    static func name(_ text: String) throws -> String {
+        guard TopicConfiguration.isValidName(text.utf8) else {
+            throw ValidationError("Invalid name: \(ConsumerRequest.nameRule)")
+        }
+        return text
+    }
+}
+
+extension ClientOptions {
+    /// Sends a change to the JetStream API, and prints the text from `result` once it is made.
+    fileprivate func send(_ request: ConsumerRequest, result: (EncodedObject) -> String) throws {
+        try guarded {
+            let reply = try ConsumerClient(servers: server).send(request)
+            switch output {
+            case .text: Terminal.say(result(reply))
+            case .json: Terminal.printJSON(["status": "done"])
+            }
+        }
+    }
+}

@@ -1,0 +1,97 @@
+import WiberAdminClient
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+
+/// The grouped description of one consumer that `consumer info` prints.
+struct ConsumerDetails {
+    private typealias Row = DetailSection.Row
+
+    private let report: ConsumerReport
+    private var info: ConsumerInfo { report.info }
+    private var settings: ConsumerConfiguration { report.info.configuration }
+
+    init(_ report: ConsumerReport) { self.report = report }
+
+    /// The end of a pause: `until 2026-11-23T08:00:00Z`, or `until it is resumed`.
+    static func pause(until end: Timestamp) -> String {
+        "until " + (end >= .endOfLongestPause ? "it is resumed" : time(end))
+    }
+
+    func print() {
+        DetailSection.print([
+            DetailSection.lines("Configuration", configuration),
+            DetailSection.lines("Acknowledgements", acknowledgements),
+            DetailSection.lines("State", state),
+        ])
+    }
+
+    private var configuration: [Row] {
+        let group = settings.push.group.isEmpty ? "" : ", queue group \(settings.push.group)"
+        let window = Self.duration(settings.reorderWindow)
+        return [
+            ("Topic", report.topic),
+            ("Name", settings.name),
+            ("Description", settings.description.isEmpty ? nil : settings.description),
+            ("Durable", settings.isDurable ? "yes" : "no"),
+            ("Mode", settings.isPush ? "push to \(settings.push.subject)\(group)" : "pull"),
+            ("Filters", settings.filters.isEmpty ? nil : settings.filters.joined(separator: ", ")),
+            ("Start", start),
+            ("Order", window.map { "event time, within \($0)" } ?? "sequence"),
+            ("Inactive threshold", Self.duration(settings.inactiveThreshold)),
+            ("Created", Self.time(info.created)),
+        ]
+    }
+
+    private var acknowledgements: [Row] {
+        guard settings.ackPolicy != .none else { return [("Policy", "none")] }
+        let backoff = settings.backoff.compactMap(Self.duration).joined(separator: ", ")
+        return [
+            ("Policy", settings.ackPolicy == .all ? "all" : "explicit"),
+            backoff.isEmpty ? ("Ack wait", Self.duration(settings.ackWait)) : ("Backoff", backoff),
+            ("Maximum deliveries", Self.limit(settings.deliveriesMax)),
+            ("Maximum ack pending", Self.limit(settings.ackPendingMax)),
+        ]
+    }
+
+    private var state: [Row] {
+        [
+            ("Status", report.explanation),
+            ("Paused", report.pausedUntil.map(Self.pause)),
+            ("Pending", Units.count(info.pending)),
+            ("Ack pending", Units.count(info.ackPending)),
+            ("Redelivered", Units.count(info.redelivered)),
+            ("Waiting pulls", settings.isPush ? nil : Units.count(info.waiting)),
+            ("Subscribed", settings.isPush ? (info.isPushBound ? "yes" : "no") : nil),
+            ("Delivered through", Self.position(info.delivered, info.lastDelivery)),
+            ("Acknowledged through", Self.position(info.ackFloor, info.lastAck)),
+        ]
+    }
+
+    private var start: String {
+        switch settings.deliverPolicy {
+        case .all: "the oldest message"
+        case .new: "new messages only"
+        case .last: "the newest message"
+        case .lastPerSubject: "the newest message of each subject"
+        case .byStartSequence: "sequence \(Units.count(settings.startSequence))"
+        case .byStartTime: settings.startTime.map(Self.time) ?? "a time"
+        }
+    }
+
+    private static func position(_ position: ConsumerPosition, _ active: Timestamp?) -> String {
+        guard position.consumer > 0 else { return "-" }
+        return "sequence \(Units.count(position.stream.rawValue))"
+            + (active.map { " (last active at \(time($0)))" } ?? "")
+    }
+
+    private static func limit(_ limit: UInt64) -> String {
+        limit == 0 ? "unlimited" : Units.count(limit)
+    }
+
+    private static func duration(_ nanoseconds: UInt64) -> String? {
+        nanoseconds == 0 ? nil : Units.duration(milliseconds: nanoseconds / 1_000_000)
+    }
+
+    private static func time(_ time: Timestamp) -> String { time.rfc3339.prefix(19) + "Z" }
+}

@@ -1,0 +1,34 @@
+import WiberAdminClient
+import WiberConsumer
+
+/// The list that `consumer ls` prints.
+enum ConsumerTable {
+    /// Prints the consumers of `topic`, or of all topics if it is `nil`.
+    static func print(_ reports: [ConsumerReport], topic: String?) {
+        guard !reports.isEmpty else {
+            let problem = topic.map { "Topic \($0) has no consumers." } ?? "There are no consumers."
+            return Terminal.say(
+                "\(problem) Create one with `wiber consumer add \(topic ?? "TOPIC") NAME`."
+            )
+        }
+        let heading = [
+            "TOPIC", "CONSUMER", "MODE", "PENDING", "ACK PENDING", "REDELIVERED", "PULLS", "STATUS",
+        ]
+        Table(
+            columns: [.text, .text, .label, .number, .number, .number, .number, .label],
+            rows: [heading] + reports.map(row)
+        ).print()
+    }
+
+    private static func row(_ report: ConsumerReport) -> [String] {
+        let info = report.info
+        let isPush = info.configuration.isPush
+        return [
+            report.topic, info.configuration.name, isPush ? "push" : "pull",
+            Units.count(info.pending), Units.count(info.ackPending), Units.count(info.redelivered),
+            isPush ? "-" : Units.count(info.waiting),
+            report.condition?.replacing("_", with: " ")
+                ?? (report.pausedUntil == nil ? "-" : "paused"),
+        ]
+    }
+}

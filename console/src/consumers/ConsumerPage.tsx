@@ -1,0 +1,106 @@
+import { endpoint, get, hasStatus } from "../api/client";
+import { usePoll } from "../api/poll";
+import { Consumer, ConsumerConfig } from "../api/types";
+import { capitalize, formatCount, formatMs, formatTime, missing } from "../components/format";
+import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
+import { Badge, Empty, Loaded } from "../components/Status";
+import { href } from "../shell/route";
+import { useSession } from "../shell/session";
+import { consumerCondition } from "./conditions";
+import { ConsumerActions } from "./ConsumerActions";
+
+export function ConsumerPage({ topic, name }: { topic: string; name: string }) {
+  const { canChange } = useSession();
+  const url = endpoint(["topics", topic, "consumers", name]);
+  const polled = usePoll(url, (signal) => get<Consumer>(url, signal), { intervalMs: 1000 });
+  if (hasStatus(polled.error, 404)) {
+    return (
+      <Empty title={`The topic ${topic} has no consumer ${name}`}>
+        <a href={href("consumers")}>Show all consumers</a>
+      </Empty>
+    );
+  }
+
+  const separator = <span className="crumb"> / </span>;
+  const title = (
+    <>
+      <a className="crumb" href={href("consumers")}>Consumers</a>{separator}
+      <a className="crumb" href={href("topics", topic, "consumers")}>{topic}</a>{separator}{name}
+    </>
+  );
+  return (
+    <div className="page">
+      <PageHeader title={title} description={polled.data?.config.description}>
+        {canChange && polled.data && <ConsumerActions consumer={polled.data} />}
+      </PageHeader>
+      <Loaded polled={polled} noun="the consumer">{(consumer) => <Details consumer={consumer} />}</Loaded>
+    </div>
+  );
+}
+
+function Details({ consumer }: { consumer: Consumer }) {
+  const { config, delivered, ack_floor: floor } = consumer;
+  const time = (value?: string) => (value ? formatTime(value) : missing);
+  return (
+    <div className="page">
+      <p className="card consumer-state"><Badge {...consumerCondition(consumer)} />{consumer.wiber_explanation}</p>
+      <Facts layout="figures" facts={[
+        ["Pending", formatCount(consumer.num_pending)],
+        ["Ack pending", formatCount(consumer.num_ack_pending)],
+        ["Redelivered", formatCount(consumer.num_redelivered)],
+        ["Waiting pulls", config.deliver_subject ? missing : formatCount(consumer.num_waiting)],
+        ["Delivered through", delivered.stream_seq ? formatCount(delivered.stream_seq) : missing],
+        ["Acknowledged through", floor.stream_seq ? formatCount(floor.stream_seq) : missing],
+      ]} />
+      <Panel title="Details">
+        <div className="flush-section settings-columns">
+          <div><h3>Delivery</h3><Facts layout="rows" facts={deliveryFacts(config)} /></div>
+          <div>
+            <h3>Acknowledgements</h3><Facts layout="rows" facts={ackFacts(config)} />
+            <h3>Activity</h3>
+            <Facts layout="rows" facts={[
+              ["Created", time(consumer.created)],
+              ["Last delivery", time(delivered.last_active)],
+              ["Last acknowledgement", time(floor.last_active)],
+            ]} />
+          </div>
+        </div>
+      </Panel>
+    </div>
+  );
+}
+
+const starts: Record<string, string | undefined> = {
+  all: "The oldest message",
+  last: "The newest message",
+  new: "New messages only",
+  last_per_subject: "The newest message of each subject",
+};
+
+const formatNs = (nanoseconds: number) => formatMs(nanoseconds / 1e6);
+const formatLimit = (limit = 0) => (limit > 0 ? formatCount(limit) : "No limit");
+
+function deliveryFacts(config: ConsumerConfig): Fact[] {
+  const { deliver_subject: subject, deliver_group: group, opt_start_time: time, metadata = {} } = config;
+  const start = time ? formatTime(time) : `Sequence ${formatCount(config.opt_start_seq)}`;
+  const window = metadata["wiber.order.window"];
+  const eventTime = window ? `Event time, within ${window}` : "Event time";
+  return [
+    ["Mode", subject ? `Push to ${subject}${group ? `, queue group ${group}` : ""}` : "Pull"],
+    ["Durable", config.durable_name ? "Yes" : "No"],
+    ["Filters", config.filter_subject ?? config.filter_subjects?.join(", ") ?? "All subjects"],
+    ["Start", starts[config.deliver_policy] ?? start],
+    ["Order", metadata["wiber.order"] === "event-time" ? eventTime : "Sequence"],
+    ["Delete when inactive for", config.inactive_threshold ? formatNs(config.inactive_threshold) : "Never"],
+  ];
+}
+
+function ackFacts({ ack_policy: policy, ack_wait: wait = 0, backoff, ...limits }: ConsumerConfig): Fact[] {
+  if (policy === "none") return [["Policy", "None"]];
+  return [
+    ["Policy", capitalize(policy)],
+    backoff?.length ? ["Backoff", backoff.map(formatNs).join(", ")] : ["Ack wait", formatNs(wait)],
+    ["Maximum deliveries", formatLimit(limits.max_deliver)],
+    ["Maximum ack pending", formatLimit(limits.max_ack_pending)],
+  ];
+}

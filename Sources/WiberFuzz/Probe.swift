@@ -6,6 +6,9 @@ public enum Probe {
     public static func check(_ bytes: UnsafeRawBufferPointer) {
         if JetStreamSubject.isJetStream(bytes) {
             JetStreamProbe.check(bytes)
+        } else if bytes.starts(with: ConsumerStateProbe.prefix) {
+            let records = bytes.dropFirst(ConsumerStateProbe.prefix.count)
+            ConsumerStateProbe.check(UnsafeRawBufferPointer(rebasing: records))
         } else {
             NATSProbe.check(bytes)
         }

@@ -37,6 +37,24 @@ struct NATSCorpusTests {
         }
     }
 
+    @Test func `consumer records still pass when cut or overwritten`() throws {
+        let inputs = try corpus().filter { $0.starts(with: "$CS.".utf8) }
+        #expect(inputs.count >= 3)
+        let numbers: [UInt64] = [0, .max / 2 - 1, .max]
+        let words =
+            numbers.map { withUnsafeBytes(of: $0.littleEndian, Array.init) } + [[0], [1], [15]]
+        // The longest inputs have the most records.
+        for input in inputs.sorted(by: { $0.count > $1.count }).prefix(3) {
+            for position in input.indices {
+                input[..<position].withUnsafeBytes(Probe.check)
+                for word in words {
+                    let changed = input[..<position] + word + input.dropFirst(position + word.count)
+                    changed.withUnsafeBytes(Probe.check)
+                }
+            }
+        }
+    }
+
     @Test func `JetStream requests still pass after random edits`() throws {
         let inputs = try corpus().filter { $0.starts(with: "$JS.".utf8) }
         #expect(inputs.count > 30)

@@ -116,6 +116,7 @@ public struct ConsumerProgress: Sendable {
             open.remove(from: run.first, to: run.end) { _ in }
             for value in run.first.rawValue..<run.end.rawValue { exhausted.insert(Sequence(value)) }
         case .open, .late:
+            exhausted.remove(from: run.first, to: run.end)
             for offset in 0..<run.length {
                 var message = OpenMessage(sequence: Sequence(run.first.rawValue + offset))
                 message.firstDelivery = run.firstDelivery == 0 ? 0 : run.firstDelivery &+ offset

@@ -36,7 +36,7 @@ public struct FieldTable<Root: Sendable>: Sendable {
 
     /// Reads a payload like ``decode(_:)``, but takes an empty one for an empty object.
     public func decodeOptional(_ payload: [UInt8]) throws(APIError) -> Root {
-        try decode(payload.allSatisfy { $0 <= 32 } ? Array("{}".utf8) : payload)
+        try decode(payload.allSatisfy(" \t\r\n".utf8.contains) ? Array("{}".utf8) : payload)
     }
 
     /// Returns a payload that consists of one object.

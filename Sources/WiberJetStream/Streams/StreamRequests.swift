@@ -156,7 +156,7 @@ public struct PeerRemoveRequest: Equatable, Sendable {
 public enum StreamDeleteRequest {
     /// Checks that the payload is nothing, `null` or an empty object.
     public static func check(_ payload: [UInt8]) throws(APIError) {
-        let text = payload.filter { $0 > 32 }
+        let text = payload.filter { !" \t\r\n".utf8.contains($0) }
         guard ["", "{}", "null"].contains(where: { $0.utf8.elementsEqual(text) }) else {
             throw .payloadNotEmpty
         }

@@ -72,6 +72,11 @@ struct FieldTableTests {
         #expect(#expect(throws: APIError.self) { try echo(text) }?.code == 10_025)
     }
 
+    @Test func `only white space counts as an empty payload`() throws {
+        #expect(try Self.table.decodeOptional(Array(" \r\n".utf8)).window == 120)
+        #expect(throws: APIError.self) { try Self.table.decodeOptional([0]) }
+    }
+
     @Test func `a feature that does not exist is refused`() {
         #expect(throws: APIError.unsupported("mirrors")) { try echo(#"{"mirror":{"name":"a"}}"#) }
         #expect(throws: APIError.unsupported("modes")) { try echo(#"{"mode":"async"}"#) }

@@ -139,7 +139,7 @@ extension EndToEnd {
             for (words, text) in [
                 ("topic purge sessions --yes", "retention hold from sequence 4."),
                 ("topic remove sessions 4 --yes", "retention hold from sequence 4."),
-                ("pub sessions.a x -H Nats-TTL:soon", "Invalid Nats-TTL: use whole seconds"),
+                ("pub sessions.a x -H Nats-TTL:soon", "invalid per-message TTL. Use whole seconds"),
                 ("pub sessions.a x -H Nats-Expected-Last-Msg-Id:z", "wrong last msg ID"),
                 ("topic create s2 --default-ttl 10ms", "must be at least 1s"),
                 ("topic create s2 --keep-from 0", "keep_from"),

@@ -157,14 +157,10 @@ package final class NATSCommandClient {
         headers: [NATSHeaderField]
     ) throws -> (sequence: UInt64, isDuplicate: Bool) {
         struct Acknowledgement: Decodable {
-            struct Failure: Decodable {
-                let description: String
-                let code: Int
-            }
             let stream: String
             let seq: UInt64?
             let duplicate: Bool?
-            let error: Failure?
+            let error: PublishRefusal?
         }
         var found: Acknowledgement?
         try exchange(subject, payload, headers, within: .seconds(Connection.replyWait)) { answer in
@@ -175,10 +171,7 @@ package final class NATSCommandClient {
             found = try? JSONDecoder().decode(Acknowledgement.self, from: Data(answer.payload))
             return found == nil
         }
-        if let error = found?.error {
-            throw error.code < 500
-                ? ClientError.refused(error.description) : .unavailable(error.description)
-        }
+        if let found, let refusal = found.error { throw refusal.error(topic: found.stream) }
         guard let found, let sequence = found.seq else {
             throw ClientError.timeout(address: address, seconds: Connection.replyWait)
         }

@@ -49,9 +49,9 @@ package struct PublishHeaders {
     /// The arguments are the topic's settings for the `Nats-TTL` header and for messages without it.
     func resolvedTimeToLive(isAllowed: Bool, default fallback: UInt64?) throws(Refusal) -> UInt64? {
         guard hasTimeToLive else { return fallback }
+        guard let timeToLive else { throw Refusal(.timeToLiveInvalid) }
         guard isAllowed else { throw Refusal(.timeToLiveRefused) }
         switch timeToLive {
-        case nil: throw Refusal(.timeToLiveInvalid)
         case .never: return nil
         case .nanoseconds(let length): return length
         }

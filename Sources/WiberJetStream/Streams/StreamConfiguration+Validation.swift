@@ -39,6 +39,8 @@ extension StreamConfiguration {
                     discardsNewPerSubject && limits.messagesPerSubject == 0,
                     "discard new per subject requires max msgs per subject > 0"
                 ),
+                // Go clients could no longer decode any list that contains the stream.
+                (limits.messageSize > Int32.max, "max msg size must fit 32 bits"),
                 (!placement.preferred.isEmpty, "preferred server not permitted in placement"),
                 (
                     firstSequence > TopicConfiguration.Stream.firstSequenceMax,
@@ -97,18 +99,41 @@ extension StreamConfiguration {
             guard let text = ReservedSubjects.refusal(of: subject) else { continue }
             throw .invalidStream(sendsNoAcks ? text : Self.noAckText(subject) ?? text)
         }
-        // Literal subjects overlap only if they are equal, which spares most comparisons.
-        var seen: Set<[UInt8]> = []
-        for (index, pattern) in patterns.enumerated() {
-            let other =
-                !seen.insert(pattern.bytes).inserted
-                ? index
-                : pattern.isLiteral
-                    ? nil : patterns.indices.first { $0 != index && patterns[$0].overlaps(pattern) }
-            guard let other else { continue }
-            let (first, second) = (subjects[min(index, other)], subjects[max(index, other)])
-            throw .invalidStream("subject \"\(first)\" overlaps with \"\(second)\"")
+        if let (first, second) = Self.firstOverlap(in: patterns) {
+            throw .invalidStream(
+                "subject \"\(subjects[first])\" overlaps with \"\(subjects[second])\""
+            )
         }
+    }
+
+    /// Returns the positions of two valid patterns that overlap.
+    ///
+    /// Tokens are compared as numbers, because there can be half a million pairs.
+    private static func firstOverlap(in patterns: [SubjectPattern]) -> (Int, Int)? {
+        let (any, rest) = (0, 1)
+        var numbers: [ArraySlice<UInt8>: Int] = [
+            [UInt8(ascii: "*")]: any, [UInt8(ascii: ">")]: rest,
+        ]
+        let lists = patterns.map { pattern in
+            pattern.bytes.split(separator: UInt8(ascii: ".")).map { token in
+                let number = numbers[token] ?? numbers.count
+                numbers[token] = number
+                return number
+            }
+        }
+        func overlap(_ one: [Int], _ other: [Int]) -> Bool {
+            for (left, right) in zip(one, other) {
+                if left == rest || right == rest { return true }
+                guard left == right || left == any || right == any else { return false }
+            }
+            return one.count == other.count
+        }
+        for first in lists.indices {
+            for second in lists.indices[(first + 1)...] where overlap(lists[first], lists[second]) {
+                return (first, second)
+            }
+        }
+        return nil
     }
 
     /// Returns the text with which nats-server refuses a reserved subject, if it does.

@@ -83,6 +83,8 @@ struct StreamConfigurationTests {
             "discard new per subject requires max"
         ),
         (#""first_seq":18446744073709551615"#, "first sequence is too large"),
+        (#""max_msg_size":2147483648"#, "max msg size must fit 32 bits"),
+        (#""subjects":["a.b","a","*x.>","a.>"]"#, #"subject "a.b" overlaps with "a.>""#),
         (#""placement":{"tags":["a b"]}"#, "Invalid tag"),
         (#""metadata":{"wiber.keep_from":"x"}"#, "Invalid metadata wiber.keep_from"),
         (#""metadata":{"wiber.default_ttl":"1ms"}"#, "Invalid metadata wiber.default_ttl"),

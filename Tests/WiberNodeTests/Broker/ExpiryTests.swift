@@ -134,7 +134,7 @@ struct ExpiryTests {
         #expect(harness.publish(client, "news", "Nats-TTL: 1s").contains("\"seq\":1"))
         update(harness) { $0.allowsTimeToLive = false }
         let answer = harness.publish(client, "news", "Nats-TTL: 1s")
-        #expect(answer.contains("\"err_code\":10166") && answer.contains("--message-ttl"))
+        #expect(answer.contains("\"err_code\":10166") && answer.contains("TTL is disabled"))
         #expect(harness.publish(client, "news").contains("\"seq\":2"))
     }
 

@@ -1,6 +1,7 @@
 import Testing
 import WiberBase
 import WiberShard
+import WiberTopic
 
 @Suite("Inspecting, reading and deleting the messages of a stream")
 struct StreamMessageTests {
@@ -78,6 +79,19 @@ struct StreamMessageTests {
         harness.store(letters: "abcaba")
         #expect(harness.streams("PURGE.S", payload).number(of: "purged") == UInt64(6 - left.count))
         #expect(harness.sequences(0, of: "S") == left)
+    }
+
+    @Test func `requests by wildcard cover more subjects than one step visits`() {
+        let harness = NodeHarness.stream()
+        let count = SubjectScan.stepMax + 10
+        let lines = (1...count).map { "PUB s.\($0) 0\r\n\r\n" }.joined()
+        harness.send(harness.natsClient(0), Array(lines.utf8))
+        #expect(harness.run { harness.streams("LIST").number(of: "messages") == UInt64(count) })
+        #expect(harness.streams("MSG.GET.S", #"{"next_by_subj":"s.*"}"#).number(of: "seq") == 1)
+        let purged = harness.streams("PURGE.S", #"{"filter":"s.*","keep":2}"#)
+        #expect(purged.number(of: "purged") == UInt64(count - 2), "\(purged)")
+        let info = harness.streams("INFO.S", #"{"subjects_filter":"s.*"}"#)
+        #expect(info.contains(#""subjects":{"s.\#(count - 1)":1,"s.\#(count)":1}"#), "\(info)")
     }
 
     @Test func `deleting a message that is not there has nats-server's errors`() {

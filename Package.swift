@@ -136,10 +136,10 @@ let package = Package(
         pure(
             "WiberBroker",
             [
-                "WiberBackup", "WiberBase", "WiberCluster", "WiberConsumer", "WiberLog",
-                "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport",
-                "WiberWire",
+                "WiberBackup", "WiberBase", "WiberCluster", "WiberConsumer", "WiberJetStream",
+                "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair", "WiberReplica",
+                "WiberShard", "WiberStorage", "WiberSubject", "WiberTime", "WiberTopic",
+                "WiberTransport", "WiberWire",
             ]
         ),
         pure(
@@ -363,9 +363,9 @@ let package = Package(
             "WiberNodeTests",
             [
                 "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
-                "WiberFrontend", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft",
-                "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberTime",
-                "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberConsumer", "WiberFrontend", "WiberLog", "WiberMeta", "WiberNode",
+                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
+                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         tests(

@@ -58,13 +58,13 @@ package final class Broker {
         publisher = Publisher(lower, commits, idle, admission)
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)
-        backups = Backups(lower)
+        backups = Backups(lower, consumerLog)
         archive = ArchiveReader(lower)
         archiver = Archiver(lower, archive)
         retention = Retention(lower, commits, consumerLog, backups, archiver)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, archive)
-        restorer = Restorer(lower, commits, purger)
+        restorer = Restorer(lower, commits, consumerLog, purger)
         messages = MessageReader(lower, archive)
         admin = AdminService(lower, backups, messages)
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
@@ -77,6 +77,7 @@ package final class Broker {
     package func endTurn(of slot: Int) {
         consumerLog.load(slot)
         publisher.flush(slot)
+        backups.endTurn(of: slot)
         restorer.advance(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }

@@ -48,6 +48,31 @@ extension EndToEnd {
             }
         }
 
+        @Test func `the summaries count consumers, and a restore can leave them out`() throws {
+            let cluster = try Cluster.started(nodes: 1, topics: "  - name: jobs\n")
+            let client = try NATSSocket(cluster.nodes[0])
+            let json = #"{"stream_name":"jobs","config":{"durable_name":"c"}}"#
+            try client.send(
+                "SUB in 1\r\nPUB $JS.API.CONSUMER.CREATE.jobs.c in \(json.count)\r\n\(json)\r\n"
+            )
+            #expect(try (client.line() + client.line()).contains("num_pending"))
+            let folder = cluster.folder.appending(path: "backup").path
+            let restore = "restore \(folder) --topic jobs --no-subjects --as"
+            for (words, line) in [
+                ("backup jobs --to \(folder)", "jobs: 0 messages, 0 B, 1 consumer\n"),
+                ("backup --verify \(folder)", "jobs: 0 messages, 0 B, 1 consumer\n"),
+                ("\(restore) with", "with: 0 messages, 0 B, 1 consumer\n"),
+                ("\(restore) without --no-consumers", "without: 0 messages, 0 B\n"),
+            ] {
+                let command = try wiber(words, at: cluster.nodes)
+                #expect(command.output.hasPrefix(line), "\(command.output)\(command.errors)")
+            }
+            for (topic, names) in [("with", #"["c"]"#), ("without", "[]")] {
+                try client.send("PUB $JS.API.CONSUMER.NAMES.\(topic) in 0\r\n\r\n")
+                #expect(try (client.line() + client.line()).contains(#""consumers":"# + names))
+            }
+        }
+
         /// The JSON array of a `HISTORY` reply, with every field of each message.
         private func messages(_ topic: String, _ node: Node, from: Int, count: Int) throws -> String
         {

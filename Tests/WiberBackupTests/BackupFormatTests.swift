@@ -41,6 +41,40 @@ struct BackupFormatTests {
         #expect(items.count == 3)
     }
 
+    @Test func `consumers follow the last message, and the end block counts them`() throws {
+        let parts = try SampleBackup.topic([3], next: 7).map { try Block.decode($0[...]) }
+        let (topic, messages) = (Array(parts[0].payload), Array(parts[1].payload))
+        func read(_ middle: [(BlockKind, [UInt8])], count: UInt32) throws -> UInt32? {
+            var end = try EndBlock(parts[2])
+            end.consumers = count
+            var writer = BlockWriter()
+            let all = [(.topic, topic)] + middle + [(.end, end.payload)]
+            let items = try SampleBackup.read(
+                try SampleBackup.stream(all.map { writer.block($0, $1) })
+            )
+            guard case .contents(let contents)? = items.last else { return nil }
+            return contents.topics.first?.consumers
+        }
+        func consumers(after last: UInt64, next: UInt64 = 7) -> (BlockKind, [UInt8]) {
+            let block = ConsumerBlock(
+                last: Sequence(last),
+                nextSequence: Sequence(next),
+                records: [1]
+            )
+            return (.consumers, block.payload)
+        }
+        #expect(try read([(.messages, messages), consumers(after: 3)], count: 2) == 2)
+        let invalid: [([(BlockKind, [UInt8])], UInt32)] = [
+            ([(.messages, messages)], 2),
+            ([(.messages, messages), consumers(after: 3)], 0),
+            ([(.messages, messages), consumers(after: 3, next: 8)], 2),
+            ([consumers(after: 0), (.messages, messages)], 2),
+        ]
+        for (middle, count) in invalid {
+            #expect(throws: BackupError.self) { try read(middle, count: count) }
+        }
+    }
+
     @Test func `every flipped bit is detected`() throws {
         let bytes = try SampleBackup.stream(blocks)
         for bit in 0..<bytes.count * 8 {
@@ -104,8 +138,8 @@ struct BackupFormatTests {
     @Test func `random payloads with valid checksums neither trap nor pass`() throws {
         var random = RandomSource(seed: 9)
         for round in 0..<2_000 {
-            let kind: BlockKind = [.topic, .messages, .end, .contents][round % 4]
-            var payload = Array(blocks[min(round % 4, 3) % blocks.count].dropFirst(24))
+            let kind: BlockKind = [.topic, .messages, .end, .contents, .consumers][round % 5]
+            var payload = Array(blocks[min(round % 5, 3) % blocks.count].dropFirst(24))
             for index in payload.indices where random.next() % 8 == 0 {
                 payload[index] = UInt8(truncatingIfNeeded: random.next())
             }
@@ -115,6 +149,7 @@ struct BackupFormatTests {
             _ = try? check.take(block)
             _ = try? TopicBlock(block)
             _ = try? MessageBlock(block)
+            _ = try? ConsumerBlock(block)
             _ = try? EndBlock(block)
             _ = try? ContentsBlock(block)
             #expect(!check.isComplete)

@@ -36,12 +36,12 @@ package struct BackupRun {
     ///
     /// If `areOptional` is true, a topic that has been deleted in the meantime is skipped.
     ///
-    /// - Returns: the totals of each topic.
+    /// - Returns: the summary of each topic.
     /// - Throws: ``ClientError``. The output is then an incomplete backup.
     package mutating func run(
         _ topics: [String],
         areOptional: Bool = false
-    ) throws -> [(topic: String, totals: BackupTotals)] {
+    ) throws -> [ContentsBlock.Entry] {
         for topic in topics {
             let stream = try HTTPStream.get("/api/topics/\(topic.inURL)/backup", client.httpAddress)
             guard stream.status == 200 else {
@@ -57,7 +57,7 @@ package struct BackupRun {
             try target.end()
         }
         try target.finish(ContentsBlock(topics: check.topics))
-        return check.topics.map { (topic: $0.name, totals: $0.totals) }
+        return check.topics
     }
 
     private mutating func read(_ topic: String, from stream: HTTPStream) throws {
@@ -103,7 +103,7 @@ extension BackupProgress {
         case .messages(let block):
             messages.done += UInt64(block.messages.count)
             bytes.done += block.byteCount
-        case .end, .contents: break
+        case .consumers, .end, .contents: break
         }
     }
 }

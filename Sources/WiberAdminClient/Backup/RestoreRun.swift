@@ -4,7 +4,8 @@ import WiberBase
 
 /// Restores topics from a backup.
 ///
-/// Each topic is created, receives its messages block by block, and is then opened to clients.
+/// Each topic is created, receives its messages and consumers block by block, and is then opened to
+/// clients.
 package struct RestoreRun {
     /// Settings that override those in the backup.
     package struct Changes {
@@ -18,6 +19,8 @@ package struct RestoreRun {
         package var replicas: Int?
         /// Whether retention deletes nothing after the restore, until `keep_from` is removed.
         package var keepsAll = false
+        /// Whether the topics are restored without their consumers.
+        package var omitsConsumers = false
 
         /// Creates a value that overrides nothing.
         package init() {}
@@ -34,7 +37,7 @@ package struct RestoreRun {
     private var target: String?
     /// The last sequence that the topic already has from an earlier attempt.
     private var restored: UInt64 = 0
-    private var done: [(topic: String, totals: BackupTotals)] = []
+    private var done: [ContentsBlock.Entry] = []
     /// The topics that were skipped because they were already restored from this backup.
     package private(set) var alreadyRestored: [String] = []
     /// One error message for each topic that the cluster refused to create.
@@ -49,11 +52,11 @@ package struct RestoreRun {
 
     /// Restores the topics in `source`.
     ///
-    /// - Returns: the new name and the totals of each restored topic.
+    /// - Returns: the summary of each restored topic, under its new name.
     /// - Throws: ``ClientError``. Running the restore again resumes it.
     package mutating func run(
         _ source: BackupSource
-    ) throws -> [(topic: String, totals: BackupTotals)] {
+    ) throws -> [ContentsBlock.Entry] {
         try source.forEachBlock(of: changes.topic) { item, bytes in
             try take(item, bytes)
         }
@@ -75,11 +78,16 @@ package struct RestoreRun {
             guard let target else { return }
             if block.last.rawValue > restored { try post("import", bytes, target) }
             observer(progress)
-        case .end(_, let entry):
+        case .consumers:
+            if let target, !changes.omitsConsumers { try post("import", bytes, target) }
+        case .end(var end, var entry):
             guard let target else { return }
-            try post("import", bytes, target)
+            if changes.omitsConsumers { (end.consumers, entry.consumers) = (0, 0) }
+            var writer = BlockWriter()
+            try post("import", writer.block(.end, end.payload)[...], target)
             try finish(target)
-            done.append((topic: target, totals: entry.totals))
+            entry.name = target
+            done.append(entry)
         case .contents: break
         }
     }

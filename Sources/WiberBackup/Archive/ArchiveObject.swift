@@ -54,7 +54,8 @@ public struct ArchiveObject: Equatable, Sendable {
                 totals.messages += UInt64(messages.messages.count)
                 totals.bytes += messages.byteCount
             case .end where block.number > 0: end = try EndBlock(block)
-            case .archive, .messages, .end, .topic, .contents: throw .misplaced(block.kind)
+            case .archive, .messages, .end, .topic, .consumers, .contents:
+                throw .misplaced(block.kind)
             }
         }
         guard let end else { throw .incomplete }

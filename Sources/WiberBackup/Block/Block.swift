@@ -12,6 +12,8 @@ public enum BlockKind: UInt16, Sendable {
     case contents = 4
     /// The start of an archive object (``ArchiveObject``).
     case archive = 5
+    /// A part of the state of the topic's consumers (``ConsumerBlock``).
+    case consumers = 6
 
     /// The maximum payload length, in bytes.
     var lengthMax: Int { self == .contents ? 32 << 20 : Block.lengthMax }
@@ -19,8 +21,9 @@ public enum BlockKind: UInt16, Sendable {
 
 /// The checksummed unit of which backups and archive objects consist.
 ///
-/// A topic is a `topic` block, any number of `messages` blocks and an `end` block. A stream is a
-/// series of topics, followed by a `contents` block. Integers are little-endian.
+/// A topic is a `topic` block, any number of `messages` blocks, any number of `consumers` blocks and
+/// an `end` block. A stream is a series of topics, followed by a `contents` block. Integers are
+/// little-endian.
 ///
 ///     byte  size  field
 ///     0     4     magic     "WBK1"
@@ -28,7 +31,7 @@ public enum BlockKind: UInt16, Sendable {
 ///     8     4     previous  checksum of the topic's previous block; 0 for its first and contents
 ///     12    4     length    of the payload, in bytes
 ///     16    2     kind      see ``BlockKind``
-///     18    2     version   2
+///     18    2     version   3
 ///     20    4     number    index in the topic, from 0; 0 for contents
 ///     24    n     payload
 ///
@@ -40,7 +43,7 @@ public struct Block: Equatable, Sendable {
     /// The maximum payload length of all blocks except `contents`, in bytes.
     public static let lengthMax = 2 << 20
     static let magic: UInt32 = 0x314b_4257
-    static let version: UInt16 = 2
+    static let version: UInt16 = 3
 
     /// The type of the payload.
     public let kind: BlockKind

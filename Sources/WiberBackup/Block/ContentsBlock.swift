@@ -7,7 +7,7 @@ import WiberBase
 ///     byte  size  field
 ///     0     4     count   of topics: 1 ... topicsMax
 ///     4     …     topics  name (32-bit length and text), checksum of the end block u32,
-///                         messages u64, bytes u64
+///                         messages u64, bytes u64, consumers u32
 public struct ContentsBlock: Equatable, Sendable {
     /// The maximum number of topics in a backup.
     public static let topicsMax = 1 << 16
@@ -20,12 +20,15 @@ public struct ContentsBlock: Equatable, Sendable {
         public var checksum: UInt32
         /// The number and size of the topic's messages.
         public var totals: BackupTotals
+        /// The number of the topic's consumers.
+        public var consumers: UInt32
 
         /// Creates an entry from its fields.
-        public init(name: String, checksum: UInt32, totals: BackupTotals) {
+        public init(name: String, checksum: UInt32, totals: BackupTotals, consumers: UInt32 = 0) {
             self.name = name
             self.checksum = checksum
             self.totals = totals
+            self.consumers = consumers
         }
     }
 
@@ -43,6 +46,7 @@ public struct ContentsBlock: Equatable, Sendable {
             bytes.appendString(topic.name)
             bytes.appendInteger(topic.checksum)
             topic.totals.encode(into: &bytes)
+            bytes.appendInteger(topic.consumers)
         }
         return BlockWriter.encode(.contents, bytes, number: 0, previous: 0)
     }
@@ -80,7 +84,8 @@ public struct ContentsBlock: Equatable, Sendable {
         return Entry(
             name: name,
             checksum: try reader.integer(),
-            totals: try BackupTotals(&reader)
+            totals: try BackupTotals(&reader),
+            consumers: try reader.integer()
         )
     }
 }

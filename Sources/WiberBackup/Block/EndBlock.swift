@@ -1,12 +1,13 @@
 public import WiberBase
 
-/// The block that follows a topic's last message.
+/// The block that ends a topic.
 ///
 ///     byte  size  field
 ///     0     8     last          sequence of the last message; 0 if there is none
 ///     8     8     nextSequence  of the topic
 ///     16    8     messages      count
 ///     24    8     bytes         total size of their bodies
+///     32    4     consumers     count
 public struct EndBlock: Equatable, Sendable {
     /// The sequence of the last message, or zero if there is none.
     public var last: Sequence
@@ -14,12 +15,16 @@ public struct EndBlock: Equatable, Sendable {
     public var nextSequence: Sequence
     /// The number and size of the messages in the preceding blocks.
     public var totals: BackupTotals
+    /// The number of consumers in the preceding blocks.
+    public var consumers: UInt32
 
     /// Creates an end block from its fields.
-    public init(last: Sequence, nextSequence: Sequence, totals: BackupTotals) {
+    public init(last: Sequence, nextSequence: Sequence, totals: BackupTotals, consumers: UInt32 = 0)
+    {
         self.last = last
         self.nextSequence = nextSequence
         self.totals = totals
+        self.consumers = consumers
     }
 
     /// The encoded payload, without the block's header.
@@ -28,6 +33,7 @@ public struct EndBlock: Equatable, Sendable {
         bytes.appendInteger(last.rawValue)
         bytes.appendInteger(nextSequence.rawValue)
         totals.encode(into: &bytes)
+        bytes.appendInteger(consumers)
         return bytes
     }
 
@@ -41,7 +47,8 @@ public struct EndBlock: Equatable, Sendable {
                 let end = EndBlock(
                     last: try reader.identifier(),
                     nextSequence: try reader.identifier(),
-                    totals: try BackupTotals(&reader)
+                    totals: try BackupTotals(&reader),
+                    consumers: try reader.integer()
                 )
                 guard reader.remaining == 0, end.last < end.nextSequence,
                     end.nextSequence.rawValue < MessageBlock.sequenceEnd

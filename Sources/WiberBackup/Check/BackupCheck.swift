@@ -7,6 +7,8 @@ public enum BackupItem: Equatable, Sendable {
     case topic(TopicBlock)
     /// A batch of the current topic's messages.
     case messages(MessageBlock)
+    /// A part of the state of the current topic's consumers.
+    case consumers(ConsumerBlock)
     /// The end of the topic, with the entry that describes it in the backup's contents.
     case end(EndBlock, ContentsBlock.Entry)
     /// The end of the backup.
@@ -22,6 +24,7 @@ public struct BackupCheck: Sendable {
         var last = Sequence.zero
         var lastTime = Timestamp.zero
         var totals = BackupTotals()
+        var hasConsumers = false
     }
 
     private var open: Open?
@@ -54,6 +57,14 @@ public struct BackupCheck: Sendable {
             try Self.add(messages, to: &current)
             open = current
             return .messages(messages)
+        case .consumers:
+            let consumers = try ConsumerBlock(block)
+            guard consumers.last == current.last,
+                consumers.nextSequence == current.topic.nextSequence
+            else { throw .misplaced(.consumers) }
+            current.hasConsumers = true
+            open = current
+            return .consumers(consumers)
         case .end:
             let end = try EndBlock(block)
             let entry = try Self.finish(end, current, block.checksum)
@@ -84,7 +95,7 @@ public struct BackupCheck: Sendable {
     ) throws(BackupError) {
         guard block.after == open.last, let first = block.messages.first,
             first.time > open.lastTime, first.sequence >= open.topic.firstSequence,
-            block.last < open.topic.nextSequence
+            block.last < open.topic.nextSequence, !open.hasConsumers
         else { throw .misplaced(.messages) }
         open.last = block.last
         open.lastTime = block.messages.last?.time ?? open.lastTime
@@ -99,11 +110,16 @@ public struct BackupCheck: Sendable {
     ) throws(BackupError) -> ContentsBlock.Entry {
         let name = open.topic.configuration.name
         guard end.last == open.last, end.nextSequence == open.topic.nextSequence,
-            end.totals == open.totals
+            end.totals == open.totals, (end.consumers > 0) == open.hasConsumers
         else { throw .misplaced(.end) }
         guard open.totals == open.topic.totals else {
             throw .otherTotals(topic: name, expected: open.topic.totals, found: open.totals)
         }
-        return ContentsBlock.Entry(name: name, checksum: checksum, totals: open.totals)
+        return ContentsBlock.Entry(
+            name: name,
+            checksum: checksum,
+            totals: open.totals,
+            consumers: end.consumers
+        )
     }
 }

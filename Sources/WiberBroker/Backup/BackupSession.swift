@@ -1,5 +1,6 @@
 import WiberBackup
 import WiberBase
+import WiberConsumer
 import WiberTopic
 
 /// A backup of a topic, which a client reads block by block.
@@ -9,7 +10,9 @@ struct BackupSession {
     var pendingToken: UInt64?
     /// The time at which the client last requested a block or received the first one.
     var lastUse: Instant
-    /// The progress of the backup, or `nil` until this node has applied the read index.
+    /// Whether the read index is applied, and the replica is still loading its consumers.
+    var awaitsConsumers = false
+    /// The progress of the backup, or `nil` until the first block is sent.
     var cursor: Cursor?
 
     /// The position of a backup, and the block that is being built.
@@ -25,8 +28,13 @@ struct BackupSession {
         var totals = BackupTotals()
         /// Whether a disk read is in progress.
         var isReading = false
+        /// The pieces of the consumers' checkpoint that are not sent yet.
+        private var checkpoint: ArraySlice<[UInt8]>
+        private let consumerCount: Int
 
-        init(_ contents: TopicContents) {
+        init(_ contents: TopicContents, _ consumers: ConsumerState) {
+            checkpoint = consumers.checkpoint[...]
+            consumerCount = consumers.count
             self.contents = contents
             next = contents.firstSequence
         }
@@ -53,9 +61,25 @@ struct BackupSession {
         /// Returns a block with the messages that were added since the previous one.
         mutating func messageBlock() -> [UInt8] { writer.block(.messages, messages.finish()) }
 
+        /// Returns the next block of consumers, or `nil` if all have been returned.
+        mutating func consumerBlock() -> [UInt8]? {
+            guard let records = checkpoint.popFirst() else { return nil }
+            let block = ConsumerBlock(
+                last: last,
+                nextSequence: contents.nextSequence,
+                records: records
+            )
+            return writer.block(.consumers, block.payload)
+        }
+
         /// Returns the final block of the backup.
         mutating func endBlock() -> [UInt8] {
-            let end = EndBlock(last: last, nextSequence: contents.nextSequence, totals: totals)
+            let end = EndBlock(
+                last: last,
+                nextSequence: contents.nextSequence,
+                totals: totals,
+                consumers: UInt32(consumerCount)
+            )
             return writer.block(.end, end.payload)
         }
     }

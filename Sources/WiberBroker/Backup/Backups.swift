@@ -7,15 +7,16 @@ import WiberTopic
 
 /// Serves backups of topics.
 ///
-/// A backup contains the messages that were committed when it started. The client reads it block by
-/// block while publishing continues. The segments with those messages are kept until the backup
-/// ends or times out.
+/// A backup contains the messages that were committed when it started, and the state of the
+/// consumers at the same log index. The client reads it block by block while publishing continues.
+/// The segments with those messages are kept until the backup ends or times out.
 package final class Backups {
     private let shard: ShardContext
     private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
     private let readIndex: ReadIndex
+    private let consumerLog: ConsumerLog
 
     /// The maximum number of backups in progress.
     static let sessionsMax = 16
@@ -33,12 +34,13 @@ package final class Backups {
     private var sessions: [UInt64: BackupSession] = [:]
     private var startedCount: UInt64 = 0
 
-    init(_ lower: BrokerDependencies) {
+    init(_ lower: BrokerDependencies, _ consumerLog: ConsumerLog) {
         shard = lower.shard
         disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         readIndex = lower.replicas.readIndex
+        self.consumerLog = consumerLog
     }
 
     // MARK: - Commands
@@ -125,6 +127,16 @@ package final class Backups {
         }
     }
 
+    /// Starts the backups that have waited for a replica to load its consumers.
+    func endTurn(of slot: Int) {
+        guard !sessions.isEmpty else { return }
+        let id = groups[slot].id
+        for session in sessions.keys.sorted()
+        where sessions[session]?.awaitsConsumers == true && sessions[session]?.group == id {
+            sendFirstBlock(session, slot)
+        }
+    }
+
     /// Ends idle backups, or all backups if the disk is full.
     package func sweep() {
         for session in sessions.keys.sorted() {
@@ -155,8 +167,12 @@ package final class Backups {
     /// Captures the topic's contents and sends the first block, once the read index is applied.
     private func sendFirstBlock(_ session: UInt64, _ slot: Int) {
         guard let token = sessions[session]?.pendingToken else { return }
+        consumerLog.load(slot)
+        let consumers = consumerLog.consumers(slot)
+        sessions[session]?.awaitsConsumers = consumers == nil
+        guard let consumers else { return }
         let contents = groups[slot].topic.contents
-        var cursor = BackupSession.Cursor(contents)
+        var cursor = BackupSession.Cursor(contents, consumers)
         let topic = TopicBlock(
             backup: UniqueID(high: shard.random.next(), low: shard.random.next() | 1),
             takenAt: shard.clock.estimate,
@@ -213,15 +229,16 @@ package final class Backups {
         sessions[session]?.cursor = cursor
     }
 
-    /// Sends the collected messages to the client, or the final block if there are none.
+    /// Sends the collected messages to the client, or else the consumers, or else the final block.
     private func sendBlock(_ session: UInt64, _ progress: BackupSession.Cursor) {
         var cursor = progress
         guard let token = sessions[session]?.pendingToken else { return }
-        let isLast = cursor.messages.count == 0
-        if isLast, cursor.totals.messages != cursor.contents.liveMessages {
+        let hasMessages = cursor.messages.count > 0
+        if !hasMessages, cursor.totals.messages != cursor.contents.liveMessages {
             return fail(session, Self.gapText)
         }
-        let block = isLast ? cursor.endBlock() : cursor.messageBlock()
+        let next = hasMessages ? cursor.messageBlock() : cursor.consumerBlock()
+        let (block, isLast) = (next ?? cursor.endBlock(), next == nil)
         sessions[session]?.pendingToken = nil
         sessions[session]?.cursor = cursor
         if isLast { end(session) }

@@ -9,9 +9,13 @@ struct ImportTask {
     /// The sequence of the backup's last message before this block, or zero if there is none.
     let after: Sequence
     /// The messages that are not in the log yet.
-    var messages: ArraySlice<ImportedMessage>
-    /// The totals and the next sequence if this is the final block, and otherwise `nil`.
-    let end: EndBlock?
+    var messages: ArraySlice<ImportedMessage> = []
+    /// The topic's next sequence, if the block follows the last message.
+    var nextSequence: Sequence?
+    /// The records of consumers that are not in the log yet.
+    var records: [UInt8] = []
+    /// The totals if this is the final block.
+    var end: EndBlock?
 }
 
 extension ImportError {

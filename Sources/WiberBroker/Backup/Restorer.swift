@@ -1,6 +1,8 @@
 import WiberBackup
 import WiberBase
 import WiberCluster
+import WiberConsumer
+import WiberJetStream
 import WiberLog
 import WiberRaft
 import WiberReplica
@@ -12,7 +14,8 @@ import WiberWire
 /// Appends the blocks of a backup to a topic.
 ///
 /// The topic's leader accepts one block at a time, and replies once it is committed. Messages that
-/// the topic already has are skipped, so a client may safely resend a block.
+/// the topic already has are skipped, and the records of consumers only state facts again. A client
+/// may therefore safely resend a block.
 final class Restorer {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -21,6 +24,7 @@ final class Restorer {
     private let consensus: RaftDriver
     private let commands: CommandRouter
     private let commits: CommitQueue
+    private let consumerLog: ConsumerLog
     private let purger: Purger
 
     /// The maximum number of chunks that one topic appends in a turn.
@@ -35,7 +39,12 @@ final class Restorer {
         var importTask: ImportTask?
     }
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ purger: Purger) {
+    init(
+        _ lower: BrokerDependencies,
+        _ commits: CommitQueue,
+        _ consumerLog: ConsumerLog,
+        _ purger: Purger
+    ) {
         shard = lower.shard
         log = lower.storage.log
         disk = lower.storage.disk
@@ -43,6 +52,7 @@ final class Restorer {
         consensus = lower.replicas.consensus
         commands = lower.cluster.commands
         self.commits = commits
+        self.consumerLog = consumerLog
         self.purger = purger
     }
 
@@ -63,7 +73,13 @@ final class Restorer {
         } catch {
             return commands.answer(origin, .refused, text: "\(error)")
         }
-        if let text = refusal(of: task, slot) { return purger.refuseAsLeader(origin, text, slot) }
+        // The consumers are compared with the applied log, which must include the earlier blocks.
+        guard task.nextSequence == nil || consumerLog.mayAppend(slot) else {
+            return commands.answer(origin, .notNow)
+        }
+        if let text = refusal(of: task, slot) ?? refusal(ofConsumersIn: task, slot) {
+            return purger.refuseAsLeader(origin, text, slot)
+        }
         states[slot].importTask = task
         blockCount += 1
         groups.markDirty(slot)
@@ -76,10 +92,14 @@ final class Restorer {
         do throws(ImportError) {
             for _ in 0..<Self.chunksPerTurn {
                 guard mayImport(slot) else { break }
-                guard let chunk = try nextChunk(slot, &task) else {
+                if let chunk = try nextChunk(slot, &task) {
+                    consensus.propose(slot, chunk)
+                } else if task.records.isEmpty {
                     return finishImport(slot, task)
+                } else if consumerLog.mayAppend(slot) {
+                    consumerLog.append(StatePiece(records: task.records), slot)
+                    task.records = []
                 }
-                consensus.propose(slot, chunk)
             }
         } catch {
             let text = error.text(groups[slot].configuration.name)
@@ -109,12 +129,26 @@ final class Restorer {
     ) throws(BackupError) -> ImportTask {
         if block.kind == .end {
             let end = try EndBlock(block)
-            return ImportTask(origin: origin, after: end.last, messages: [], end: end)
+            return ImportTask(
+                origin: origin,
+                after: end.last,
+                nextSequence: end.nextSequence,
+                end: end
+            )
+        }
+        if block.kind == .consumers {
+            let consumers = try ConsumerBlock(block)
+            return ImportTask(
+                origin: origin,
+                after: consumers.last,
+                nextSequence: consumers.nextSequence,
+                records: consumers.records
+            )
         }
         let next = groups[slot].topic.importNext
         let messages = try MessageBlock(block)
         let remaining = messages.messages.drop { $0.sequence < next }
-        return ImportTask(origin: origin, after: messages.after, messages: remaining, end: nil)
+        return ImportTask(origin: origin, after: messages.after, messages: remaining)
     }
 
     /// Returns an error message if a block would leave a gap or its totals do not match the
@@ -136,6 +170,31 @@ final class Restorer {
             + " `wiber topic rm`, then restore it again."
     }
 
+    /// Returns an error message if a block's consumers are invalid or too large, or if the final
+    /// block finds some missing.
+    private func refusal(ofConsumersIn task: ImportTask, _ slot: Int) -> String? {
+        guard let next = task.nextSequence, let present = consumerLog.consumers(slot) else {
+            return nil
+        }
+        let advice =
+            " Delete the topic with `wiber topic rm`, then restore it again, if necessary with"
+            + " --no-consumers."
+        if let end = task.end, Int(end.consumers) != present.count {
+            let name = groups[slot].configuration.name
+            return "Topic \(name) has \(present.count) consumers, but the backup has"
+                + " \(end.consumers).\(advice)"
+        }
+        let checked = task.records.withUnsafeBytes { try? CheckpointPiece($0, nextSequence: next) }
+        guard let piece = checked else { return "The backup's consumers are corrupt.\(advice)" }
+        if let error = piece.configurations.lazy.compactMap(\.refusalAsStored).first {
+            return "A consumer in the backup is invalid: \(error.text).\(advice)"
+        }
+        // The sum would count a repeated block twice. The next block checks the new total.
+        guard max(piece.memoryBytes, present.memoryBytes) <= shard.configuration.memory.consumers
+        else { return "The backup's consumers need more than consumer_memory.\(advice)" }
+        return nil
+    }
+
     /// Returns whether the log accepts another chunk now.
     private func mayImport(_ slot: Int) -> Bool {
         guard !shard.isStopping, disk.fullDisk == nil, let raft = groups[slot].raft else {
@@ -144,7 +203,7 @@ final class Restorer {
         return raft.refusal == nil && !log.store.mustWait(groups[slot].id)
     }
 
-    /// Returns the next chunk to append, or `nil` if the entire block is in the log.
+    /// Returns the next chunk to append, or `nil` if all messages and gaps are in the log.
     private func nextChunk(_ slot: Int, _ task: inout ImportTask) throws(ImportError) -> Chunk? {
         guard let raft = groups[slot].raft else { return nil }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
@@ -154,8 +213,8 @@ final class Restorer {
             task.messages = task.messages.dropFirst(next.count)
             return next.chunk
         }
-        guard let end = task.end else { return nil }
-        return try groups[slot].topic.importGap(to: end.nextSequence, group: id, entry: entry)
+        guard let next = task.nextSequence else { return nil }
+        return try groups[slot].topic.importGap(to: next, group: id, entry: entry)
     }
 
     /// Replies to the client once the appended chunks are committed.

@@ -10,9 +10,10 @@ struct BackupCommand: ParsableCommand {
         commandName: "backup",
         abstract: "Back up topics while they are in use, or verify a backup.",
         discussion: """
-            Each topic is saved as of one point in time: its configuration, and every message with \
-            its sequence, time, subject, headers and ID. Publishing continues. An interrupted \
-            backup is never mistaken for a complete one. To restore topics, use `wiber restore`.
+            Each topic is saved as of one point in time: its configuration, its consumers, and \
+            every message with its sequence, time, subject, headers and ID. Publishing continues. \
+            An interrupted backup is never mistaken for a complete one. To restore topics, use \
+            `wiber restore`.
 
             --verify accepts a backup directory, one topic-NAME.wbk file from such a directory, or \
             a file that was written with `--to -`.
@@ -87,12 +88,10 @@ struct BackupCommand: ParsableCommand {
 
     private func check(_ source: BackupSource) throws {
         var report = BackupReport(doing: "Verifying")
-        var found: [(topic: String, totals: BackupTotals)] = []
+        var found: [ContentsBlock.Entry] = []
         try source.forEachBlock { item, _ in
             report.show(item)
-            if case .end(_, let entry) = item {
-                found.append((entry.name, entry.totals))
-            }
+            if case .end(_, let entry) = item { found.append(entry) }
         }
         say(report.summary("The backup is intact. Verified", found, to: nil))
     }

@@ -43,15 +43,16 @@ struct BackupReport {
 
     func summary(
         _ what: String,
-        _ topics: [(topic: String, totals: BackupTotals)],
+        _ topics: [ContentsBlock.Entry],
         to destination: String?
     ) -> Summary {
         let messages = topics.reduce(0) { $0 + $1.totals.messages }
         let bytes = topics.reduce(0) { $0 + $1.totals.bytes }
         let seconds = (ContinuousClock.now - start) / .seconds(1)
         var lines = topics.map {
-            "\($0.topic): \(Units.count($0.totals.messages, "message")), "
+            "\($0.name): \(Units.count($0.totals.messages, "message")), "
                 + Units.bytes($0.totals.bytes)
+                + ($0.consumers > 0 ? ", \(Units.count(Int($0.consumers), "consumer"))" : "")
         }
         let rate = Units.rate(Double(messages) / max(seconds, 0.001))
         let size = "\(Units.count(messages, "message")), \(Units.bytes(bytes))"
@@ -62,8 +63,8 @@ struct BackupReport {
         )
         let list = topics.map { entry -> [String: Any] in
             [
-                "topic": entry.topic, "messages": entry.totals.messages,
-                "bytes": entry.totals.bytes,
+                "topic": entry.name, "messages": entry.totals.messages,
+                "bytes": entry.totals.bytes, "consumers": entry.consumers,
             ]
         }
         var fields: [String: Any] = [

@@ -8,8 +8,8 @@ struct RestoreCommand: ParsableCommand {
         abstract: "Restore topics from a backup, into any cluster.",
         discussion: """
             Each topic is created with its saved configuration. Its messages keep their sequences, \
-            times, subjects, headers and IDs. An existing topic is never overwritten: the command \
-            restores the others and then fails.
+            times, subjects, headers and IDs, and its consumers keep their positions. An existing \
+            topic is never overwritten: the command restores the others and then fails.
 
             A topic accepts no publishes and deletes no messages until its restore is complete. To \
             resume an interrupted restore, run the command again. Afterwards the topic's limits \
@@ -17,13 +17,14 @@ struct RestoreCommand: ParsableCommand {
             --keep-all.
 
             Only one topic can capture a subject. To restore a copy next to the original, pass \
-            --subject or --no-subjects.
+            --subject or --no-subjects. Add --no-consumers, or the copy's push consumers deliver \
+            to the subscribers of the original's.
 
             Examples:
               wiber restore backup-monday
               wiber restore backup-monday/topic-orders.wbk
               wiber restore monday.wbk --topic orders --replicas 1 --keep-all
-              wiber restore monday.wbk --topic orders --as orders-old --no-subjects
+              wiber restore monday.wbk --topic orders --as orders-old --no-subjects --no-consumers
               gunzip < monday.wbk.gz | wiber restore -
             """
     )
@@ -34,6 +35,7 @@ struct RestoreCommand: ParsableCommand {
     @Option(help: "Capture this subject instead of the saved ones. Can be repeated.")
     var subject: [String] = []
     @Flag(help: "Capture no subjects.") var noSubjects = false
+    @Flag(help: "Restore no consumers.") var noConsumers = false
     @Option(help: "Number of replicas. (default: the saved number)") var replicas: Int?
     @Flag(help: "Keep all messages until you run `wiber topic edit TOPIC --keep-from none`.")
     var keepAll = false
@@ -57,6 +59,7 @@ struct RestoreCommand: ParsableCommand {
             changes.subjects = noSubjects ? [] : subject.isEmpty ? nil : subject
             changes.replicas = replicas
             changes.keepsAll = keepAll
+            changes.omitsConsumers = noConsumers
             if backup.isRereadable {
                 // Verify first, so that a damaged backup creates no topic.
                 var report = BackupReport(doing: "Verifying")

@@ -12,6 +12,8 @@ struct SalvageReport {
             "\(topic.configuration.name): last sequence \(topic.nextSequence.previous), "
                 + "\(Units.count(topic.totals.messages, "message")), "
                 + Units.bytes(topic.totals.bytes)
+                + (topic.consumerCount > 0
+                    ? ", \(Units.count(topic.consumerCount, "consumer"))" : "")
         }
         lines += salvage.lostTopics.map { "\($0.name): no local replica" }
         lines += salvage.topics.flatMap(Self.losses) + salvage.warnings
@@ -26,7 +28,8 @@ struct SalvageReport {
             return [
                 "topic": topic.configuration.name, "messages": topic.totals.messages,
                 "bytes": topic.totals.bytes, "last_sequence": topic.nextSequence.previous.rawValue,
-                "gaps": gaps, "end_lost": topic.isEndLost,
+                "gaps": gaps, "end_lost": topic.isEndLost, "consumers": topic.consumerCount,
+                "consumers_damaged": topic.areConsumersDamaged,
             ]
         }
         return [
@@ -46,6 +49,12 @@ struct SalvageReport {
             lines.append(
                 "Gap in \(name): the log is damaged, so any messages after"
                     + " \(topic.nextSequence.previous) are missing."
+            )
+        }
+        if topic.areConsumersDamaged {
+            lines.append(
+                "The consumers of \(name) are damaged. They deliver all messages after their ack"
+                    + " floors again, and some consumers may be missing."
             )
         }
         if topic.configuration.isRestoring {

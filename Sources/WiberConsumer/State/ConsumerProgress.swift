@@ -107,6 +107,17 @@ public struct ConsumerProgress: Sendable {
         sequence < marks.cursor && open.position(of: sequence) == nil
     }
 
+    /// Forgets what happened to the messages from `start` on, which are then delivered again.
+    mutating func rewind(to start: Sequence) {
+        if start < marks.scanFrom { marks.scanFrom = .zero }
+        guard start < marks.cursor else { return }
+        open.remove(from: start, to: Sequence(.max)) { _ in }
+        exhausted.remove(from: start, to: Sequence(.max))
+        (marks.cursor, marks.scanFrom, marks.watermark) = (start, .zero, .zero)
+        marks.delivered.stream = min(marks.delivered.stream, start.previous)
+        marks.ackFloor.stream = min(marks.ackFloor.stream, start.previous)
+    }
+
     mutating func apply(_ run: ProgressRun) {
         switch run.kind {
         case .done:

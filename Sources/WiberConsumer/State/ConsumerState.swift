@@ -44,6 +44,32 @@ public struct ConsumerState: Sendable {
         return writer.pieces
     }
 
+    /// The approximate memory that the open and exhausted messages need, in bytes.
+    public var memoryBytes: Int {
+        consumers.values.reduce(0) { sum, consumer in
+            sum + consumer.progress.open.count * MemoryLayout<OpenMessage>.stride
+                + Int(consumer.progress.exhausted.count) / 4
+        }
+    }
+
+    /// Moves consumers back, so that they miss no message after a part of the log was lost.
+    ///
+    /// New messages get the sequences from `nextSequence` on, so no consumer stays beyond it, unless
+    /// its client chose that start. If `areRecordsLost`, only the ack floors can be trusted.
+    public mutating func rewind(toEnd nextSequence: Sequence, areRecordsLost: Bool) {
+        for var consumer in all {
+            let settings = consumer.definition.configuration
+            let isChosen = settings.deliverPolicy == .byStartSequence
+            let end = max(nextSequence, Sequence(isChosen ? settings.startSequence : 0))
+            consumer.definition.start = min(consumer.definition.start, end)
+            consumer.definition.firstStart = min(consumer.definition.firstStart, end)
+            consumer.definition.latestBefore = min(consumer.definition.latestBefore, end)
+            let floor = max(consumer.definition.start, consumer.progress.ackFloor.stream.next)
+            consumer.progress.rewind(to: areRecordsLost ? min(floor, end) : end)
+            consumers[consumer.definition.id] = consumer
+        }
+    }
+
     /// Applies encoded records.
     ///
     /// - Throws: ``CodecError`` at the first invalid record. The earlier ones stay applied.

@@ -1,3 +1,4 @@
+import WiberBase
 public import WiberConsumer
 
 extension ConsumerConfiguration {
@@ -22,6 +23,21 @@ extension ConsumerConfiguration {
             )
         }
         return nil
+    }
+
+    /// The reason why no topic could have a consumer with these settings, such as from a backup.
+    public var refusalAsStored: APIError? {
+        var fields = ConsumerFields(self)
+        var unlimited = TopicConfiguration(name: "", replicas: Int(UInt8.max))
+        unlimited.subjects = []
+        fields.applyDefaults(limits: unlimited.stream)
+        do throws(APIError) {
+            let checked = try ConsumerRules.check(fields, topic: unlimited)
+            return checked.reorderWindow == reorderWindow
+                ? nil : .consumerRefused("wiber.order.window is inconsistent")
+        } catch {
+            return error
+        }
     }
 
     /// Returns the payload with which a client creates or updates this consumer.

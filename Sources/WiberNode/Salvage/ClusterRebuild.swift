@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberConsumer
 public import WiberLog
 import WiberMeta
 import WiberTopic
@@ -129,6 +130,28 @@ public struct ClusterRebuild {
         ) {
             state.adopt(gap)
             try append(gap)
+        }
+        try append(topic.consumers, to: group, &state)
+    }
+
+    /// Appends a checkpoint, whose entries refer to the indexes of the new log.
+    private mutating func append(
+        _ consumers: ConsumerState,
+        to group: GroupID,
+        _ state: inout TopicState
+    ) throws {
+        let entry = StateEntry(stateFrom: nextEntry(of: group).index)
+        for records in consumers.checkpoint {
+            let chunk = state.control(
+                .state,
+                entry.encoded(with: records),
+                group: group,
+                entry: nextEntry(of: group),
+                wall: now,
+                hasState: true
+            )
+            state.adopt(chunk)
+            try append(chunk)
         }
     }
 

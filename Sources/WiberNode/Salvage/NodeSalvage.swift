@@ -54,6 +54,7 @@ public struct NodeSalvage {
 
     /// Whether no messages or settings were lost to damage.
     public var isIntact: Bool {
-        warnings.isEmpty && topics.allSatisfy { $0.gaps.isEmpty && !$0.isEndLost }
+        warnings.isEmpty
+            && topics.allSatisfy { $0.gaps.isEmpty && !$0.isEndLost && !$0.areConsumersDamaged }
     }
 }

@@ -1,9 +1,10 @@
 public import WiberBackup
 public import WiberBase
+import WiberConsumer
 import WiberLog
 import WiberTopic
 
-/// The readable messages of a topic in a stopped node's data directory.
+/// The readable messages and consumers of a topic in a stopped node's data directory.
 ///
 /// The uncommitted tail counts as committed, because other replicas may have committed it.
 public struct TopicSalvage {
@@ -17,17 +18,25 @@ public struct TopicSalvage {
     public private(set) var totals = BackupTotals()
     /// The sequences that were lost to damage, in order.
     public private(set) var gaps: [ClosedRange<Sequence>] = []
+    /// Whether damage has moved the consumers back to their ack floors, or may have lost some.
+    public let areConsumersDamaged: Bool
+    let consumers: ConsumerState
     private let log: GroupSalvage
     private let contents: TopicContents
+
+    /// The number of consumers.
+    public var consumerCount: Int { consumers.count }
 
     /// Reads the log twice: later entries decide which of the earlier messages still exist.
     ///
     /// - Returns: `nil` if the log has no readable entry.
     init?(_ log: GroupSalvage, _ configuration: TopicConfiguration) throws {
         var state = TopicState.offline(configuration)
+        var replay = ConsumerSalvage()
         var isEmpty = true
         let end = try log.forEachChunk { chunk in
             state.adopt(chunk)
+            replay.add(chunk)
             isEmpty = false
         }
         guard !isEmpty else { return nil }
@@ -40,6 +49,12 @@ public struct TopicSalvage {
             Sequence(state.configuration.stream.firstSequence)
         )
         isEndLost = end.isLost
+        if let start = replay.cleanStart {
+            replay = ConsumerSalvage()
+            _ = try log.forEachChunk { if $0.header.index >= start { replay.add($0) } }
+        }
+        consumers = replay.consumers(nextSequence: nextSequence)
+        areConsumersDamaged = replay.isDamaged
         (totals, gaps) = try survey()
     }
 
@@ -70,7 +85,16 @@ public struct TopicSalvage {
             last = message.sequence
         }
         if messages.count > 0 { try visit(writer.block(.messages, messages.finish())) }
-        let end = EndBlock(last: last, nextSequence: nextSequence, totals: totals)
+        for records in consumers.checkpoint {
+            let block = ConsumerBlock(last: last, nextSequence: nextSequence, records: records)
+            try visit(writer.block(.consumers, block.payload))
+        }
+        let end = EndBlock(
+            last: last,
+            nextSequence: nextSequence,
+            totals: totals,
+            consumers: UInt32(consumerCount)
+        )
         try visit(writer.block(.end, end.payload))
     }
 

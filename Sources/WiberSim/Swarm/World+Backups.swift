@@ -103,7 +103,7 @@ extension World {
                         body: Array(message.body)
                     )
                 }
-            case .end, .contents: break
+            case .consumers, .end, .contents: break
             }
         } catch {
             checker.require(false, "backup", "\(backup.topic): \(error)")

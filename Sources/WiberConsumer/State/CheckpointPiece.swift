@@ -1,0 +1,73 @@
+public import WiberBase
+
+/// One piece of ``ConsumerState/checkpoint`` from a source that is not trusted, such as a backup.
+///
+/// Checking a piece needs no memory for its open messages, which may be many more than its bytes.
+public struct CheckpointPiece: Sendable {
+    /// The settings of the consumers that the piece defines.
+    public private(set) var configurations: [ConsumerConfiguration] = []
+    /// The approximate memory that the piece's open and exhausted messages need, in bytes.
+    public private(set) var memoryBytes = 0
+
+    /// IDs are below this limit, so that a leader can count on from the highest one.
+    private static let idMax = UInt64.max / 2
+
+    private let nextSequence: Sequence
+    /// The consumer of the previous record.
+    private var id: UInt64?
+    /// The sequences after that consumer's last open and last exhausted message.
+    private var ends = (open: Sequence.zero, exhausted: Sequence.zero)
+
+    /// Checks the records of a topic whose next message gets `nextSequence`.
+    ///
+    /// - Throws: ``CodecError`` if a checkpoint of such a topic cannot contain them.
+    public init(_ records: UnsafeRawBufferPointer, nextSequence: Sequence) throws(CodecError) {
+        self.nextSequence = nextSequence
+        var reader = ByteReader(records)
+        while reader.remaining > 0 {
+            switch try ConsumerRecord.decode(&reader) {
+            case .define(let definition): try add(definition)
+            case .delete(let id): throw .invalid(field: "record", value: id)
+            case .progress(let id, let marks, let runs):
+                // A piece may continue the last consumer of the previous piece.
+                guard id == self.id ?? id, marks.cursor > .zero else {
+                    throw .invalid(field: "progress", value: id)
+                }
+                self.id = id
+                for run in runs { try add(run, before: min(marks.cursor, nextSequence)) }
+            }
+        }
+    }
+
+    private mutating func add(_ definition: ConsumerDefinition) throws(CodecError) {
+        let settings = definition.configuration
+        guard id.map({ $0 < definition.id }) ?? true, Self.idMax > definition.id,
+            definition.start > .zero, !settings.name.isEmpty, !settings.isVolatile
+        else { throw .invalid(field: "consumer", value: definition.id) }
+        let numbers =
+            settings.backoff + [
+                settings.ackWait, settings.deliveriesMax, settings.ackPendingMax,
+                settings.pull.waitingMax, settings.pull.batchMax, settings.pull.expiryMax,
+                settings.pull.bytesMax, settings.push.heartbeat, settings.inactiveThreshold,
+            ]
+        if let number = numbers.first(where: { $0 > UInt64(Int64.max) }) {
+            throw .invalid(field: "consumer setting", value: number)
+        }
+        configurations.append(settings)
+        (id, ends) = (definition.id, (.zero, .zero))
+    }
+
+    private mutating func add(_ run: ProgressRun, before limit: Sequence) throws(CodecError) {
+        let isExhausted = run.kind == .exhausted
+        guard run.kind != .done, run.end <= limit,
+            run.first >= (isExhausted ? ends.exhausted : ends.open)
+        else { throw .invalid(field: "run", value: run.first.rawValue) }
+        if isExhausted {
+            ends.exhausted = run.end
+            memoryBytes += Int(run.length) / 4
+        } else {
+            ends.open = run.end
+            memoryBytes += Int(run.length) * MemoryLayout<OpenMessage>.stride
+        }
+    }
+}

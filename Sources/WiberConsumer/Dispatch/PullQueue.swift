@@ -15,6 +15,9 @@ struct PullQueue {
         /// The run in which the inbox was last found reachable.
         var checkedIn: UInt64 = 0
 
+        /// Whether the request has received a message.
+        var isServed: Bool { remainder.messages < request.batch }
+
         init(_ request: PullRequest, inbox: [UInt8], horizon: Sequence, now: Instant) {
             self.inbox = inbox
             self.request = request
@@ -101,9 +104,17 @@ struct PullQueue {
     mutating func runTimers(_ host: any DispatchHost, last: ConsumerPosition) {
         let now = host.now
         removeAll { pull in
-            if pull.expiry <= now { host.send(.timeout(pull.remainder), to: pull.inbox) }
-            return pull.expiry <= now
-                || pull.nextHeartbeat <= now && host.reach(of: pull.inbox, .anyone) == .none
+            if pull.expiry <= now {
+                host.send(.timeout(pull.remainder), to: pull.inbox)
+                return true
+            }
+            guard pull.nextHeartbeat <= now else { return false }
+            // As in nats-server, a no-wait request that has stalled ends with the messages it has.
+            if pull.request.isNoWait, pull.isServed {
+                host.send(.noMessages, to: pull.inbox)
+                return true
+            }
+            return host.reach(of: pull.inbox, .anyone) == .none
         }
         deadline = .distantFuture
         for index in pulls.indices {
@@ -122,8 +133,8 @@ struct PullQueue {
         guard noWaitCount > 0 else { return }
         let next = host.nextSequence
         removeAll { pull in
-            let isServed = pull.remainder.messages < pull.request.batch
-            guard pull.request.isNoWait, pull.horizon <= next, isServed || pull.request.expiry == 0
+            guard pull.request.isNoWait, pull.horizon <= next,
+                pull.isServed || pull.request.expiry == 0
             else { return false }
             host.send(.noMessages, to: pull.inbox)
             return true

@@ -68,6 +68,17 @@ struct PullTests {
         #expect(rig.host.statuses == [.noMessages])
     }
 
+    @Test func `a no-wait request that max_ack_pending stalls ends in place of a heartbeat`() {
+        rig.publish("a", "a")
+        rig.create { $0.ackPendingMax = 1 }
+        let delivered = rig.pull(2) {
+            ($0.isNoWait, $0.expiry, $0.heartbeat) = (true, 5_000_000_000, 1_000_000_000)
+        }
+        #expect(delivered.count == 1 && rig.host.statuses.isEmpty)
+        rig.wait(milliseconds: 1_000)
+        #expect(rig.host.statuses == [.noMessages])
+    }
+
     @Test func `a no-wait request waits for a disk read`() {
         rig.publish("a")
         rig.create()

@@ -4,7 +4,7 @@ import WiberConsumer
 
 extension ConsumerCommand {
     struct Next: ParsableCommand {
-        /// What the command does with a message after printing it.
+        /// The reply to a message after it has been printed.
         enum Action: EnumerableFlag {
             case ack, nak, term, noAck
 

@@ -8,7 +8,7 @@ import WiberTransport
 
 /// Turns a change of a stream into the next meta command, according to this node's metadata.
 struct StreamPlanner {
-    /// What remains to be done for a request.
+    /// The remaining work of a request.
     enum Change {
         case create(TopicConfiguration)
         case update(StreamConfiguration)

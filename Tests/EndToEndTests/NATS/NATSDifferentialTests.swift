@@ -1,39 +1,13 @@
 import Foundation
-import Glibc
 import Testing
 
 extension EndToEnd {
     @Suite("Differential tests against nats-server")
     struct NATSDifferentialTests {
-        /// The nats-server that `./dev` installs, running on a free port.
-        private final class Reference {
-            let port: Int
-            private let process: ChildProcess
-
-            init(in folder: URL) throws {
-                let binary = Settings.projectRoot.appending(path: ".venv/bin/nats-server").path
-                try #require(
-                    FileManager.default.isExecutableFile(atPath: binary),
-                    "no .venv with nats-server: run ./dev check, which makes it"
-                )
-                port = try FreePorts.take(1)[0]
-                let output = folder.appending(path: "nats-server.out")
-                process = try ChildProcess(
-                    [binary, "-a", "127.0.0.1", "-p", "\(port)", "-l", "/dev/null"],
-                    folder: folder,
-                    output: output,
-                    errors: output
-                )
-                try obtain("nats-server") { try Socket(port: port) }
-            }
-
-            deinit { _ = try? process.end(SIGKILL) }
-        }
-
         /// Compares both servers' replies to the scripts of `count` seeds.
         private func compare(from seed: Int, count: Int) throws {
             let cluster = try Cluster.started(nodes: 1)
-            let reference = try Reference(in: cluster.folder)
+            let reference = try ReferenceServer(in: cluster.folder)
             let script = Settings.projectRoot.appending(
                 path: "Tests/EndToEndTests/Clients/differential.py"
             )
@@ -50,7 +24,7 @@ extension EndToEnd {
 
         @Test func `INFO has every field of nats-server's, with the same JSON type`() throws {
             let cluster = try Cluster.started(nodes: 1)
-            let reference = try Reference(in: cluster.folder)
+            let reference = try ReferenceServer(in: cluster.folder)
             func types(_ port: Int) throws -> [String: String] {
                 let json = Data(try LineClient(port: port).info.utf8.dropFirst(5))
                 let fields = try JSONSerialization.jsonObject(with: json) as? [String: Any]
@@ -72,7 +46,7 @@ extension EndToEnd {
 
         @Test func `pub and sub work with nats-server, and other commands say why not`() throws {
             let cluster = try Cluster(nodes: 1)
-            let reference = try Reference(in: cluster.folder)
+            let reference = try ReferenceServer(in: cluster.folder)
             let server = ["-s", "127.0.0.1:\(reference.port)"]
             let listener = try BackgroundCommand(["sub", "news", "--count", "1", "--raw"] + server)
             try eventually("a message is heard") {

@@ -1,0 +1,671 @@
+"""The conversations of jetstream_differential.py.
+
+Each starts with the empty stream S on the subjects s.>. A conversation must not depend on a server
+being fast: it waits for the messages that it expects, and checks only lower bounds on time.
+"""
+
+import time
+
+MS = 1_000_000
+SECOND = 1000 * MS
+FAR_FUTURE = "2200-01-01T00:00:00Z"
+ADVISORY = "$JS.EVENT.ADVISORY.CONSUMER"
+
+ALL = []
+
+
+def conversation(function):
+    ALL.append(function)
+    return function
+
+
+def wait_for_deletion(talk, name):
+    end = time.monotonic() + 10
+    while "error" not in talk.quietly(f"$JS.API.CONSUMER.INFO.S.{name}") and time.monotonic() < end:
+        talk.next(0, 0.02)
+    talk.state(name)
+
+
+def let_pass(talk, milliseconds):
+    """Lets time pass on the server, through a pull that expires."""
+    talk.consumer("TIMER", filter_subject="s.never")
+    talk.pull(1, name="TIMER", batch=1, expires=milliseconds * MS)
+
+
+# Creating, listing and deleting
+
+
+@conversation
+def defaults(talk):
+    talk.store("ab")
+    talk.create()
+    talk.create("NONE", ack_policy="none")
+    talk.create("PUSH", deliver_subject="out", idle_heartbeat=SECOND, flow_control=True)
+    talk.api("CONSUMER.INFO.S.C")
+
+
+@conversation
+def all_pull_settings(talk):
+    talk.create(
+        description="text", deliver_policy="by_start_sequence", opt_start_seq=7, ack_policy="all",
+        max_deliver=9, backoff=[SECOND, 2 * SECOND], filter_subjects=["s.b", "s.a"],
+        replay_policy="original", sample_freq="50%", max_waiting=3, max_ack_pending=4,
+        headers_only=True, max_batch=5, max_expires=6 * SECOND, max_bytes=700,
+        inactive_threshold=80 * SECOND, num_replicas=1, mem_storage=True, metadata={"k": "v"},
+    )  # fmt: skip
+
+
+@conversation
+def ways_to_name_a_consumer(talk):
+    def body(**config):
+        return {"stream_name": "S", "config": {"ack_policy": "explicit"} | config}
+
+    talk.api("CONSUMER.DURABLE.CREATE.S.OLD", body(durable_name="OLD"))
+    talk.api("CONSUMER.CREATE.S.NAMED", body(name="NAMED"))
+    talk.api("CONSUMER.CREATE.S.F.s.*.x", body(durable_name="F", filter_subject="s.*.x"))
+    talk.api("CONSUMER.CREATE.S.G.s.a", body(durable_name="G", filter_subject="s.b"))
+    talk.api("CONSUMER.CREATE.S.G", body(durable_name="H"))
+    talk.api("CONSUMER.CREATE.S.G", body(durable_name="G", name="H"))
+    talk.api("CONSUMER.DURABLE.CREATE.S.G", body())
+    talk.api("CONSUMER.CREATE.S", body(durable_name="G"))
+    talk.api("CONSUMER.CREATE.S.G", body(name="G") | {"stream_name": "T"})
+    talk.api("CONSUMER.CREATE.T.G", body(name="G") | {"stream_name": "T"})
+    talk.api("CONSUMER.CREATE.S.G", {"stream_name": "S"})
+    talk.api("CONSUMER.CREATE.S.G", "{")
+    made = talk.prepare("$JS.API.CONSUMER.CREATE.S", body())
+    talk.note(f"generated: {bool(made['name'])}, {made['config']['inactive_threshold']}")
+
+
+@conversation
+def invalid_settings(talk):
+    push = {"deliver_subject": "out"}
+    for settings in [
+        {"deliver_policy": "by_start_sequence"}, {"deliver_policy": "by_start_time"},
+        {"opt_start_seq": 3}, {"deliver_policy": "last_per_subject"}, {"ack_policy": "some"},
+        {"filter_subject": "s..a"}, {"filter_subject": "s.a", "filter_subjects": ["s.b"]},
+        {"filter_subjects": ["s.a", ""]}, {"filter_subjects": ["s.a", "s.a"]},
+        {"idle_heartbeat": SECOND}, {"flow_control": True}, {"rate_limit_bps": 8},
+        {"max_waiting": -1}, {"max_batch": -1}, {"max_expires": 5}, {"num_replicas": 3},
+        {"sample_freq": "often"}, {"deliver_subject": "out.*"}, {"deliver_subject": "s.a"},
+        push | {"max_waiting": 1}, push | {"idle_heartbeat": MS}, push | {"flow_control": True},
+        push | {"ack_policy": "none", "max_ack_pending": 5},
+    ]:  # fmt: skip
+        talk.consumer(**settings)
+        talk.quietly("$JS.API.CONSUMER.DELETE.S.C")
+
+
+@conversation
+def names_and_lists(talk):
+    talk.api("CONSUMER.NAMES.S")
+    talk.api("CONSUMER.LIST.S")
+    for name in ("b", "C", "a"):
+        talk.consumer(name)
+    for offset in (0, 2, 9):
+        talk.api("CONSUMER.NAMES.S", {"offset": offset})
+    talk.api("CONSUMER.LIST.S", {"offset": 1})
+    talk.note(f"count: {talk.prepare('$JS.API.STREAM.INFO.S')['state']['consumer_count']}")
+    talk.api("CONSUMER.DELETE.S.a")
+    talk.api("CONSUMER.NAMES.S")
+
+
+@conversation
+def missing_streams_and_consumers(talk):
+    for verb in ("INFO", "DELETE", "PAUSE"):
+        talk.api(f"CONSUMER.{verb}.S.C")
+        talk.api(f"CONSUMER.{verb}.T.C")
+    talk.api("CONSUMER.NAMES.T")
+    talk.api("CONSUMER.LIST.T")
+    talk.api("CONSUMER.MSG.NEXT.S.C")
+    talk.api("CONSUMER.MSG.NEXT.T.C")
+    talk.request("$JS.ACK.S.C.1.1.1.1795384642336150954.0", "+ACK")
+    talk.consumer()
+    talk.api("CONSUMER.INFO.S.C", "body")
+
+
+@conversation
+def limits_of_the_stream(talk):
+    limits = {"max_ack_pending": 10, "inactive_threshold": 60 * SECOND}
+    config = {"name": "S", "subjects": ["s.>"], "max_consumers": 1, "consumer_limits": limits}
+    talk.prepare("$JS.API.STREAM.DELETE.S")
+    talk.prepare("$JS.API.STREAM.CREATE.S", config)
+    talk.consumer(max_ack_pending=11)
+    talk.consumer(inactive_threshold=61 * SECOND)
+    talk.create()
+    talk.consumer("SECOND")
+    talk.consumer(description="An update is no new consumer.")
+
+
+@conversation
+def update(talk):
+    talk.store("abab")
+    talk.create(action="update")
+    talk.consumer(filter_subject="s.a", max_ack_pending=1)
+    talk.create(action="create", filter_subject="s.a", max_ack_pending=1)
+    talk.create(action="create", filter_subject="s.b")
+    for change in [
+        {"deliver_policy": "new"}, {"ack_policy": "all"}, {"replay_policy": "original"},
+        {"max_waiting": 7}, {"deliver_subject": "out"},
+    ]:  # fmt: skip
+        talk.consumer(filter_subject="s.a", **change)
+    talk.pull(1)
+    talk.pull(1, batch=1, expires=50 * MS)
+    talk.consumer(filter_subject="s.a", max_ack_pending=2)
+    talk.pull(1)
+    talk.create(action="update", filter_subject="s.b", description="new", headers_only=True)
+    talk.drain()
+
+
+@conversation
+def domain_prefix(talk):
+    talk.request("s.a", "stored")
+    subject, body = talk.creation("C", "", {})
+    talk.request(f"$JS.hub.API.{subject}", body)
+    talk.ack(talk.request("$JS.hub.API.CONSUMER.MSG.NEXT.S.C"))
+    talk.request("$JS.hub.API.CONSUMER.NAMES.S")
+    talk.request("$JS.hub.API.STREAM.NAMES")
+    talk.request("$JS.other.API.STREAM.NAMES")
+
+
+# Pull requests
+
+
+@conversation
+def request_bodies(talk):
+    talk.store("abcdefghi")
+    talk.consumer()
+    for count, body in [(1, ""), (2, "2"), (1, "text"), (1, "{}"), (1, '{"batch":-4}'), (1, "{")]:
+        talk.pull(count, body)
+    talk.pull(2, batch=2, no_wait=True)
+    talk.state()
+
+
+@conversation
+def no_wait_and_expiry(talk):
+    talk.consumer()
+    talk.pull(1, batch=5, no_wait=True)
+    talk.pull(1, batch=5, no_wait=True, expires=50 * MS)
+    start = time.monotonic()
+    talk.pull(1, batch=5, max_bytes=900, expires=100 * MS)
+    talk.took(start, 0.1)
+    for request in ({"no_wait": True}, {"no_wait": True, "expires": 60 * SECOND}):
+        talk.store("ab")
+        talk.pull(3, batch=5, **request)
+    talk.store("ab")
+    talk.pull(3, batch=5, expires=500 * MS)
+    talk.state()
+
+
+@conversation
+def waiting_requests_take_turns(talk):
+    talk.consumer()
+    first, second = talk.begin(batch=3), talk.begin(batch=2)
+    talk.pull(1, batch=1, no_wait=True)
+    talk.state()
+    for sid in (first, second, first, second, first):
+        talk.store("a")
+        talk.read(sid)
+    talk.state()
+
+
+@conversation
+def a_request_without_interest_is_dropped(talk):
+    talk.consumer()
+    talk.unsubscribe(talk.begin(batch=3))
+    kept = talk.begin(batch=1)
+    talk.store("a")
+    talk.read(kept)
+    talk.state()
+
+
+@conversation
+def max_bytes(talk):
+    # With its subject and its ack subject, each message counts 142 bytes.
+    talk.store("aaaaaaaa", payload="x" * 100)
+    talk.consumer()
+    talk.pull(1, batch=5, max_bytes=141)
+    talk.pull(1, batch=5, max_bytes=142)
+    talk.pull(3, batch=5, max_bytes=300)
+    talk.pull(3, batch=2, max_bytes=1000)
+    talk.pull(4, batch=5, max_bytes=1000, expires=500 * MS)
+    talk.store("a", payload="x" * 100, headers={"Key": "value"})
+    talk.pull(2, batch=1, max_bytes=1000)
+    talk.state()
+
+
+@conversation
+def limits_on_requests(talk):
+    talk.consumer(max_batch=2, max_expires=90 * SECOND, max_bytes=500, max_waiting=1)
+    talk.pull(1, batch=3)
+    talk.pull(1, batch=1, expires=91 * SECOND)
+    talk.pull(1, batch=1, max_bytes=501)
+    talk.pull(1, batch=1, expires=SECOND, idle_heartbeat=600 * MS)
+    waiting = talk.begin(batch=1, expires=60 * SECOND)
+    talk.pull(1, batch=1, expires=60 * SECOND)
+    talk.silence(talk.begin(batch=1, expires=60 * SECOND, idle_heartbeat=20 * SECOND))
+    talk.api("CONSUMER.DELETE.S.C")
+    talk.read(waiting)
+    talk.consumer("PUSH", deliver_subject="out")
+    talk.pull(1, name="PUSH")
+
+
+@conversation
+def deleting_the_stream_ends_requests(talk):
+    talk.consumer()
+    waiting = talk.begin(batch=2)
+    talk.state()
+    talk.api("STREAM.DELETE.S")
+    talk.read(waiting)
+
+
+@conversation
+def pull_heartbeats(talk):
+    talk.store("ab")
+    talk.consumer(filter_subject="s.a")
+    waiting = talk.begin(batch=2, expires=60 * SECOND, idle_heartbeat=200 * MS)
+    talk.read(waiting, 3)
+    talk.unsubscribe(waiting)
+
+
+@conversation
+def max_ack_pending(talk):
+    talk.store("abc")
+    talk.consumer(max_ack_pending=2)
+    first, _, _ = talk.pull(3, batch=3, expires=500 * MS)
+    talk.pull(1, batch=1, expires=50 * MS)
+    waiting = talk.begin(batch=1)
+    talk.silence(waiting)
+    talk.ack(first)
+    talk.read(waiting)
+    talk.state()
+
+
+# Acknowledgements
+
+
+@conversation
+def explicit_acks(talk):
+    talk.store("abcde")
+    talk.consumer()
+    messages = talk.drain()
+    for index, kind in [(1, "+ACK"), (1, "+ACK"), (4, "unknown"), (0, ""), (3, "+OK"), (2, "+ACK")]:
+        talk.ack(messages[index], kind)
+        talk.state()
+    talk.ack(messages[0], "-NAK")
+    talk.drain()
+
+
+@conversation
+def ack_all_and_none(talk):
+    talk.store("abab")
+    talk.consumer(ack_policy="all")
+    messages = talk.drain()
+    for index in (2, 0, 3):
+        talk.ack(messages[index])
+        talk.state()
+    talk.consumer("NONE", ack_policy="none", filter_subject="s.a")
+    talk.pull(1, name="NONE")
+    talk.state("NONE")
+    talk.drain("NONE")
+    talk.state("NONE")
+
+
+@conversation
+def ack_and_next(talk):
+    talk.store("abcdef")
+    talk.consumer()
+    message = talk.pull(1)[0]
+    for count, kind in [(1, "+NXT"), (2, "+NXT 2"), (3, '+NXT {"batch":5,"no_wait":true}')]:
+        talk.note(kind)
+        message = talk.read(talk.ask(message.reply, kind), count)[0]
+    talk.state()
+
+
+@conversation
+def nak(talk):
+    talk.store("abcd")
+    talk.consumer()
+    first, second, _ = talk.pull(3, batch=3)
+    talk.ack(first, "-NAK")
+    talk.ack(second, "-NAK")
+    talk.state()
+    first, second, _ = talk.drain()
+    for message, kind in [(first, '-NAK {"delay":200000000}'), (second, "-NAK 200ms")]:
+        start = time.monotonic()
+        talk.ack(message, kind)
+        talk.pull(1)
+        talk.took(start, 0.2)
+    talk.state()
+
+
+@conversation
+def progress_restarts_ack_wait(talk):
+    talk.store("a")
+    talk.consumer(ack_wait=SECOND)
+    message = talk.pull(1)[0]
+    let_pass(talk, 200)
+    start = time.monotonic()
+    talk.ack(message, "+WPI")
+    talk.pull(1)
+    talk.took(start, 1)
+
+
+@conversation
+def term(talk):
+    talk.store("abc")
+    talk.consumer()
+    first, second, _ = talk.drain()
+    talk.ack(second, "+TERM")
+    talk.state()
+    talk.ack(first, "+TERM with a reason")
+    talk.state()
+    talk.drain()
+
+
+@conversation
+def removed_messages(talk):
+    talk.store("abcdefg")
+    talk.consumer()
+    first, second, _ = talk.pull(3, batch=3)
+    talk.ack(second, "-NAK")
+    for sequence in (2, 5):
+        talk.api("STREAM.MSG.DELETE.S", {"seq": sequence})
+    talk.pull(2, batch=2)
+    talk.state()
+    talk.api("STREAM.PURGE.S")
+    talk.state()
+    talk.ack(first)
+    talk.store("a")
+    talk.drain()
+
+
+# Start positions and filters
+
+
+def start_positions(talk, **filters):
+    talk.store("abca")
+    middle = talk.prepare("$JS.API.STREAM.MSG.GET.S", {"seq": 3})["message"]["time"]
+    talk.store("bc")
+    starts = {
+        "ALL": {"deliver_policy": "all"},
+        "LAST": {"deliver_policy": "last"},
+        "NEW": {"deliver_policy": "new"},
+        "SEQUENCE": {"deliver_policy": "by_start_sequence", "opt_start_seq": 3},
+        "BEYOND": {"deliver_policy": "by_start_sequence", "opt_start_seq": 8},
+        "TIME": {"deliver_policy": "by_start_time", "opt_start_time": middle},
+        "PAST": {"deliver_policy": "by_start_time", "opt_start_time": "2001-01-01T00:00:00Z"},
+        "FUTURE": {"deliver_policy": "by_start_time", "opt_start_time": FAR_FUTURE},
+        "EACH": {"deliver_policy": "last_per_subject"} | ({} if filters else {"filter_subject": ">"}),
+    }
+    for name, start in starts.items():
+        subject, body = talk.creation(name, "", start | filters)
+        talk.prepare(f"$JS.API.{subject}", body)
+        talk.state(name)
+    talk.store("aa")
+    for name in starts:
+        talk.drain(name)
+        talk.state(name)
+
+
+@conversation
+def start_positions_without_a_filter(talk):
+    start_positions(talk)
+
+
+@conversation
+def start_positions_with_a_filter(talk):
+    start_positions(talk, filter_subject="s.a")
+
+
+@conversation
+def start_positions_with_two_filters(talk):
+    start_positions(talk, filter_subjects=["s.a", "*.b"])
+
+
+@conversation
+def start_positions_without_messages(talk):
+    for stage in ("EMPTY", "PURGED"):
+        for policy in ("all", "last", "new", "last_per_subject"):
+            talk.consumer(stage + policy, deliver_policy=policy, filter_subject="s.*")
+            talk.state(stage + policy)
+        talk.store("ab")
+        talk.prepare("$JS.API.STREAM.PURGE.S")
+    talk.store("b")
+    talk.consumer(deliver_policy="last", filter_subject="s.a")
+    talk.state()
+
+
+@conversation
+def headers(talk):
+    talk.store("a")
+    talk.store("b", payload="")
+    talk.store("c", headers={"Key": "value", "Nats-Msg-Id": "one"})
+    talk.store("d", headers={"Nats-TTL-Like": "x", "Nats-Expected-Stream": "S"})
+    talk.consumer()
+    talk.drain()
+    talk.consumer("HEADERS", headers_only=True)
+    talk.drain("HEADERS")
+
+
+# Push consumers
+
+
+@conversation
+def push_follows_interest(talk):
+    talk.store("ab")
+    talk.consumer(deliver_subject="out", max_ack_pending=3)
+    talk.state()
+    out = talk.subscribe("out")
+    first, _ = talk.read(out, 2)
+    talk.store("cd")
+    talk.read(out)
+    talk.silence(out)
+    talk.ack(first)
+    talk.read(out)
+    talk.state()
+    talk.consumer(deliver_subject="elsewhere", max_ack_pending=3)
+    talk.unsubscribe(out)
+    let_pass(talk, 100)
+    talk.store("e")
+    talk.state()
+    talk.consumer(deliver_subject="elsewhere", max_ack_pending=9)
+    talk.read(talk.subscribe("elsewhere"), 4)
+
+
+@conversation
+def push_redelivers(talk):
+    talk.store("a")
+    out = talk.subscribe("out")
+    start = time.monotonic()
+    talk.consumer(deliver_subject="out", ack_wait=100 * MS, max_deliver=3)
+    talk.read(out, 3)
+    talk.took(start, 0.2)
+    let_pass(talk, 300)
+    talk.state()
+
+
+@conversation
+def push_heartbeats(talk):
+    talk.store("aab")
+    out = talk.subscribe("out")
+    talk.consumer(deliver_subject="out", idle_heartbeat=300 * MS, filter_subject="s.a")
+    talk.read(out, 4)
+    talk.unsubscribe(out)
+
+
+@conversation
+def queue_groups(talk):
+    talk.store("a" * 40)
+    plain, strangers = talk.subscribe("out"), talk.subscribe("out", "strangers")
+    talk.consumer(deliver_subject="out", deliver_group="workers")
+    talk.silence(plain)
+    talk.state()
+    talk.unsubscribe(strangers)
+    workers = [talk.subscribe("out", "workers") for _ in range(2)]
+    # Once the group is active, a plain subscription gets a copy of every message.
+    talk.read(plain, 40)
+    talk.state()
+    replies = [message.reply for sid in workers for message in talk.unread[sid]]
+    talk.note(f"{len(replies)} deliveries of {len(set(replies))} messages")
+    for sid in workers:
+        talk.unread[sid].clear()
+
+
+@conversation
+def flow_control(talk):
+    def until_stalled(sid):
+        """Returns the stream sequences, and the flow control subjects, up to a heartbeat."""
+        sequences, requests = [], []
+        while True:
+            message = talk.next(sid)
+            if not message.status:
+                sequences.append(int(message.reply.split(".")[5]))
+            elif message.reply:
+                requests.append(message)
+            elif "Nats-Consumer-Stalled" in message.headers or sequences[-1:] == [40]:
+                return sequences, requests, message
+
+    talk.store("a" * 40, payload="x" * 100_000)
+    out = talk.subscribe("out")
+    ordered = {"ack_policy": "none", "flow_control": True, "idle_heartbeat": 200 * MS}
+    talk.consumer(deliver_subject="out", **ordered)
+    sequences, requests, heartbeat = until_stalled(out)
+    talk.note(f"stalls at about 2 MiB: {18 <= len(sequences) <= 24}")
+    talk.note(f"requests: {[(r.status, r.reply.rsplit('.', 1)[0]) for r in requests]}")
+    talk.note(f"named: {heartbeat.headers['Nats-Consumer-Stalled'] == requests[0].reply}")
+    talk.publish(requests[0].reply)
+    while len(sequences) < 40:
+        more, _, heartbeat = until_stalled(out)
+        sequences += more
+        talk.publish(heartbeat.headers.get("Nats-Consumer-Stalled", "nobody"))
+    talk.note(f"in order: {sequences == list(range(1, 41))}")
+    talk.unsubscribe(out)
+
+
+@conversation
+def replay_at_the_original_pace(talk):
+    talk.store("a")
+    let_pass(talk, 300)
+    talk.store("b")
+    start = time.monotonic()
+    talk.consumer(replay_policy="original")
+    talk.pull(2, batch=2)
+    talk.took(start, 0.25)
+
+
+@conversation
+def rate_limit(talk):
+    # The first megabyte is a burst, and the second takes half a second.
+    talk.store("a" * 8, payload="x" * 262_144)
+    out = talk.subscribe("out")
+    start = time.monotonic()
+    talk.consumer(deliver_subject="out", rate_limit_bps=16 << 20)
+    talk.read(out, 8)
+    talk.took(start, 0.4)
+
+
+# Pause, reset and inactivity
+
+
+@conversation
+def pause(talk):
+    talk.store("ab")
+    talk.consumer()
+    talk.api("CONSUMER.PAUSE.S.C", {"pause_until": FAR_FUTURE})
+    talk.api("CONSUMER.INFO.S.C")
+    talk.pull(1, batch=1, expires=50 * MS)
+    talk.consumer(description="An update does not end the pause.")
+    talk.pull(1, batch=1, expires=50 * MS)
+    talk.api("CONSUMER.PAUSE.S.C")
+    talk.pull(1)
+    talk.api("CONSUMER.PAUSE.S.C", {"pause_until": "2001-01-01T00:00:00Z"})
+    talk.state()
+    talk.create("BORN_PAUSED", pause_until=FAR_FUTURE)
+
+
+@conversation
+def a_pause_ends_by_itself(talk):
+    talk.store("a")
+    talk.consumer()
+    start = time.monotonic()
+    until = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1.3))
+    talk.prepare("$JS.API.CONSUMER.PAUSE.S.C", {"pause_until": until})
+    talk.pull(1)
+    talk.took(start, 0.25)
+    talk.state()
+
+
+@conversation
+def reset(talk):
+    talk.store("abcd")
+    talk.consumer()
+    first, _, third = talk.pull(3, batch=3)
+    talk.ack(first)
+    talk.ack(third)
+    talk.api("CONSUMER.RESET.S.C")
+    talk.drain()
+    talk.prepare("$JS.API.CONSUMER.RESET.S.C", {"seq": 4})
+    talk.state()
+    talk.drain()
+    talk.consumer("LATER", deliver_policy="by_start_sequence", opt_start_seq=3)
+    talk.api("CONSUMER.RESET.S.LATER", {"seq": 2})
+    talk.consumer("NEW", deliver_policy="new")
+    talk.api("CONSUMER.RESET.S.NEW", {"seq": 2})
+
+
+@conversation
+def inactive_threshold(talk):
+    out = talk.subscribe("out")
+    talk.consumer("PUSH", deliver_subject="out", inactive_threshold=500 * MS)
+    talk.consumer("WAITING", inactive_threshold=500 * MS)
+    waiting = talk.begin(name="WAITING")
+    start = time.monotonic()
+    talk.consumer("IDLE", inactive_threshold=700 * MS)
+    wait_for_deletion(talk, "IDLE")
+    talk.took(start, 0.7)
+    talk.api("CONSUMER.NAMES.S")
+    talk.unsubscribe(out)
+    talk.unsubscribe(waiting)
+    wait_for_deletion(talk, "PUSH")
+    wait_for_deletion(talk, "WAITING")
+
+
+# Advisories
+
+
+@conversation
+def advisories_of_a_consumer(talk):
+    kinds = ("CREATED", "DELETED", "MSG_NAKED", "MSG_TERMINATED", "PAUSE")
+    created, deleted, naked, terminated, paused = (
+        talk.subscribe(f"{ADVISORY}.{kind}.S.C") for kind in kinds
+    )
+    sampled = talk.subscribe("$JS.EVENT.METRIC.CONSUMER.ACK.S.C")
+    talk.store("ab")
+    talk.consumer(sample_freq="100%")
+    talk.read(created)
+    first, second = talk.drain()
+    talk.ack(first)
+    talk.read(sampled)
+    talk.ack(second, "-NAK")
+    talk.read(naked)
+    talk.ack(talk.pull(1)[0], "+TERM no use")
+    talk.read(terminated)
+    for body in ({"pause_until": FAR_FUTURE}, ""):
+        talk.prepare("$JS.API.CONSUMER.PAUSE.S.C", body)
+        talk.read(paused)
+    talk.prepare("$JS.API.CONSUMER.DELETE.S.C")
+    talk.read(deleted)
+
+
+@conversation
+def a_stream_captures_max_deliveries(talk):
+    subject = f"{ADVISORY}.MAX_DELIVERIES.S.*"
+    talk.prepare("$JS.API.STREAM.CREATE.DEAD", {"name": "DEAD", "subjects": [subject]})
+    reader = {"stream_name": "DEAD", "config": {"durable_name": "R", "ack_policy": "explicit"}}
+    talk.prepare("$JS.API.CONSUMER.CREATE.DEAD.R", reader)
+    talk.store("ab")
+    talk.consumer(max_deliver=2)
+    for _ in range(2):
+        talk.ack(talk.pull(1)[0], "-NAK")
+    talk.drain()
+    talk.api("CONSUMER.MSG.NEXT.DEAD.R")
+    talk.state()

@@ -1,0 +1,308 @@
+"""Holds the same JetStream conversations with Wiber and nats-server, and compares the replies.
+
+    jetstream_differential.py WIBER-PORT NATS-PORT [--only REGEX] [--show]
+
+Both servers must serve the domain `hub`. If replies differ, the conversation is printed, and the
+exit status is 1. The conversations are in jetstream_conversations.py.
+"""
+
+import argparse
+import collections
+import difflib
+import json
+import re
+import socket
+import sys
+import time
+import zlib
+from concurrent.futures import ThreadPoolExecutor
+
+import jetstream_conversations
+
+# Seconds to wait for a message that is expected, and for one that is not.
+PATIENCE = 10.0
+SILENCE = 0.1
+# nats-server applies some changes after its reply, so it gets several attempts. Wiber gets one.
+REFERENCE_ATTEMPTS = 3
+
+# JSON fields whose values depend on the clock or on chance. Only their types are compared.
+VARYING = {
+    "ack_time", "created", "first_ts", "id", "last_active", "last_ts", "leader", "pause_remaining",
+    "time", "timestamp", "ts",
+}  # fmt: skip
+
+# Deliberate differences: a reason, and a substitution that is applied to both transcripts.
+DELIBERATE = [
+    (
+        "The text after a JSON error is the parser's own.",
+        r'(invalid JSON|400 Bad Request - (?!heartbeat))(\\.|[^"\n])*',
+        r"\1",
+    ),
+]
+
+Message = collections.namedtuple("Message", "subject reply status headers payload")
+
+
+class Connection:
+    """A raw NATS connection that keeps the unread messages of each subscription."""
+
+    def __init__(self, port):
+        self.socket = socket.create_connection(("127.0.0.1", port))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.rest = bytearray()
+        self.unread = []
+        options = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True}
+        self.send(f"CONNECT {json.dumps(options)}\r\n")
+
+    def send(self, text):
+        self.socket.settimeout(PATIENCE)
+        self.socket.sendall(text.encode())
+
+    def subscribe(self, subject=None, queue=""):
+        """Subscribes to a subject or to a new inbox, and returns the subscription's ID."""
+        sid = len(self.unread)
+        self.unread.append(collections.deque())
+        self.send(f"SUB {subject or f'inbox.{sid}'} {queue} {sid}\r\n")
+        return sid
+
+    def unsubscribe(self, sid):
+        self.send(f"UNSUB {sid}\r\n")
+
+    def publish(self, subject, body="", reply="", headers=None):
+        payload = body if isinstance(body, str) else json.dumps(body)
+        if not headers:
+            return self.send(f"PUB {subject} {reply} {len(payload)}\r\n{payload}\r\n")
+        fields = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        block = f"NATS/1.0\r\n{fields}\r\n"
+        sizes = f"{len(block)} {len(block) + len(payload)}"
+        self.send(f"HPUB {subject} {reply} {sizes}\r\n{block}{payload}\r\n")
+
+    def ask(self, subject, body="", headers=None):
+        """Publishes with a new inbox as the reply subject, and returns that subscription's ID."""
+        sid = self.subscribe()
+        self.publish(subject, body, f"inbox.{sid}", headers)
+        return sid
+
+    def next(self, sid, seconds=PATIENCE):
+        """Returns the next message of a subscription, or None if none arrives in time."""
+        end = time.monotonic() + seconds
+        while not self.unread[sid]:
+            if self.parse():
+                continue
+            self.socket.settimeout(max(end - time.monotonic(), 0.001))
+            try:
+                piece = self.socket.recv(1 << 20)
+            except TimeoutError:
+                return None
+            if not piece:
+                raise ConnectionError("the server closed the connection")
+            self.rest += piece
+        return self.unread[sid].popleft()
+
+    def parse(self):
+        """Consumes the first frame, or returns False if it is incomplete."""
+        length = self.rest.find(b"\r\n")
+        if length < 0:
+            return False
+        verb, *words = self.rest[:length].decode().split()
+        start = length + 2
+        if verb in ("MSG", "HMSG"):
+            end = start + int(words.pop())
+            middle = start + (int(words.pop()) if verb == "HMSG" else 0)
+            if len(self.rest) < end + 2:
+                return False
+            first, *fields = self.rest[start:middle].decode().split("\r\n")
+            status = first.removeprefix("NATS/1.0").strip()
+            headers = dict(field.split(": ", 1) for field in fields if field)
+            payload = self.rest[middle:end].decode()
+            message = Message(words[0], "".join(words[2:]), status, headers, payload)
+            self.unread[int(words[1])].append(message)
+            start = end + 2
+        elif verb == "PING":
+            self.send("PONG\r\n")
+        elif verb == "-ERR":
+            raise ConnectionError(" ".join(words))
+        del self.rest[:start]
+        return True
+
+
+def flattened(value, path=""):
+    """Yields one line for each scalar of a JSON value, in the order of the keys."""
+    if isinstance(value, dict) and value:
+        for key in sorted(value):
+            if key in VARYING:
+                yield f"{path}{key} = <{type(value[key]).__name__}>"
+            else:
+                yield from flattened(value[key], f"{path}{key}.")
+    elif isinstance(value, list) and any(isinstance(item, dict) for item in value):
+        for index, item in enumerate(value):
+            yield from flattened(item, f"{path}{index}.")
+    else:
+        yield f"{path[:-1]} = {json.dumps(value)}"
+
+
+def described(message):
+    """Returns the lines for a message, without what depends on the clock or on chance."""
+    if message is None:
+        return ["nothing"]
+    reply = re.sub(r"\.\d{19}\.", ".<time>.", message.reply)
+    headers = [f"[{name}: {value}]" for name, value in sorted(message.headers.items())]
+    subject = re.sub(r"^inbox\.\d+", "inbox", message.subject)
+    head = " ".join(filter(None, [subject, reply, message.status, *headers]))
+    head = re.sub(r"(\$JS\.FC\.\w+\.\w+)\.\w+", r"\1.<token>", head)
+    payload = message.payload
+    if payload.startswith("{"):
+        return [head] + ["  " + line for line in flattened(json.loads(payload))]
+    if len(payload) > 80:
+        payload = f"{len(payload)} bytes, CRC-32 {zlib.crc32(payload.encode()):08x}"
+    return [f"{head} '{payload}'"]
+
+
+class Conversation(Connection):
+    """A connection that writes a transcript. The stream is S, and the default consumer is C."""
+
+    def __init__(self, port):
+        super().__init__(port)
+        self.lines = []
+
+    def note(self, text):
+        self.lines.append(text)
+
+    def read(self, sid, count=1, seconds=PATIENCE):
+        """Records and returns the next messages of a subscription."""
+        messages = []
+        while len(messages) < count and None not in messages:
+            messages.append(self.next(sid, seconds))
+            self.lines += ["  " + line for line in described(messages[-1])]
+        return messages
+
+    def silence(self, sid):
+        """Records that a subscription receives nothing for a moment."""
+        self.read(sid, seconds=SILENCE)
+
+    def request(self, subject, body="", headers=None):
+        """Records a request and its reply."""
+        self.note(f"{subject} {body}"[:300])
+        return self.read(self.ask(subject, body, headers))[0]
+
+    def api(self, subject, body=""):
+        self.request(f"$JS.API.{subject}", body)
+
+    def quietly(self, subject, body="", headers=None):
+        """Returns the JSON reply to a request, and records nothing."""
+        return json.loads(self.next(self.ask(subject, body, headers)).payload)
+
+    def prepare(self, subject, body="", headers=None):
+        """Sends a request that must succeed, and records nothing."""
+        reply = self.quietly(subject, body, headers)
+        assert "error" not in reply, reply
+        return reply
+
+    def store(self, names, payload=None, headers=None):
+        """Stores one message on s.<letter> for each letter."""
+        for name in names:
+            self.prepare(f"s.{name}", name * 3 if payload is None else payload, headers)
+
+    def create(self, name="C", action="", **settings):
+        """Creates or updates a durable consumer, and records the whole reply."""
+        self.api(*self.creation(name, action, settings))
+
+    def consumer(self, name="C", **settings):
+        """Creates or updates a durable consumer, and records only an error."""
+        subject, body = self.creation(name, "", settings)
+        error = self.quietly(f"$JS.API.{subject}", body).get("error")
+        self.note(f"consumer {name} {settings}")
+        self.note(f"  {json.dumps(error, sort_keys=True) if error else 'accepted'}")
+
+    def creation(self, name, action, settings):
+        config = {"durable_name": name, "ack_policy": "explicit"} | settings
+        return f"CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": config, "action": action}
+
+    def state(self, name="C"):
+        """Records a consumer's info in one line, without its configuration."""
+        info = self.quietly(f"$JS.API.CONSUMER.INFO.S.{name}")
+        hidden = ("cluster", "config", "created", "name", "stream_name", "ts", "type")
+        shown = {key: value for key, value in info.items() if key not in hidden}
+        self.note(f"state of {name}")
+        self.note("  " + ", ".join(flattened(shown)).replace(" = ", "="))
+
+    def begin(self, body="", name="C", **request):
+        """Sends a pull request, and returns the ID of its inbox."""
+        self.note(f"pull from {name} {request or body}")
+        return self.ask(f"$JS.API.CONSUMER.MSG.NEXT.S.{name}", request or body)
+
+    def pull(self, count, body="", name="C", **request):
+        """Sends a pull request, and records `count` messages or statuses."""
+        return self.read(self.begin(body, name, **request), count)
+
+    def drain(self, name="C"):
+        """Records all messages that a consumer can deliver now, and the status after them."""
+        sid, messages = self.begin(name=name, batch=100, no_wait=True), []
+        while (message := self.read(sid)[0]) and not message.status:
+            messages.append(message)
+        return messages
+
+    def ack(self, message, kind="+ACK"):
+        """Acknowledges a delivery, and records the confirmation."""
+        self.note(f"{kind!r} for {described(message)[0]}")
+        self.read(self.ask(message.reply, kind))
+
+    def took(self, start, seconds):
+        """Records whether at least `seconds` have passed since the monotonic time `start`."""
+        self.note(f"at least {seconds} s: {time.monotonic() - start >= seconds}")
+
+
+def transcript(conversation, port):
+    """Holds a conversation on an empty stream, and returns the normalized lines."""
+    talk = Conversation(port)
+    try:
+        for name in talk.prepare("$JS.API.STREAM.NAMES")["streams"] or []:
+            talk.prepare(f"$JS.API.STREAM.DELETE.{name}")
+        talk.prepare("$JS.API.STREAM.CREATE.S", {"name": "S", "subjects": ["s.>"]})
+        conversation(talk)
+        # Any message that the conversation has not read is recorded too.
+        talk.note("left over")
+        talk.next(talk.subscribe(), SILENCE / 4)
+        for sid, unread in enumerate(talk.unread):
+            talk.read(sid, len(unread))
+    except Exception as error:
+        talk.note(f"failed on port {port}: {error!r}")
+    finally:
+        talk.socket.close()
+    text = "\n".join(talk.lines)
+    for _, pattern, replacement in DELIBERATE:
+        text = re.sub(pattern, replacement, text)
+    return text.split("\n")
+
+
+def compare(conversation, arguments, pool):
+    """Whether the servers agree in a conversation. Prints any difference."""
+    running = pool.submit(transcript, conversation, arguments.wiber)
+    theirs, ours = transcript(conversation, arguments.nats), running.result()
+    for _ in range(REFERENCE_ATTEMPTS - 1):
+        if theirs != ours:
+            theirs = transcript(conversation, arguments.nats)
+    if arguments.show:
+        print(f"{conversation.__name__}:", *theirs, sep="\n  ")
+    if theirs != ours:
+        print(f"{conversation.__name__}: different (+ only Wiber says it, - only nats-server)")
+        print(*list(difflib.unified_diff(theirs, ours, n=2, lineterm=""))[2:], sep="\n", flush=True)
+    return theirs == ours
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("wiber", type=int, help="the client port of Wiber")
+    parser.add_argument("nats", type=int, help="the client port of nats-server")
+    parser.add_argument("--only", default="", help="a pattern for the names of conversations")
+    parser.add_argument("--show", action="store_true", help="print nats-server's transcripts")
+    arguments = parser.parse_args()
+    chosen = [c for c in jetstream_conversations.ALL if re.search(arguments.only, c.__name__)]
+    with ThreadPoolExecutor(1) as pool:
+        bad = sum(not compare(conversation, arguments, pool) for conversation in chosen)
+    print(f"{len(chosen)} conversations, {bad} different")
+    sys.exit(1 if bad or not chosen else 0)
+
+
+if __name__ == "__main__":
+    main()

@@ -55,7 +55,11 @@ final class Responder {
         guard endpoint.isDataPath || endpoint == .directGet else {
             return fail(endpoint, reply: reply, error)
         }
-        if let reply, endpoint == .pull || status == .noResponders {
+        guard let reply else { return }
+        if status == .noResponders {
+            let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + message.subject
+            output.send(headers: headers + "\r\n\r\n".utf8, to: reply)
+        } else if endpoint == .pull {
             output.send(status, to: reply)
         }
     }

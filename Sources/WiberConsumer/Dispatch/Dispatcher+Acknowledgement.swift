@@ -18,7 +18,7 @@ extension Dispatcher {
         _ host: any DispatchHost
     ) -> Bool {
         let now = host.now
-        (lastActive, lastAck) = (now, now)
+        lastActive = now
         if Mutant.ackMovesCursor.isOn, backlog == nil, delivery.sequence < host.nextSequence {
             tracker.updateMarks(.soon) { $0.cursor = max($0.cursor, delivery.sequence.next) }
         }
@@ -29,9 +29,11 @@ extension Dispatcher {
         if let position, tracker.progress.open[position].deliveries == 0 { return false }
         switch verdict {
         case .ack, .next:
+            lastAck = now
             if let position { sample(delivery, at: position, host) }
             finish(delivery.sequence, at: position)
         case .terminate(let reason):
+            lastAck = now
             if position != nil { host.report(.terminated(delivery, reason: reason)) }
             finish(delivery.sequence, at: position)
         case .nak(let delay):
@@ -161,6 +163,15 @@ extension Dispatcher {
                 return
             }
             dispatcher.wait(at: position, until: latest)
+        }
+    }
+
+    /// Ends the wait for the deliveries that went to a subscriber who is gone.
+    mutating func abandonDeliveries(at now: Instant) {
+        forEachDelivered { dispatcher, position, open in
+            guard open.stage != .due, open.notBefore == .zero, !dispatcher.isLastDelivery(open)
+            else { return }
+            dispatcher.wait(at: position, until: now)
         }
     }
 

@@ -36,14 +36,15 @@ extension Dispatcher {
     public mutating func run(_ host: any DispatchHost) {
         let now = host.now
         if !pulls.isEmpty || push?.isBound == true { lastActive = now }
+        let last = heartbeatPosition
         if ackDeadline <= now { expireDeliveries(host) }
-        if pulls.deadline <= now { pulls.runTimers(host, last: tracker.progress.marks.delivered) }
+        if pulls.deadline <= now { pulls.runTimers(host, last: last) }
         guard isStarted else {
             deadline = min(ackDeadline, pulls.deadline)
             return
         }
         push?.checkInterest(host)
-        push?.sendHeartbeatIfDue(host, last: tracker.progress.marks.delivered)
+        push?.sendHeartbeatIfDue(host, last: last)
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
         if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
@@ -55,6 +56,13 @@ extension Dispatcher {
         if stop == .ackPendingFull { deadline = min(deadline, inheritedDeadline ?? .distantFuture) }
         let next = pauseEnd ?? inactivityDeadline(host)
         if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
+    }
+
+    /// The last delivery. As in nats-server, its stream sequence includes skipped messages.
+    private var heartbeatPosition: ConsumerPosition {
+        var position = tracker.progress.marks.delivered
+        position.stream = max(position.stream, tracker.progress.marks.cursor.previous)
+        return position
     }
 
     /// Returns the end of the pause, or `nil` if the consumer is not paused.

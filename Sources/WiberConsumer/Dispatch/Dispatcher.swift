@@ -139,6 +139,7 @@ public struct Dispatcher {
             restartScan(host)
         }
         if new.push != old.push { push = new.isPush ? PushTarget(new.push) : nil }
+        if new.push.subject != old.push.subject { abandonDeliveries(at: host.now) }
         if new.push.rateMax != old.push.rateMax {
             pacer = Pacer(new, end: host.nextSequence, now: host.now)
         }

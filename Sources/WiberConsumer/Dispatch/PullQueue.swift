@@ -88,7 +88,7 @@ struct PullQueue {
             if remainder.bytes > 0 { host.send(.batchCompleted(remainder), to: inbox) }
             removeCurrent()
         } else if hasByteLimit, remainder.bytes == 0 {
-            refuseForSize(host)
+            removeCurrent()
         } else if pulls.count > 1 {
             turn = (turn + 1) % pulls.count
         }

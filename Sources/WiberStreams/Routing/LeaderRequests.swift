@@ -172,8 +172,7 @@ package final class LeaderRequests: RequestHandler {
             if let consumer = consumers[slot]?[subject.consumer] {
                 return perform(message, subject, consumer)
             }
-            if let reply = message.reply { output.send(.noResponders, to: Array(reply)) }
-            return
+            return responder.refuse(message, subject.endpoint, .consumerNotFound, or: .noResponders)
         }
         var request = APIRequest(subject, message)
         request.horizon = horizon

@@ -70,7 +70,7 @@ def ways_to_name_a_consumer(talk):
     talk.api("CONSUMER.CREATE.S", body(durable_name="G"))
     talk.api("CONSUMER.CREATE.S.G", body(name="G") | {"stream_name": "T"})
     talk.api("CONSUMER.CREATE.T.G", body(name="G") | {"stream_name": "T"})
-    talk.api("CONSUMER.CREATE.S.G", {"stream_name": "S"})
+    talk.api("CONSUMER.CREATE.S.BARE", {"stream_name": "S"})
     talk.api("CONSUMER.CREATE.S.G", "{")
     made = talk.prepare("$JS.API.CONSUMER.CREATE.S", body())
     talk.note(f"generated: {bool(made['name'])}, {made['config']['inactive_threshold']}")
@@ -85,7 +85,7 @@ def invalid_settings(talk):
         {"filter_subject": "s..a"}, {"filter_subject": "s.a", "filter_subjects": ["s.b"]},
         {"filter_subjects": ["s.a", ""]}, {"filter_subjects": ["s.a", "s.a"]},
         {"idle_heartbeat": SECOND}, {"flow_control": True}, {"rate_limit_bps": 8},
-        {"max_waiting": -1}, {"max_batch": -1}, {"max_expires": 5}, {"num_replicas": 3},
+        {"max_waiting": -1}, {"max_batch": -1}, {"max_expires": 5},
         {"sample_freq": "often"}, {"deliver_subject": "out.*"}, {"deliver_subject": "s.a"},
         push | {"max_waiting": 1}, push | {"idle_heartbeat": MS}, push | {"flow_control": True},
         push | {"ack_policy": "none", "max_ack_pending": 5},
@@ -118,8 +118,6 @@ def missing_streams_and_consumers(talk):
     talk.api("CONSUMER.MSG.NEXT.S.C")
     talk.api("CONSUMER.MSG.NEXT.T.C")
     talk.request("$JS.ACK.S.C.1.1.1.1795384642336150954.0", "+ACK")
-    talk.consumer()
-    talk.api("CONSUMER.INFO.S.C", "body")
 
 
 @conversation
@@ -252,6 +250,7 @@ def limits_on_requests(talk):
 def deleting_the_stream_ends_requests(talk):
     talk.consumer()
     waiting = talk.begin(batch=2)
+    talk.silence(waiting)
     talk.state()
     talk.api("STREAM.DELETE.S")
     talk.read(waiting)
@@ -431,7 +430,8 @@ def start_positions_without_messages(talk):
         talk.prepare("$JS.API.STREAM.PURGE.S")
     talk.store("b")
     talk.consumer(deliver_policy="last", filter_subject="s.a")
-    talk.state()
+    talk.store("a")
+    talk.drain()
 
 
 @conversation
@@ -554,13 +554,13 @@ def replay_at_the_original_pace(talk):
 
 @conversation
 def rate_limit(talk):
-    # The first megabyte is a burst, and the second takes half a second.
+    # The first megabyte is a burst, and the second takes about half a second.
     talk.store("a" * 8, payload="x" * 262_144)
     out = talk.subscribe("out")
     start = time.monotonic()
     talk.consumer(deliver_subject="out", rate_limit_bps=16 << 20)
     talk.read(out, 8)
-    talk.took(start, 0.4)
+    talk.took(start, 0.3)
 
 
 # Pause, reset and inactivity

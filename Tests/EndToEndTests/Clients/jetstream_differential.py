@@ -31,14 +31,21 @@ VARYING = {
     "time", "timestamp", "ts",
 }  # fmt: skip
 
-# Deliberate differences: a reason, and a substitution that is applied to both transcripts.
-DELIBERATE = [
-    (
-        "The text after a JSON error is the parser's own.",
-        r'(invalid JSON|400 Bad Request - (?!heartbeat))(\\.|[^"\n])*',
-        r"\1",
+# Deliberate differences: a reason, and a pattern. The pattern's first group is kept, and the rest
+# of the match is removed from both transcripts.
+DELIBERATE = {
+    "Wiber announces an older version and API level.": r"()\n.*metadata\._nats\.(level|ver) = .*",
+    "A single Wiber node is a cluster, and names its leader.": r"()\n.*cluster\.leader = .*",
+    "The details of a parse error are the parser's own.": (
+        r'(invalid JSON|sampling configuration|400 Bad Request - (?!heartbeat))(\\.|[^"\n])*'
     ),
-]
+    "A purge does not move `delivered` to a message that was never delivered.": (
+        r'(purge_response"\nstate of C\n).*delivered\.stream_seq=\d+'
+    ),
+    "nats-server counts a message before a future start sequence as pending.": (
+        r"(ACK\.S\.BEYOND\.1\.8\.1\.<time>\.)\d"
+    ),
+}
 
 Message = collections.namedtuple("Message", "subject reply status headers payload")
 
@@ -145,14 +152,18 @@ def described(message):
     """Returns the lines for a message, without what depends on the clock or on chance."""
     if message is None:
         return ["nothing"]
-    reply = re.sub(r"\.\d{19}\.", ".<time>.", message.reply)
+    ack = re.sub(r"\.\d{19}\.", ".<time>.", message.reply)
     headers = [f"[{name}: {value}]" for name, value in sorted(message.headers.items())]
     subject = re.sub(r"^inbox\.\d+", "inbox", message.subject)
-    head = " ".join(filter(None, [subject, reply, message.status, *headers]))
+    head = " ".join(filter(None, [subject, ack, message.status, *headers]))
     head = re.sub(r"(\$JS\.FC\.\w+\.\w+)\.\w+", r"\1.<token>", head)
     payload = message.payload
     if payload.startswith("{"):
-        return [head] + ["  " + line for line in flattened(json.loads(payload))]
+        reply = json.loads(payload)
+        if "error" in reply:
+            # nats-server adds the zero values of a successful response, which clients ignore.
+            reply = {key: reply.get(key) for key in ("error", "type")}
+        return [head] + ["  " + line for line in flattened(reply)]
     if len(payload) > 80:
         payload = f"{len(payload)} bytes, CRC-32 {zlib.crc32(payload.encode()):08x}"
     return [f"{head} '{payload}'"]
@@ -270,8 +281,8 @@ def transcript(conversation, port):
     finally:
         talk.socket.close()
     text = "\n".join(talk.lines)
-    for _, pattern, replacement in DELIBERATE:
-        text = re.sub(pattern, replacement, text)
+    for pattern in DELIBERATE.values():
+        text = re.sub(pattern, r"\1", text)
     return text.split("\n")
 
 

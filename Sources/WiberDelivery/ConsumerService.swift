@@ -25,11 +25,20 @@ package final class ConsumerService {
     private static let labelledConsumersMax = 1_000
     /// The maximum number of volatile consumers that a replica keeps for one topic.
     private static let copiesMax = 1 << 17
+    /// The maximum number of topics in ``earlyCopies``.
+    private static let earlyTopicsMax = 1 << 16
+
+    private typealias Copy = (term: Term, consumers: ConsumerState)
 
     /// The consumers of each topic that this node leads and has taken over, indexed by slot.
     private var topics: ContiguousArray<TopicConsumers?> = []
     /// The volatile consumers that each topic's leader last reported, by slot.
-    private var copies: [Int: (term: Term, consumers: ConsumerState)] = [:]
+    private var copies: [Int: Copy] = [:]
+    /// The copies for topics that this node does not know yet.
+    ///
+    /// A leader sends them once, as soon as a restarted node connects. That node may not have
+    /// replayed the meta log by then.
+    private var earlyCopies: [GroupID: Copy] = [:]
 
     /// Creates the service on top of the lower layers.
     package init(
@@ -90,7 +99,7 @@ package final class ConsumerService {
         topics[slot] = nil
         context.cache.drop(groups[slot].id)
         // This node may be elected again before another leader sends its copies.
-        for records in topic.close() { applyCopies(records, term: .zero, slot) }
+        for records in topic.close() { Self.apply(records, term: .zero, to: &copies[slot]) }
     }
 
     /// Continues the background work of a topic.
@@ -102,25 +111,34 @@ package final class ConsumerService {
     /// Clears the state of a slot that now holds another group, or none.
     package func reset(_ slot: Int) {
         topics.store(nil, at: slot)
-        copies[slot] = nil
+        copies[slot] = earlyCopies.removeValue(forKey: groups[slot].id)
     }
 
     /// Applies a leader's changes to the copies of its volatile consumers.
     package func receive(_ frame: ConsumerCopies) {
-        guard let slot = groups.slotOfGroup[frame.group], topics[slot] == nil,
-            frame.term >= copies[slot]?.term ?? .zero
-        else { return }
-        if frame.replacesAll { copies[slot] = nil }
-        applyCopies(frame.records, term: frame.term, slot)
+        if let slot = groups.slotOfGroup[frame.group] {
+            if topics[slot] == nil { Self.apply(frame, to: &copies[slot]) }
+        } else if frame.group.rawValue > groups.meta.applied.rawValue,
+            earlyCopies.count < Self.earlyTopicsMax || earlyCopies[frame.group] != nil
+        {
+            // A group's ID is the index of the meta entry that creates it, which is still to come.
+            Self.apply(frame, to: &earlyCopies[frame.group])
+        }
     }
 
-    private func applyCopies(_ records: [UInt8], term: Term, _ slot: Int) {
-        var consumers = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
+    private static func apply(_ frame: ConsumerCopies, to copy: inout Copy?) {
+        guard frame.term >= copy?.term ?? .zero else { return }
+        if frame.replacesAll { copy = nil }
+        apply(frame.records, term: frame.term, to: &copy)
+    }
+
+    private static func apply(_ records: [UInt8], term: Term, to copy: inout Copy?) {
+        var consumers = copy.take()?.consumers ?? ConsumerState()
         // Without a copy, a client waits for missed heartbeats and then starts anew.
         guard (try? records.withUnsafeBytes({ try consumers.apply($0) })) != nil,
-            consumers.count <= Self.copiesMax
+            consumers.count <= copiesMax
         else { return }
-        copies[slot] = (term, consumers)
+        copy = (term, consumers)
     }
 
     // MARK: - Turns

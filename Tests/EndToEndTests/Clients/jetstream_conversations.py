@@ -364,8 +364,9 @@ def term(talk):
 def removed_messages(talk):
     talk.store("abcdefg")
     talk.consumer()
-    first, second, _ = talk.pull(3, batch=3)
+    first, second, third = talk.pull(3, batch=3)
     talk.ack(second, "-NAK")
+    talk.ack(third)
     for sequence in (2, 5):
         talk.api("STREAM.MSG.DELETE.S", {"seq": sequence})
     talk.pull(2, batch=2)

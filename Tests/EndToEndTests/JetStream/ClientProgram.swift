@@ -44,7 +44,13 @@ final class ClientProgram {
     private var partialLine = ""
 
     /// Starts a program that connects to the first of `nodes`, and later to any of them.
-    init(_ library: Library, _ role: String, _ argument: String, _ nodes: [Node], in folder: URL)
+    init(
+        _ library: Library,
+        _ role: String,
+        _ argument: String,
+        _ nodes: [Node],
+        in folder: URL
+    )
         throws
     {
         try #require(

@@ -3,7 +3,8 @@ import Testing
 extension EndToEnd {
     @Suite("JetStream: event-time consumers")
     struct EventTimeConsumerTests {
-        private let ordering = #""metadata":{"wiber.order":"event-time","wiber.order.window":"250ms"}"#
+        private let ordering =
+            #""metadata":{"wiber.order":"event-time","wiber.order.window":"250ms"}"#
         /// The event time from which the tests count milliseconds.
         private let start = WallTime.now - 60_000_000_000
 
@@ -31,7 +32,9 @@ extension EndToEnd {
             try publish([100, 0, 220, 700, 50, 620], through: client)
             // 50 is late. The last two are released only because the topic falls quiet.
             let expected = ["0", "100", "220", "50", "620", "700"]
-            #expect(try expected.map { _ in try client.connection.next(pushed).payload } == expected)
+            #expect(
+                try expected.map { _ in try client.connection.next(pushed).payload } == expected
+            )
             try client.createConsumer(ordering)
             let replayed = try client.pull(6, waiting: .seconds(20))
             #expect(replayed.map(\.payload) == expected)

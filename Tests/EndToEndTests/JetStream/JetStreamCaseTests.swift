@@ -79,7 +79,8 @@ extension EndToEnd {
         }
 
         /// See #6093.
-        @Test func `a message whose ack_wait has passed stays pending until the next pull`() throws {
+        @Test func `a message whose ack_wait has passed stays pending until the next pull`() throws
+        {
             let client = try SharedNode.stream()
             try client.publish("a", "a", "a", "a", "a")
             try client.createConsumer(#""ack_wait":500000000"#)

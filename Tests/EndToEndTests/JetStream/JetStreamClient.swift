@@ -145,7 +145,8 @@ extension Cluster {
             let running = nodes.filter(\.isRunning)
             guard let first = running.first else { return nil }
             // A single server's consumer info names no leader.
-            let name = try group(JetStreamClient(first))?.leader ?? (nodes.count == 1 ? first.id : "")
+            let name =
+                try group(JetStreamClient(first))?.leader ?? (nodes.count == 1 ? first.id : "")
             return running.first { $0.id == name }
         }
     }

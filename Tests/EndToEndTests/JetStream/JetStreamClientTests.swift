@@ -23,7 +23,12 @@ extension EndToEnd {
             let entry = try cluster.others(than: cluster.streamLeader()).first ?? cluster.nodes[0]
             func publish(upTo count: Int) throws -> [ClientProgram.Stored] {
                 let publisher = try ClientProgram(
-                    library, "publish", "\(count)", [entry], in: cluster.folder)
+                    library,
+                    "publish",
+                    "\(count)",
+                    [entry],
+                    in: cluster.folder
+                )
                 try publisher.finish()
                 return publisher.messages
             }
@@ -44,7 +49,10 @@ extension EndToEnd {
                 #expect(firstDeliveries(consumer) == expected, "\(consumer.role)")
                 #expect(consumer.redeliveredAfterConfirmation == [], "\(consumer.role)")
             }
-            try waitUntilAcknowledged(cluster.nodes.flatMap { ["pull\($0.id)", "push\($0.id)"] }, entry)
+            try waitUntilAcknowledged(
+                cluster.nodes.flatMap { ["pull\($0.id)", "push\($0.id)"] },
+                entry
+            )
         }
 
         @Test(arguments: Library.allCases)
@@ -79,7 +87,9 @@ extension EndToEnd {
             let expected = (1...count).map { ClientProgram.Stored(sequence: $0, number: $0) }
             #expect(publisher.messages == expected)
             for consumer in consumers {
-                try consumer.wait(for: "every message") { Set($0.messages).isSuperset(of: expected) }
+                try consumer.wait(for: "every message") {
+                    Set($0.messages).isSuperset(of: expected)
+                }
                 #expect(consumer.redeliveredAfterConfirmation == [], "\(consumer.role)")
             }
             #expect(Array(consumers[2].messages.prefix(count)) == expected, "ordered")

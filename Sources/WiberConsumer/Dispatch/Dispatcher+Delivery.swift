@@ -58,7 +58,7 @@ extension Dispatcher {
         if next <= now { stop = .inactive } else { deadline = min(deadline, next) }
     }
 
-    /// The last delivery. As in nats-server, its stream sequence includes skipped messages.
+    /// The last delivery, whose stream sequence includes skipped messages as in nats-server.
     private var heartbeatPosition: ConsumerPosition {
         var position = tracker.progress.marks.delivered
         position.stream = max(position.stream, tracker.progress.marks.cursor.previous)

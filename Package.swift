@@ -363,9 +363,9 @@ let package = Package(
             "WiberNodeTests",
             [
                 "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
-                "WiberConsumer", "WiberFrontend", "WiberLog", "WiberMeta", "WiberNode",
-                "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage",
-                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberConsumer", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMeta",
+                "WiberNode", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
+                "WiberStorage", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         tests(

@@ -5,7 +5,7 @@ import Testing
 /// The nats-server that `./dev` installs, running on a free port.
 final class ReferenceServer {
     let port: Int
-    private let process: ChildProcess
+    let process: ChildProcess
 
     /// Starts the server in `folder`, with `configuration` as the text of its configuration file.
     init(in folder: URL, configuration: String = "") throws {

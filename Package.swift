@@ -179,8 +179,9 @@ let package = Package(
         .target(
             name: "WiberSim",
             dependencies: [
-                "WiberBackup", "WiberBase", "WiberLog", "WiberMeta", "WiberNode", "WiberRaft",
-                "WiberReplica", "WiberShard", "WiberTime", "WiberTopic", "WiberWire",
+                "WiberBackup", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberLog",
+                "WiberMeta", "WiberNode", "WiberRaft", "WiberReplica", "WiberShard",
+                "WiberTime", "WiberTopic", "WiberWire",
             ],
             // Exclusivity checks cost 5 % of a seed's time, and the simulator holds no user data.
             // Test builds keep the checks.

@@ -171,6 +171,9 @@ package final class ConsumerService {
 
     // MARK: - Metrics
 
+    /// An estimate of the memory that all consumers use, in bytes.
+    package var memoryBytes: Int { context.memoryBytes }
+
     package var metrics: [Metric] {
         let counters = context.counters
         return [

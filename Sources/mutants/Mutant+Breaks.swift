@@ -71,6 +71,16 @@ extension Mutant {
         case .rewriteErasesLive: "only deleted messages are erased"
         case .frontBeforeArchive: "expired messages are in the archive"
         case .eraseForgottenAtStart: "no file contains an erased message"
+        case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment:
+            "invariant: Consumer state"
+        case .deliveredBeforeCommit: "invariant: Committed deliveries"
+        case .cursorAheadOfRuns, .ackMovesCursor: "invariant: Consumer acknowledgements"
+        case .ackConfirmedAtOnce, .infoFromMemory: "invariant: Confirmed progress"
+        case .deletedStillPending, .pendingZeroEarly: "invariant: Pending counts"
+        case .deletedStillOpen, .pullsForgotten: "invariant: Consumer liveness"
+        case .copyWithoutJump: "invariant: Ordered consumers"
+        case .everyRedeliveryLogged: "invariant: Idle consumers"
+        case .refusedUpdateApplied: "invariant: Refused consumer commands"
         }
     }
 }

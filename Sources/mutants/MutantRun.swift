@@ -119,6 +119,11 @@ extension Mutant {
             .nodes(.nodes)
         case .levelRaisedEarly: .nodes(.upgrades)
         case .unformedVotes, .termsShared, .otherStoreAccepted: .nodes(.wipes)
+        case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment, .cursorAheadOfRuns,
+            .deliveredBeforeCommit, .ackMovesCursor, .ackConfirmedAtOnce, .infoFromMemory,
+            .deletedStillPending, .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,
+            .copyWithoutJump, .everyRedeliveryLogged, .refusedUpdateApplied:
+            .nodes(.consumers)
         default: .nodes(.swarm)
         }
     }

@@ -118,6 +118,9 @@ public struct ConsumerProgress: Sendable {
         marks.ackFloor.stream = min(marks.ackFloor.stream, start.previous)
     }
 
+    /// Whether a message has used up its deliveries without an acknowledgement.
+    public func isExhausted(_ sequence: Sequence) -> Bool { exhausted.contains(sequence) }
+
     mutating func apply(_ run: ProgressRun) {
         switch run.kind {
         case .done:

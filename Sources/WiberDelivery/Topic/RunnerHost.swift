@@ -52,15 +52,26 @@ final class RunnerHost: DispatchHost {
     var now: Instant { shard.now }
     var time: Timestamp { shard.clock.estimate }
     var hasMemory: Bool { context.hasMemory }
-    var nextSequence: Sequence { groups.withTopic(slot) { $0.appliedNextSequence } }
     var logTime: Timestamp { groups.withTopic(slot) { $0.lastTime } }
+
+    var nextSequence: Sequence {
+        if Mutant.deliveredBeforeCommit.isOn {
+            return groups.withTopic(slot) { $0.admittedNextSequence }
+        }
+        return groups.withTopic(slot) { $0.appliedNextSequence }
+    }
 
     func firstKept(from start: Sequence) -> Sequence {
         groups.withTopic(slot) { $0.firstKept(from: start) }
     }
 
     func liveCount(from start: Sequence) -> UInt64 {
-        groups.withTopic(slot) { topic in
+        if Mutant.deliveredBeforeCommit.isOn, start < nextSequence,
+            groups.withTopic(slot, { $0.appliedNextSequence }) <= start
+        {
+            return nextSequence.rawValue - start.rawValue
+        }
+        return groups.withTopic(slot) { topic in
             start <= topic.firstSequence
                 ? topic.liveMessages : topic.liveCount(from: start, to: topic.appliedNextSequence)
         }

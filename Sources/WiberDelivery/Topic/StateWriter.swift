@@ -55,10 +55,10 @@ final class StateWriter: Job {
 
     /// Removes a consumer.
     ///
-    /// If it `isDeleted` and not just replaced, a record says so.
-    func remove(_ consumer: ConsumerRunner, isDeleted: Bool) {
+    /// A consumer that a reset replaces also needs a record, because its replacement may be deleted
+    /// before it is logged.
+    func remove(_ consumer: ConsumerRunner) {
         consumers[consumer.number] = nil
-        guard isDeleted else { return }
         deleted.append(consumer.definition.id)
         context.scheduler.wake(self)
     }
@@ -149,11 +149,12 @@ final class StateWriter: Job {
 
     private func makePieces(isHandover: Bool, evenIfEmpty: Bool) {
         var writer = recordWriter
-        for id in deleted { writer.delete(id: id) }
         for consumer in changed {
             consumer.isListedAsChanged = false
             if !consumer.isCancelled { consumer.writeChanges(to: &writer) }
         }
+        // Deletions come last, so that the log never lacks a consumer that was only reset.
+        for id in deleted { writer.delete(id: id) }
         (deleted, changed) = ([], [])
         let records = writer.pieces.isEmpty && evenIfEmpty ? [[]] : writer.pieces
         enqueue(records) { last in

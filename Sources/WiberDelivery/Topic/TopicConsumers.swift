@@ -242,7 +242,7 @@ package final class TopicConsumers {
         if consumer.isVolatile {
             copies?.remove(consumer)
         } else {
-            writer?.remove(consumer, isDeleted: isDeleted)
+            writer?.remove(consumer)
         }
         guard ordered.count > 2 * consumers.count else { return }
         ordered.removeAll(where: \.isCancelled)

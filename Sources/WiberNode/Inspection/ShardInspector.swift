@@ -60,6 +60,9 @@ package final class ShardInspector {
         replicas.groups.slotOfGroup[group].flatMap { consumers[$0]?.count }
     }
 
+    /// The memory that is charged to `consumer_memory`, in bytes.
+    package var consumerBytes: Int { consumers.memoryBytes }
+
     // MARK: This node
 
     /// This node's number.

@@ -119,6 +119,9 @@ package final class GroupTable {
         let id = groups[slot].id
         switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
         case .memory(let index):
+            if Mutant.deliveredBeforeCommit.isOn {
+                return log.withStore { $0.chunk(id, at: index) }.map { .chunk($0) } ?? .end
+            }
             guard index <= groups[slot].applied,
                 let chunk = log.withStore({ $0.chunk(id, at: index) })
             else {

@@ -46,6 +46,7 @@ final class SafetyChecker {
     var expiry = ExpiryChecker()
     /// The committed messages of the topic with event times.
     var eventLog: [EventTimeModel.Row] = []
+    let consumers = ConsumerChecker()
 
     /// Records a violation unless `condition` holds.
     ///
@@ -290,6 +291,7 @@ final class SafetyChecker {
             let limit = view.name == "keys" ? world.settings.keysMax : nil
             let problem = world.history.counted(view.name, chunk, limit: limit)
             require(problem == nil, "statistics", problem ?? "")
+            consumers.committed(chunk, view, world)
             for sequence in world.history.topic(view.name).expired {
                 expiry.checkExpired(sequence, of: view.name, world)
             }

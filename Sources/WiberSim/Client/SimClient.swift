@@ -54,6 +54,8 @@ final class SimClient {
     var answering: Int?
     /// The subscription of a client that only reads in event-time order.
     var ordered: OrderedSubscription?
+    /// Receives all input instead of this client, which then only provides the connection.
+    weak var session: NATSSession?
     private var rest: [UInt8] = []
     private var published = 0
     /// The last sequence that each topic acknowledged on this connection.
@@ -206,6 +208,7 @@ final class SimClient {
     // MARK: Receiving
 
     func receive(_ bytes: [UInt8], _ world: World) {
+        if let session { return session.receive(bytes, world) }
         rest += bytes
         var start = 0
         while let end = rest[start...].position(of: UInt8(ascii: "\n")) {

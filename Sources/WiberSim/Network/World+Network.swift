@@ -208,7 +208,8 @@ extension World {
         case .opened: break
         case .bytes(let bytes): client.receive(bytes, self)
         case .end:
-            link.isClosed = [true, true]
+            // The node must see a reset too, or a session's subscriptions would outlast the run.
+            link.isClosed = [true, client.session == nil || link.isClosed[1]]
             client.lostConnection(self)
         }
     }

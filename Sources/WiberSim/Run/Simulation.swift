@@ -72,9 +72,12 @@ package enum Simulation {
         }
         world.references.mutation = options.falsified
         world.begin(plan)
+        let consumers = settings.scenario == .consumers ? ConsumerWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
         world.checkLiveness()
+        consumers?.pause(world)
         world.checkConvergence()
+        consumers?.finish(world)
         world.run(until: length)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.validatedSteps = world.references.steps

@@ -23,6 +23,10 @@ package struct Statistics: Sendable {
     /// The numbers of completed backups and restores.
     package var backups = 0
     package var restores = 0
+    /// The numbers of deliveries, of confirmed acknowledgements and of checkpoints of consumers.
+    package var deliveries = 0
+    package var confirmedAcks = 0
+    package var checkpoints = 0
     /// The number of Raft steps that the reference implementation validated.
     package var validatedSteps = 0
     /// The number of machines that refused to start because of damaged data.

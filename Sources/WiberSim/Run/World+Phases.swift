@@ -48,7 +48,7 @@ extension World {
             kill(machine.index)
         }
         // A membership change in progress may still depend on the nodes that were just stopped.
-        if [.moves, .repairs, .nodes, .turnover, .upgrades].contains(settings.scenario) {
+        if settings.scenario.hasMoves || settings.spares > 0 {
             _ = run(within: 1_000_000_000) { false }
         }
         let healed = now

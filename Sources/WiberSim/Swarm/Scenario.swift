@@ -45,6 +45,10 @@ package enum Scenario: String, CaseIterable, Sendable {
     ///
     /// Clients use event times, TTLs and causal headers.
     case clocks
+    /// NATS clients use consumers, with crashes, network faults, moves and deletions.
+    ///
+    /// `./dev check` also runs this scenario.
+    case consumers
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -119,6 +123,13 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .clockJump, .clockJump, .clockJump, .kill, .kill, .powerCut, .powerCutAll, .pause,
                 .isolate, .oneWay, .split, .partial, .stall, .reset, .transfer, .transfer,
             ]
+        case .consumers:
+            [
+                .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
+                .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
+                .cutAtInstall, .transfer, .transfer, .move, .move, .remove, .remove, .remove,
+                .purge, .purge,
+            ]
         case .removals:
             [
                 .remove, .remove, .remove, .remove, .remove, .purge, .kill, .kill, .isolate, .pause,
@@ -129,10 +140,10 @@ package enum Scenario: String, CaseIterable, Sendable {
     }
 
     /// Whether topics move between a fixed set of nodes.
-    var hasMoves: Bool { self == .moves || self == .repairs }
+    var hasMoves: Bool { self == .moves || self == .repairs || self == .consumers }
 
     /// Whether the topic `keys` exists, which has several subjects.
-    var hasKeys: Bool { self == .removals || self == .operations || self == .clocks }
+    var hasKeys: Bool { [.removals, .operations, .clocks, .consumers].contains(self) }
 
     /// Whether every second client uses the NATS protocol.
     var hasNATS: Bool { self == .operations || self == .clocks }
@@ -147,7 +158,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage, .restarts, .idleExpiry: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
-        case .leaders, .wipes, .absences: 1_000_000_000
+        case .leaders, .wipes, .absences, .consumers: 1_000_000_000
         }
     }
 
@@ -170,7 +181,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .idleExpiry: 4_000_000_000
+        case .idleExpiry, .consumers: 4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -242,6 +253,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.log.segmentSize = 4 << 10
             settings.workload.pause = 10_000_000...100_000_000
             settings.workload.padding = 400
+        case .consumers: settings.drawForConsumers(&random)
         }
     }
 }

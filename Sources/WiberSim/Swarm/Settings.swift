@@ -141,7 +141,7 @@ struct Settings {
                 network.outboundDelays[machineIndex] = random.draw(0...most)
             }
         }
-        hasEventTimes = scenario == .clocks || random.chance(perMille: 300)
+        hasEventTimes = [.clocks, .consumers].contains(scenario) || random.chance(perMille: 300)
         // Derive these from the seed without a random draw, so that other random choices stay the
         // same.
         compresses = seed.isMultiple(of: 2)
@@ -166,6 +166,15 @@ struct Settings {
     /// catch up with the clients.
     mutating func adaptSegmentsToNetwork() {
         if network.delay.upperBound > 20_000_000 { log.segmentSize = 32 << 10 }
+    }
+
+    /// Chooses limits under which checkpoints, snapshots and deletions under consumers are common.
+    mutating func drawForConsumers(_ random: inout RandomSource) {
+        log.segmentSize = 4 << 10
+        adaptSegmentsToNetwork()
+        limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
+        keysMax = random.pick([1, 5, 20, nil, nil] as [UInt64?]) ?? nil
+        keysTimeToLive = random.pick([nil, nil, 8_000_000_000] as [UInt64?]) ?? nil
     }
 
     private mutating func drawNetwork(_ random: inout RandomSource) {

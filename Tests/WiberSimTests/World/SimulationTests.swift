@@ -56,6 +56,12 @@ struct SimulationTests {
         #expect(report.statistics.conditionsMet > 100)
     }
 
+    @Test func `the consumers scenario has deliveries, confirmed acks and checkpoints`() {
+        let report = Simulation.run(seed: 9, SimulationOptions(.consumers))
+        #expect(report.statistics.deliveries > 200 && report.statistics.confirmedAcks > 10)
+        #expect(report.statistics.checkpoints > 0)
+    }
+
     @Test func `skipped faults are not injected`() {
         var options = SimulationOptions()
         options.faultsUntil = 0

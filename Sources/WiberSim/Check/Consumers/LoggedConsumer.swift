@@ -1,0 +1,101 @@
+import WiberBase
+import WiberConsumer
+
+/// A consumer in the committed log, from its creation until it is reset or deleted.
+final class LoggedConsumer {
+    let plan: PlannedConsumer
+    private(set) var stored: StoredConsumer
+    /// The messages before `latestBefore` that were the last of their subject, or of all matches.
+    private var latest: Set<UInt64> = []
+    /// The messages before the cursor that the consumer must still deliver.
+    private var unfinished: [UInt64] = []
+    /// The sequence up to which ``unfinished`` is known.
+    private var examined: UInt64
+    private var lateness: EventTimeModel?
+
+    init(_ stored: StoredConsumer, _ plan: PlannedConsumer, _ messages: MessageLedger) {
+        self.stored = stored
+        self.plan = plan
+        let definition = stored.definition
+        examined = definition.start.rawValue
+        var wanted = plan.subjects.certain
+        for sequence in messages.existing(0..<definition.latestBefore.rawValue).reversed()
+        where wanted.contains(messages[sequence].subject) {
+            latest.insert(sequence)
+            guard definition.configuration.deliverPolicy == .lastPerSubject else { break }
+            wanted.remove(messages[sequence].subject)
+        }
+        if definition.configuration.reorderWindow > 0, definition.latestBefore == .zero {
+            lateness = EventTimeModel(
+                start: max(1, examined),
+                window: definition.configuration.reorderWindow
+            )
+        }
+    }
+
+    /// Whether the consumer must deliver a message from its start on, unless it is deleted.
+    func mustDeliver(_ sequence: UInt64, _ messages: MessageLedger) -> Bool {
+        plan.subjects.certain.contains(messages[sequence].subject)
+            && (sequence >= stored.definition.latestBefore.rawValue || latest.contains(sequence))
+    }
+
+    /// Whether the consumer may deliver a message from its start on.
+    ///
+    /// If a last message was deleted, an earlier one may have taken its place.
+    func mayDeliver(_ sequence: UInt64, _ messages: MessageLedger) -> Bool {
+        plan.subjects.possible.contains(messages[sequence].subject)
+            && (sequence >= stored.definition.latestBefore.rawValue || latest.contains(sequence)
+                || latest.contains { !messages[$0].isLive })
+    }
+
+    /// Whether a message is too late for event-time order, or `nil` if that is not known.
+    func isLate(_ sequence: UInt64, in log: [EventTimeModel.Row]) -> Bool? {
+        guard let start = lateness?.start, start <= sequence else { return nil }
+        return lateness?.isLate(sequence, in: log)
+    }
+
+    /// The number of messages that the consumer must still deliver, or get acknowledged.
+    func remaining(_ messages: MessageLedger) -> Int {
+        (unfinished + messages.existing(examined..<UInt64.max)).count {
+            messages[$0].isLive && mustDeliver($0, messages)
+        }
+    }
+
+    /// Checks and takes over the consumer's state after a state entry.
+    func advance(to new: StoredConsumer, _ messages: MessageLedger, _ checker: SafetyChecker) {
+        let (before, progress) = (stored.progress, new.progress)
+        stored = new
+        var name: String { "\(plan.name) of \(plan.topic) at entry \(messages.lastEntry)" }
+        checker.require(
+            progress.cursor <= max(new.definition.start, Sequence(messages.end)),
+            "committed deliveries",
+            "\(name) has the cursor \(progress.cursor), but the log ends before \(messages.end)"
+        )
+        checker.require(
+            progress.cursor >= before.cursor && progress.ackFloor.isAtLeast(before.ackFloor),
+            "confirmed progress",
+            "\(name) went back from the cursor \(before.cursor) and the floor \(before.ackFloor)"
+                + " to \(progress.cursor) and \(progress.ackFloor)"
+        )
+        guard checker.violation == nil else { return }
+        unfinished += messages.existing(examined..<progress.cursor.rawValue)
+        examined = progress.cursor.rawValue
+        unfinished.removeAll { sequence in
+            guard messages[sequence].isLive, mustDeliver(sequence, messages) else { return true }
+            guard progress.isFinished(Sequence(sequence)) else { return false }
+            checker.require(
+                progress.isExhausted(Sequence(sequence))
+                    ? plan.configuration.deliveriesMax > 0 : plan.mayBeDone(sequence),
+                "consumer acknowledgements",
+                "\(name) has finished message \(sequence), which no client has acknowledged"
+            )
+            return true
+        }
+    }
+}
+
+extension ConsumerPosition {
+    func isAtLeast(_ other: ConsumerPosition) -> Bool {
+        consumer >= other.consumer && stream >= other.stream
+    }
+}

@@ -1,0 +1,141 @@
+import WiberBase
+import WiberConsumer
+import WiberNode
+
+/// The clients of the scenario `consumers`, and the checks at the end of its runs.
+final class ConsumerWorkload {
+    /// The longest time without progress in a healthy cluster, in nanoseconds.
+    private static let stallMax = 5_000_000_000 + PlannedConsumer.waitMax
+    /// The time without a state entry after which the logs count as quiet, in nanoseconds.
+    private static let quietSpan: UInt64 = 3_000_000_000
+
+    private var random: RandomSource
+    private var workers: [ConsumerWorker] = []
+    private var readers: [OrderedReader] = []
+    private var planCount = 0
+
+    /// Starts the clients.
+    init(in world: World) {
+        random = RandomSource(seed: world.random.next())
+        for number in 1...5 {
+            workers.append(ConsumerWorker(name: "w\(number)", nextPlan(world), seed: random.next()))
+        }
+        for number in 1...2 {
+            readers.append(OrderedReader(name: "r\(number)", seed: random.next()))
+        }
+        for worker in workers { worker.live(world) }
+        for reader in readers { reader.live(world) }
+        watch(world)
+    }
+
+    /// Chooses a new consumer, or one to share with another worker.
+    private func nextPlan(_ world: World) -> PlannedConsumer {
+        if random.chance(perMille: 200), let other = random.pick(workers) { return other.plan }
+        planCount += 1
+        let plan = PlannedConsumer(name: "d\(planCount)", &random, world)
+        world.checker.consumers.add(plan)
+        return plan
+    }
+
+    /// Compares the replicas ten times a second, and sometimes gives a worker another consumer.
+    private func watch(_ world: World) {
+        world.checker.consumers.checkReplicas(world)
+        if !world.areFaultsOver, random.chance(perMille: 30) {
+            random.pick(workers)?.adopt(nextPlan(world), world)
+        }
+        world.after(100_000_000) { [self] in watch($0) }
+    }
+
+    // MARK: The end of a run
+
+    /// Lets the logs come to rest, so that the replicas can be compared.
+    func pause(_ world: World) {
+        for worker in workers {
+            worker.mode = .paused
+            if worker.plan.configuration.isPush { worker.session.disconnect(world) }
+        }
+    }
+
+    /// Checks a cluster that has converged.
+    func finish(_ world: World) {
+        guard world.checker.violation == nil else { return }
+        checkProgress(world)
+        checkIdleness(world)
+        world.checker.consumers.checkReplicas(world)
+    }
+
+    /// Checks that every client gets its remaining messages without a stall (docs/invariants.md,
+    /// "Consumer liveness").
+    ///
+    /// A slow consumer need not finish.
+    private func checkProgress(_ world: World) {
+        for worker in workers { worker.mode = .draining }
+        let clients =
+            workers.map { "\($0.session.name) of \($0.plan.name)" } + readers.map(\.session.name)
+        var states = clients.map { _ in (remaining: 0, since: world.now) }
+        for _ in 0..<Simulation.recoveryTimeout / 250_000_000 {
+            let counts =
+                workers.map { world.checker.consumers.remaining(of: $0.plan) }
+                + readers.map { $0.remaining(world) }
+            guard counts.contains(where: { $0 > 0 }) else { return }
+            for (index, count) in counts.enumerated() {
+                if count == 0 || count != states[index].remaining {
+                    states[index] = (count, world.now)
+                }
+                world.checker.require(
+                    world.now - states[index].since <= Self.stallMax,
+                    "consumer liveness",
+                    "\(clients[index]) makes no progress, although \(count) messages remain"
+                )
+            }
+            world.run(until: world.now + 250_000_000)
+        }
+    }
+
+    /// Checks that the logs stop growing and that abandoned consumers end, while one client never
+    /// acknowledges its message (docs/invariants.md, "Idle consumers").
+    private func checkIdleness(_ world: World) {
+        for worker in workers {
+            worker.mode = .paused
+            worker.session.disconnect(world)
+        }
+        for reader in readers { reader.isStopped = true }
+        var settings = ConsumerConfiguration()
+        (settings.name, settings.isDurable, settings.push.subject) = ("idle", true, "push.idle")
+        (settings.ackPolicy, settings.ackWait, settings.ackPendingMax) = (.explicit, 100_000_000, 1)
+        let plan = PlannedConsumer(settings, topic: OrderedSubscription.topic)
+        let idler = ConsumerWorker(name: "idle", plan, seed: random.next())
+        idler.mode = .ignoring
+        world.checker.consumers.add(plan)
+        idler.live(world)
+        let start = world.now
+        var problem: String?
+        _ = world.run(within: 2 * Simulation.recoveryTimeout) {
+            let isQuiet =
+                world.now > max(start, world.checker.consumers.lastEntryAt) + Self.quietSpan
+            problem = isQuiet ? leftover(world) : "the leaders keep writing state entries"
+            return problem == nil
+        }
+        world.checker.require(problem == nil, "idle consumers", problem ?? "")
+    }
+
+    /// Describes a volatile consumer that has not ended, or memory that no consumer accounts for.
+    private func leftover(_ world: World) -> String? {
+        for machine in world.machines {
+            guard let inspector = machine.core?.inspector else { continue }
+            var total = 0
+            for view in (0..<inspector.groupCount).compactMap(inspector.view) {
+                guard let running = inspector.runningConsumerCount(of: view.id) else { continue }
+                total += running
+                if running != inspector.loggedConsumers(of: view.id)?.count {
+                    return "\(machine.name) still runs volatile consumers of \(view.name)"
+                }
+            }
+            if total == 0, inspector.consumerBytes != 0 {
+                return
+                    "\(machine.name) has no consumers, but counts \(inspector.consumerBytes) bytes"
+            }
+        }
+        return nil
+    }
+}

@@ -1,0 +1,130 @@
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+
+/// A consumer that simulated clients want, and everything that they have asked of it.
+///
+/// It outlives resets and deletions. Only the filters and the limits change between requests.
+final class PlannedConsumer {
+    /// The longest ack wait or nak delay, in nanoseconds.
+    static let waitMax: UInt64 = 3_000_000_000
+
+    let topic: String
+    private(set) var configuration: ConsumerConfiguration
+    /// The subjects that all requested filters match, and those that any of them matches.
+    private(set) var subjects: (certain: SubjectSet, possible: SubjectSet)
+    /// Whether any client has asked to delete the consumer.
+    var mayBeDeleted = false
+    /// The messages for which a client has sent an ack or a term that may count.
+    private var acknowledged: Set<UInt64> = []
+    private var highestAcknowledged: UInt64 = 0
+
+    init(_ configuration: ConsumerConfiguration, topic: String) {
+        self.topic = topic
+        self.configuration = configuration
+        let matching = SubjectSet(filters: configuration.filters)
+        subjects = (matching, matching)
+    }
+
+    /// Chooses a durable consumer.
+    convenience init(name: String, _ random: inout RandomSource, _ world: World) {
+        let topic = Self.drawTopic(&random)
+        var settings = ConsumerConfiguration()
+        (settings.name, settings.isDurable) = (name, true)
+        settings.filterSubjects = Self.drawFilters(topic, &random)
+        if random.chance(perMille: 250) { settings.push.subject = "push.\(name)" }
+        settings.ackPolicy = random.pick([.explicit, .explicit, .explicit, .all, .none]) ?? .all
+        if settings.ackPolicy != .none {
+            Self.drawLimits(&settings, &random)
+            if random.chance(perMille: 200) { settings.deliveriesMax = random.draw(2...4) }
+            if random.chance(perMille: 150) { settings.backoff = [settings.ackWait, Self.waitMax] }
+        }
+        if topic == OrderedSubscription.topic, settings.ackPolicy != .all,
+            random.chance(perMille: 700)
+        {
+            settings.reorderWindow = random.pick([1_000_000, 250_000_000, 2_000_000_000]) ?? 0
+        }
+        if random.chance(perMille: 450) {
+            settings.deliverPolicy =
+                random.pick(ConsumerConfiguration.DeliverPolicy.allCases) ?? .all
+        }
+        switch settings.deliverPolicy {
+        case .all, .last, .new: break
+        case .byStartSequence:
+            settings.startSequence = random.draw(1...(world.history.topics[topic]?.last ?? 0) + 10)
+        case .byStartTime:
+            settings.startTime = Timestamp(MachineClock.epoch + random.draw(0...world.now))
+        case .lastPerSubject:
+            if settings.filters.isEmpty { settings.filterSubjects = [">"] }
+        }
+        self.init(settings, topic: topic)
+    }
+
+    var name: String { configuration.name }
+
+    /// Returns the subject of a request about this consumer, such as `INFO`.
+    func subject(_ verb: String) -> String { "$JS.API.CONSUMER.\(verb).\(topic).\(name)" }
+
+    /// Changes the limits or the filters, in a way that an update allows.
+    func change(_ random: inout RandomSource) {
+        if configuration.ackPolicy != .none, configuration.backoff.isEmpty {
+            Self.drawLimits(&configuration, &random)
+        }
+        // With other filters, the last message would be ambiguous.
+        guard ![.last, .lastPerSubject].contains(configuration.deliverPolicy),
+            random.chance(perMille: 300)
+        else { return }
+        configuration.filterSubjects = Self.drawFilters(topic, &random)
+        let matching = SubjectSet(filters: configuration.filters)
+        subjects = (subjects.certain.intersection(matching), subjects.possible.union(matching))
+    }
+
+    // MARK: Acknowledgements
+
+    /// Returns the ack subject of a delivery, which need not have happened.
+    func ackSubject(of delivery: Delivery) -> String {
+        var bytes = AckSubject.prefix(stream: topic, consumer: name)
+        AckSubject.append(delivery, to: &bytes)
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// Returns the numbers in a message's ack subject, or `nil` if it is not this consumer's.
+    func delivery(of message: NATSSession.Message) -> Delivery? {
+        let prefix = AckSubject.prefix(stream: topic, consumer: name)
+        guard let reply = message.reply?.utf8, reply.starts(with: prefix) else { return nil }
+        return Array(reply.dropFirst(prefix.count)).withUnsafeBytes(AckSubject.parse)
+    }
+
+    func noteAcknowledged(_ sequence: UInt64) {
+        acknowledged.insert(sequence)
+        highestAcknowledged = max(highestAcknowledged, sequence)
+    }
+
+    /// Whether the ack policy and the acknowledgements sent so far allow a message to be done.
+    func mayBeDone(_ sequence: UInt64) -> Bool {
+        switch configuration.ackPolicy {
+        case .none: true
+        case .all: sequence <= highestAcknowledged
+        case .explicit: acknowledged.contains(sequence)
+        }
+    }
+
+    // MARK: Random choices
+
+    static func drawTopic(_ random: inout RandomSource) -> String {
+        random.pick(["keys", "keys", "keys", "short", "short", OrderedSubscription.topic]) ?? "keys"
+    }
+
+    static func drawFilters(_ topic: String, _ random: inout RandomSource) -> [String] {
+        guard topic == "keys" else { return random.chance(perMille: 300) ? [topic] : [] }
+        return random.pick([[], [], ["keys.*"], ["keys.1"], ["keys.1", "keys.4"]]) ?? []
+    }
+
+    private static func drawLimits(
+        _ settings: inout ConsumerConfiguration,
+        _ random: inout RandomSource
+    ) {
+        settings.ackWait = random.pick([300_000_000, 1_000_000_000, waitMax]) ?? waitMax
+        settings.ackPendingMax = random.pick([2, 10, 50]) ?? 10
+    }
+}

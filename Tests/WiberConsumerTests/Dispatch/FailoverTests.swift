@@ -5,7 +5,9 @@ import WiberBase
 
 @Suite("Consumers across random failovers")
 struct FailoverTests {
-    /// The log may end after any piece of a flush. No message may be lost, none that was confirmed
+    /// The log may end after any piece of a flush.
+    ///
+    /// No message may be lost, none that was confirmed
     /// may come again, and a checkpoint must restate exactly what the log says.
     @Test(arguments: 1...24 as ClosedRange<UInt64>)
     func `the log keeps its promises`(seed: UInt64) throws {

@@ -102,12 +102,13 @@ extension EndToEnd {
             #expect(!FileManager.default.fileExists(atPath: dropIn.path("unused")))
         }
 
-        @Test(.enabled(if: FileManager.default.fileExists(atPath: "/proc/net/tcp6")))
-        func `only the wildcard address also listens on IPv6`() throws {
+        @Test func `only the wildcard address also listens on IPv6, where it exists`() throws {
+            let hasIPv6 = FileManager.default.fileExists(atPath: "/proc/net/tcp6")
             let dropIn = try DropIn()
             for (host, count) in [("0.0.0.0", 1), ("127.0.0.1", 0)] {
                 let (server, _) = try dropIn.start("-a", host)
-                #expect(try listenerCount(of: server, in: "tcp6") == count)
+                #expect(try listenerCount(of: server, in: "tcp") == 1)
+                if hasIPv6 { #expect(try listenerCount(of: server, in: "tcp6") == count) }
             }
         }
 

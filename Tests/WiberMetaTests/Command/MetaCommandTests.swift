@@ -103,9 +103,9 @@ struct MetaCommandTests {
     }
 
     @Test func `an unknown version or tag is refused`() {
-        #expect(throws: CodecError.invalid(field: "version", value: 6)) { try decoded([6, 1]) }
-        #expect(throws: CodecError.invalid(field: "version", value: 4)) { try decoded([4, 1]) }
-        #expect(throws: CodecError.invalid(field: "command", value: 19)) { try decoded([5, 19]) }
+        #expect(throws: CodecError.invalid(field: "version", value: 7)) { try decoded([7, 1]) }
+        #expect(throws: CodecError.invalid(field: "version", value: 5)) { try decoded([5, 1]) }
+        #expect(throws: CodecError.invalid(field: "command", value: 19)) { try decoded([6, 19]) }
     }
 
     @Test func `a versioned topic round-trips, and another version is refused`() throws {
@@ -121,7 +121,7 @@ struct MetaCommandTests {
     }
 
     @Test func `an excessive count is refused`() {
-        var bytes: [UInt8] = [5, 1]
+        var bytes: [UInt8] = [6, 1]
         sampleCluster.encode(into: &bytes)
         bytes.appendInteger(UInt32.max)
         #expect(throws: CodecError.invalid(field: "count", value: UInt64(UInt32.max))) {

@@ -58,7 +58,7 @@ struct SubjectTests {
         }
     }
 
-    @Test(arguments: [0, 6, 8])
+    @Test(arguments: [1, 6, 8])  // A pattern must not start with a wildcard.
     func `two patterns overlap exactly if a subject matches both`(prefixLength: Int) {
         var random = RandomSource(seed: 1)
         let prefix = String(repeating: "p.", count: prefixLength)

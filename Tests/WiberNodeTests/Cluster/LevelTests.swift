@@ -208,7 +208,7 @@ struct LevelTests {
         change(harness, 1, to: next)
         #expect(harness.run { isReady(harness) })
         let core = try #require(harness.machines[0].core)
-        #expect(core.peers.dropFirst().map(\.wireVersion) == [6, 5])
+        #expect(core.peers.dropFirst().map(\.wireVersion) == [7, 6])
         #expect(harness.publish(node: 0, "news", "b") != nil)
         #expect(harness.run { harness.isSettled("news") })
 

@@ -205,16 +205,23 @@ struct SnapshotTests {
         #expect(harness.machines[2].core?.store.impairedGroups == [], "\(damage)")
         #expect(firstIndex(harness, 2) > last, "\(damage)")
     }
-    @Test(arguments: [1, 2, 11] as [UInt64])  // These seeds give suitable segment boundaries.
-    func `retained segments are kept when older ones are damaged`(
-        seed: UInt64
-    ) throws {
+
+    @Test func `retained segments are kept when older ones are damaged`() throws {
+        var checked = 0
+        for seed in 1...30 as ClosedRange<UInt64> where checked < 3 {
+            if try checkRetainedSegments(seed: seed) { checked += 1 }
+        }
+        #expect(checked == 3)
+    }
+
+    /// Returns `false` if the seed's segment boundaries leave the replica no segment to keep.
+    private func checkRetainedSegments(seed: UInt64) throws -> Bool {
         let harness = harness(seed: seed)
         harness.fill("news", rounds: 11)
         harness.run(for: .seconds(1))
         harness.kill(2)
         let paths = harness.segments("news", 2)
-        #expect(paths.count > 1)
+        guard paths.count > 1 else { return false }
         // Without a trailer, the node scans the whole file at startup.
         let size = harness.machines[2].disk.bytes(paths[0]).count
         harness.erase(paths[0], 100..<1_000, on: 2)
@@ -225,7 +232,7 @@ struct SnapshotTests {
         try trimLogs(harness, past: max(starts[0], firstIndex(harness, 0)), rounds: 2)
         let first = firstIndex(harness, 0)
         let kept = zip(paths, starts).filter { $0.1 >= first }.map(\.0)
-        #expect(!kept.isEmpty)
+        guard !kept.isEmpty else { return false }
         harness.start(2)
         expectEqual(harness)
         #expect(firstIndex(harness, 2) == first)
@@ -234,5 +241,6 @@ struct SnapshotTests {
         harness.cutPower(2)
         harness.start(2)
         expectEqual(harness)
+        return true
     }
 }

@@ -99,13 +99,13 @@ struct FrameTests {
     @Test func `frames use the negotiated version, and the handshake uses a fixed one`() {
         var bytes: [UInt8] = []
         let handshake = FrameSamples.all[0]
-        FrameWriter.write(handshake, sequence: 0, version: 6, into: &bytes)
-        FrameWriter.write(.goodbye, sequence: 1, version: 6, into: &bytes)
+        FrameWriter.write(handshake, sequence: 0, version: 7, into: &bytes)
+        FrameWriter.write(.goodbye, sequence: 1, version: 7, into: &bytes)
         #expect(bytes[5] == WireVersions.handshake)
         var lane = PeerLink.receiving(bytes)
         #expect(lane.frames == [handshake])
-        #expect(lane.damage == .invalid(field: "version", value: 6))
-        lane = PeerLink(version: 6)
+        #expect(lane.damage == .invalid(field: "version", value: 7))
+        lane = PeerLink(version: 7)
         lane.receive(bytes)
         #expect(lane.frames == [handshake, .goodbye])
         #expect(lane.damage == nil)
@@ -140,7 +140,7 @@ struct FrameTests {
     }
 
     @Test func `the error names the invalid field`() {
-        func damage(length: Int = 0, version: UInt8 = 5) -> CodecError? {
+        func damage(length: Int = 0, version: UInt8 = 6) -> CodecError? {
             let header = header(length: length, kind: 3, version: version, bodyChecksum: 0)
             return PeerLink.receiving(header).damage
         }
@@ -202,7 +202,10 @@ struct FrameTests {
 
 /// A frame with a valid header and an arbitrary body.
 func sealed(kind: UInt8, _ body: [UInt8]) -> [UInt8] {
-    header(length: body.count, kind: kind, bodyChecksum: CRC32C.checksum(body)) + body
+    let isHandshake = FrameKind(rawValue: kind)?.isHandshake ?? false
+    let version = isHandshake ? WireVersions.handshake : WireVersions.supported.highest
+    let checksum = CRC32C.checksum(body)
+    return header(length: body.count, kind: kind, version: version, bodyChecksum: checksum) + body
 }
 
 /// A header whose own checksum is valid.

@@ -134,7 +134,7 @@ package final class ConsumerService {
 
     private static func apply(_ records: [UInt8], term: Term, to copy: inout Copy?) {
         var consumers = copy.take()?.consumers ?? ConsumerState()
-        // Without a copy, a client waits for missed heartbeats and then starts anew.
+        // Without a copy, an ordered client misses heartbeats and then creates a new consumer.
         guard (try? records.withUnsafeBytes({ try consumers.apply($0) })) != nil,
             consumers.count <= copiesMax
         else { return }

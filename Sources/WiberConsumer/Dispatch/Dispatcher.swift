@@ -49,7 +49,8 @@ public struct Dispatcher {
 
     /// The amount by which a new leader raises the consumer sequence of a volatile consumer.
     ///
-    /// The copy may be behind or ahead of the client. The jump makes an ordered client start anew.
+    /// The copy may be behind or ahead of the client. An ordered client sees the jump as a gap,
+    /// and creates a new consumer.
     private static let copyJump: UInt64 = 1 << 32
 
     /// The consumer's settings and start.

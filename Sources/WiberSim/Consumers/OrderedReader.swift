@@ -91,7 +91,7 @@ final class OrderedReader {
         last = ConsumerPosition(consumer: delivery.consumerSequence, stream: delivery.sequence)
     }
 
-    /// Returns whether a consumer sequence is the expected one, and otherwise starts anew.
+    /// Returns whether a consumer sequence is the expected one; a gap recreates the consumer.
     private func expect(_ expected: UInt64, got number: UInt64, _ world: World) -> Bool {
         // A number that is used twice may name another message, and hide a loss from the client.
         world.checker.require(

@@ -10,7 +10,7 @@ import WiberWire
 ///
 /// A command is planned from this node's metadata, which may be stale, and the meta leader checks
 /// it again. Any answer that does not follow from a committed command needs a read index first.
-/// After a refusal the request is planned anew, which yields the error code that fits the cause.
+/// After a refusal, the request is validated again to find the error code that fits the cause.
 final class StreamEditor {
     private struct Job {
         let request: APIRequest

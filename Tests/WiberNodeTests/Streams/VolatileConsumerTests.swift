@@ -39,7 +39,7 @@ struct VolatileConsumerTests {
         )
 
         try moveLeadership(to: restarted, harness)
-        // The consumer sequence has jumped by 2^32, so that an ordered client starts anew.
+        // The consumer sequence has jumped by 2^32, so an ordered client recreates its consumer.
         harness.run(for: .seconds(1))
         let lines = client.replies
         #expect(lines.contains("Nats-Last-Consumer: 4294967296"))

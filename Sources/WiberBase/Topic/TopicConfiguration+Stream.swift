@@ -1,4 +1,14 @@
 extension TopicConfiguration {
+    /// What removes a message, in addition to the topic's limits.
+    public enum RetentionPolicy: UInt8, Sendable, CaseIterable {
+        /// Nothing else.
+        case limits
+        /// The acknowledgements of all consumers whose filters match it.
+        case interest
+        /// The acknowledgement of its only consumer.
+        case workQueue
+    }
+
     /// The settings that only the JetStream API can change.
     ///
     /// A topic that was created in another way has the defaults.
@@ -33,6 +43,12 @@ extension TopicConfiguration {
         public var consumerInactiveThreshold: UInt64 = 0
         /// The default and maximum number of a consumer's unacknowledged messages; 0 for none.
         public var consumerAckPendingMax: UInt64 = 0
+        /// What removes a message, in addition to the limits.
+        public var retentionPolicy = RetentionPolicy.limits
+        /// Whether every replica answers `DIRECT.GET` requests.
+        public var allowsDirectGet = false
+        /// The lifetime of the marker for a subject that has expired, in nanoseconds; 0 for none.
+        public var deleteMarkerTimeToLive: UInt64 = 0
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

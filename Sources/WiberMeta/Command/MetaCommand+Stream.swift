@@ -14,6 +14,7 @@ extension MetaCommand {
         [
             (1, \.isMemory), (2, \.discardsNew), (3, \.discardsNewPerSubject), (4, \.sendsNoAcks),
             (5, \.isSealed), (6, \.deniesDelete), (7, \.deniesPurge), (8, \.storesSubjects),
+            (9, \.allowsDirectGet),
         ]
     }
 
@@ -21,11 +22,14 @@ extension MetaCommand {
         [
             (64, \.messageSizeMax), (65, \.firstSequence), (66, \.overhead), (67, \.consumersMax),
             (68, \.consumerInactiveThreshold), (69, \.consumerAckPendingMax),
+            (70, \.deleteMarkerTimeToLive),
         ]
     }
 
     /// The tag of one key and its value, which repeats for each key.
     private static let metadataTag: UInt8 = 128
+    /// The tag of the retention policy, whose value is one byte.
+    private static let retentionTag: UInt8 = 129
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encode(_ stream: Stream, into bytes: inout [UInt8]) {
@@ -35,6 +39,9 @@ extension MetaCommand {
             var value: [UInt8] = []
             value.appendInteger(stream[keyPath: path])
             settings.append((tag, value))
+        }
+        if stream.retentionPolicy != .limits {
+            settings.append((retentionTag, [stream.retentionPolicy.rawValue]))
         }
         for (key, text) in stream.metadata.sorted(by: { $0.key < $1.key }) {
             var value: [UInt8] = []
@@ -59,6 +66,12 @@ extension MetaCommand {
             if tag == metadataTag {
                 let key = try value.string(limit: value.remaining)
                 stream.metadata[key] = try value.string(limit: value.remaining)
+            } else if tag == retentionTag {
+                let number = try value.integer(UInt8.self)
+                guard let policy = TopicConfiguration.RetentionPolicy(rawValue: number) else {
+                    throw .invalid(field: "retention", value: UInt64(number))
+                }
+                stream.retentionPolicy = policy
             } else if let flag = flags.first(where: { $0.tag == tag }) {
                 stream[keyPath: flag.path] = true
             } else if let number = numbers.first(where: { $0.tag == tag }) {

@@ -61,6 +61,11 @@ final class Responder {
             output.send(headers: headers + "\r\n\r\n".utf8, to: reply)
         } else if endpoint == .pull {
             output.send(status, to: reply)
+        } else if endpoint == .directGet {
+            let status: DirectGetStatus =
+                status == .apiLevelRequired
+                ? .apiLevelRequired : error == .tooManyRequests ? .tooManyRequests : .unavailable
+            output.send(headers: status.headers, to: reply)
         }
     }
 

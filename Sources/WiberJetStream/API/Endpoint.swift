@@ -14,6 +14,8 @@ public enum Endpoint: Sendable, CaseIterable {
         case entryNode
         /// The leader of the stream.
         case leader
+        /// The entry node if it has a replica of the stream, and otherwise the leader.
+        case replica
         /// No node: the feature does not exist, and the entry node refuses the request.
         case unsupported
     }
@@ -79,7 +81,7 @@ public enum Endpoint: Sendable, CaseIterable {
         case .pull: Row("CONSUMER.MSG.NEXT", .consumer, .leader, "")
         case .acknowledge: Row("ACK", .streamAndMore, .leader, "")
         case .flowControl: Row("FC", .streamAndMore, .leader, "")
-        case .directGet: Row("DIRECT.GET", .streamAndMore, .unsupported, "")
+        case .directGet: Row("DIRECT.GET", .streamAndMore, .replica, "")
         case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .unsupported, "stream_snapshot")
         case .streamRestore: Row("STREAM.RESTORE", .stream, .unsupported, "stream_restore")
         case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .unsupported, "consumer_unpin")

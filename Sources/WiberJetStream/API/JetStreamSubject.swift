@@ -12,12 +12,14 @@ public struct JetStreamSubject {
     public private(set) var consumer = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The tokens after the consumer: a filter, or the numbers of an ack or flow control subject.
     public private(set) var rest = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// All tokens after the stream, which a direct get uses as a subject.
+    public private(set) var afterStream = UnsafeRawBufferPointer(start: nil, count: 0)
 
     private static let dot = UInt8(ascii: ".")
 
-    /// The endpoints below `$JS.API.`, with the most frequent one first.
+    /// The endpoints below `$JS.API.`, with the most frequent ones first.
     private static let apiRows: [(endpoint: Endpoint, prefix: [UInt8])] =
-        ([.pull] + Endpoint.allCases.filter { !$0.isDataPath })
+        ([.pull, .directGet] + Endpoint.allCases.filter { !$0.isDataPath && $0 != .directGet })
         .map { ($0, Array($0.row.prefix.utf8)) }
 
     /// Returns whether a subject starts with `$JS.`.
@@ -48,6 +50,7 @@ public struct JetStreamSubject {
             endpoint = found
         }
         stream = Self.take(&tokens)
+        afterStream = tokens
         consumer = Self.take(&tokens)
         rest = tokens
         guard hasValidArguments else { return nil }

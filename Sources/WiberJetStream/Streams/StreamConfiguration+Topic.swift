@@ -30,6 +30,7 @@ extension StreamConfiguration {
         isCompressed = topic.compression == .zstd
         firstSequence = stream.firstSequence
         discardsNewPerSubject = stream.discardsNewPerSubject
+        allowsDirectGet = stream.allowsDirectGet
         isSealed = stream.isSealed
         deniesDelete = stream.deniesDelete
         deniesPurge = stream.deniesPurge
@@ -121,6 +122,7 @@ extension StreamConfiguration {
         topic.stream.isMemory = isMemory
         topic.stream.sendsNoAcks = sendsNoAcks
         topic.stream.firstSequence = firstSequence
+        topic.stream.allowsDirectGet = allowsDirectGet
         topic.stream.isSealed = isSealed
         topic.stream.deniesDelete = deniesDelete
         topic.stream.deniesPurge = deniesPurge

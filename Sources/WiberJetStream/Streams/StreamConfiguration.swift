@@ -35,6 +35,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     var placement = Placement()
     var isCompressed = false
     var firstSequence: UInt64 = 0
+    var allowsDirectGet = false
     var discardsNewPerSubject = false
     var isSealed = false
     var deniesDelete = false
@@ -94,8 +95,8 @@ public struct StreamConfiguration: Equatable, Sendable {
         ),
         .unsupported("subject_transform", "subject transforms"),
         .unsupported("republish", "republishing"),
-        .unsupported("allow_direct", "direct get (allow_direct)", .always),
-        .unsupported("mirror_direct", "direct get (mirror_direct)", .always),
+        Field("allow_direct", \.allowsDirectGet, .flag, .always),
+        .unsupported("mirror_direct", "mirrors (mirror_direct)", .always),
         Field("discard_new_per_subject", \.discardsNewPerSubject, .flag),
         latch("sealed", \.isSealed, forbidden("unseal a sealed stream")),
         latch("deny_delete", \.deniesDelete, forbidden("cancel deny message deletes")),

@@ -8,6 +8,8 @@ public struct SubjectPattern: Equatable, Sendable {
     /// Creates a pattern.
     public init(_ text: String) { bytes = Array(text.utf8) }
 
+    init(bytes: [UInt8]) { self.bytes = bytes }
+
     /// Whether any subject can match.
     public var isValid: Bool {
         bytes.count <= UInt16.max && bytes.withUnsafeBytes { Subject.isValid($0) }

@@ -174,6 +174,9 @@ package final class LeaderRequests: RequestHandler {
             }
             return responder.refuse(message, subject.endpoint, .consumerNotFound, or: .noResponders)
         }
+        if subject.endpoint == .directGet {
+            return streamAPI.direct.perform(message, subject, slot)
+        }
         var request = APIRequest(subject, message)
         request.horizon = horizon
         guard request.endpoint.row.prefix.hasPrefix("CONSUMER") else {

@@ -64,7 +64,8 @@ package final class RequestRouter {
         }
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
         case .entryNode: streams.perform(APIRequest(subject, message))
-        case .leader: sendToLeader(message, subject, inbox: endpoint == .pull ? inbox() : nil)
+        case .leader, .replica:
+            sendToLeader(message, subject, inbox: endpoint == .pull ? inbox() : nil)
         case .unsupported:
             let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
             responder.refuse(message, endpoint, error, or: .noResponders)
@@ -87,6 +88,7 @@ package final class RequestRouter {
         let subject = Array("$JS.API.\(subject)".utf8)
         let endpoint = subject.withUnsafeBytes { JetStreamSubject($0)?.endpoint }
         guard subject.count <= NATSLimits.controlLineMax, endpoint?.isDataPath == false,
+            endpoint != .directGet,
             payload.count <= shard.limits.clients.payloadBytes
         else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
         guard let reply = gateway.begin(token) else { return }

@@ -12,6 +12,7 @@ final class StreamAPI {
     private let getter: MessageGetter
     private let deleter: MessageDeleter
     private let stepDowns: LeaderStepDown
+    let direct: DirectGets
 
     init(_ lower: StreamsDependencies, _ responder: Responder) {
         self.responder = responder
@@ -22,6 +23,7 @@ final class StreamAPI {
         editor = StreamEditor(lower, responder, describer, queue)
         inspector = StreamInspector(lower, responder, describer, scans)
         getter = MessageGetter(lower, responder, scans)
+        direct = DirectGets(lower, responder, scans)
         deleter = MessageDeleter(lower, responder, scans, queue)
         stepDowns = LeaderStepDown(lower, responder, queue)
     }

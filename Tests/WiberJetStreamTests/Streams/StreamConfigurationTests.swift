@@ -40,7 +40,7 @@ struct StreamConfigurationTests {
             "max_msgs":3,"max_bytes":400,"max_age":5000000000,"max_msgs_per_subject":6,\
             "max_msg_size":7,"discard":"new","storage":"memory","num_replicas":3,"no_ack":true,\
             "duplicate_window":800000000,"placement":{"tags":["ssd"]},"compression":"s2",\
-            "first_seq":9,"allow_direct":false,"mirror_direct":false,"discard_new_per_subject":true,\
+            "first_seq":9,"allow_direct":true,"mirror_direct":false,"discard_new_per_subject":true,\
             "sealed":false,"deny_delete":true,"deny_purge":true,"allow_rollup_hdrs":false,\
             "consumer_limits":{"inactive_threshold":10,"max_ack_pending":11},"allow_msg_ttl":true
             """
@@ -91,7 +91,6 @@ struct StreamConfigurationTests {
         (#""metadata":{"wiber.other":"x"}"#, "Unknown metadata key"),
         (#""retention":"workqueue""#, "Wiber does not support interest and work queue"),
         (#""mirror":{"name":"T"}"#, "Wiber does not support mirrors"),
-        (#""allow_direct":true"#, "Wiber does not support direct get"),
         (#""storage":"tape""#, "invalid JSON"),
         (#""name":"T""#, "stream name in subject does not match request"),
     ])

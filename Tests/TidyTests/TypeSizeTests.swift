@@ -19,7 +19,6 @@ struct TypeSizeTests {
         "LogStore": (2_134, 47),
         "Machine": (165, 51),
         "ShardHost": (657, 35),
-        "TopicState": (1_537, 32),
         "World": (2_637, 23),
     ]
 

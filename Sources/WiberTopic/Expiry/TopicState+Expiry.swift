@@ -48,7 +48,7 @@ extension TopicState {
             removals.add(MessageIndex.Row(sequence: entry.sequence, length: entry.length))
             count += 1
         }
-        if count > 0 { index?.goneFromWithin() }
+        if count > 0 { subjects.index?.goneFromWithin() }
         noteDeadlineMemory()
         return count
     }

@@ -86,7 +86,7 @@ extension TopicState {
         guard isLive(sequence) else { return }
         removals.add(MessageIndex.Row(sequence: sequence, length: length))
         if Mutant.removedCounts.isOn { return }
-        index?.goneFromWithin()
+        subjects.index?.goneFromWithin()
     }
 
     /// Queues the erasure of a body of `length` bytes, and deletes its message if necessary.
@@ -95,7 +95,7 @@ extension TopicState {
         let wasLive = isLive(sequence)
         removals.addErasure(MessageIndex.Row(sequence: sequence, length: length))
         if Mutant.removedCounts.isOn { return }
-        if wasLive { index?.goneFromWithin() }
+        if wasLive { subjects.index?.goneFromWithin() }
     }
 
     /// Whether a request to erase the message is still uncommitted.

@@ -42,7 +42,7 @@ extension TopicState {
         if let refusal = refusalForMemory(body) { return .refused(refusal) }
         let sequence = openNext
         beginIndexIfEmpty()
-        let isIndexed = index?.next == sequence
+        let isIndexed = subjects.index?.next == sequence
         let isTimed = deadlines?.next == sequence
         if let refusal = overQuota(body, conditions.rollup, isIndexed: isIndexed) {
             return .refused(refusal)
@@ -72,7 +72,8 @@ extension TopicState {
         _ length: UInt32,
         _ rollup: PublishConditions.Rollup?
     ) {
-        guard let number = addToIndex(body, sequence, length, isNew: true) else { return }
+        let row = MessageIndex.Row(sequence: sequence, length: length)
+        guard let number = subjects.add(body.subject, row, isNew: true) else { return }
         if rollup == .subject {
             rollUp(number, before: sequence)
         } else {
@@ -91,7 +92,7 @@ extension TopicState {
         if let expected = conditions.lastSubjectSequence {
             let newest =
                 if let pattern = conditions.subject {
-                    newestSequence(matching: pattern)
+                    subjects.newest(matching: pattern) { !isLive($0) }
                 } else {
                     Optional(newestSequence(of: body))
                 }
@@ -130,7 +131,7 @@ extension TopicState {
         head.discard(from: tail.nextSequence)
         let hadRemovals = removals.discard()
         if hadRemovals || index.map({ $0.next > tail.nextSequence }) == true {
-            index?.truncate(from: tail.nextSequence)
+            subjects.index?.truncate(from: tail.nextSequence)
             sweepSubjectsAgain()
         }
         discardDeadlines()

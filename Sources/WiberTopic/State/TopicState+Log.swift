@@ -16,7 +16,9 @@ extension TopicState {
         followLastID(chunk)
         followEventTimes(chunk)
         removals.appended(chunk)
-        if chunk.header.removalCount > 0, chunk.header.kind == .trim { index?.goneFromWithin() }
+        if chunk.header.removalCount > 0, chunk.header.kind == .trim {
+            subjects.index?.goneFromWithin()
+        }
         feedIndex(chunk)
         if builder.isEmpty { resetOpen() }
     }
@@ -53,7 +55,7 @@ extension TopicState {
         lastEventStamp = nil
         deadlines?.truncate(from: tail.nextSequence)
         noteDeadlineMemory()
-        self.index?.truncate(from: tail.nextSequence)
+        subjects.index?.truncate(from: tail.nextSequence)
         noteIndexMemory()
         sweepSubjectsAgain()
         resetOpen()
@@ -71,7 +73,7 @@ extension TopicState {
         head.dropAhead(before: committed.nextSequence)
         unfinishedRollups.committed(chunk.header)
         let hasGone = removals.applied(chunk.header)
-        if hasGone, chunk.header.kind == .trim { index?.goneFromWithin() }
+        if hasGone, chunk.header.kind == .trim { subjects.index?.goneFromWithin() }
         if hasGone || committed.firstSequence > first {
             sweepSubjectsAgain()
             pruneDeadlines()

@@ -7,18 +7,6 @@ import WiberSubject
 /// excludes messages that the leader has decided to delete, that the publish itself replaces, or
 /// that the retention limits on messages and bytes will delete.
 extension TopicState {
-    private struct Usage {
-        var messages: UInt64
-        var bytes: UInt64
-
-        mutating func remove(_ rows: [MessageIndex.Row]) {
-            for row in rows {
-                messages -= min(messages, 1)
-                bytes -= min(bytes, UInt64(row.length))
-            }
-        }
-    }
-
     /// The refusal for a publish that exceeds a quota, or `nil` if it fits.
     ///
     /// A publish can replace earlier messages of its subject only if it `isIndexed`.
@@ -58,7 +46,8 @@ extension TopicState {
         let limits = configuration.retention
         for position in 0..<head.count {
             guard
-                usage.messages > limits.maxMessages ?? .max || size(usage) > limits.maxBytes ?? .max
+                usage.messages > limits.maxMessages ?? .max
+                    || usage.size(in: configuration) > limits.maxBytes ?? .max
             else { return }
             let row = head[position]
             guard isLive(row.sequence), !gone.contains(row.sequence) else { continue }
@@ -80,25 +69,8 @@ extension TopicState {
         )
     }
 
-    private func size(_ usage: Usage) -> UInt64 {
-        configuration.stream.size(messages: usage.messages, bodies: usage.bytes)
-    }
-
     private func excess(_ usage: Usage) -> AdmissionRefusal? {
-        let quota = configuration.quota
-        // Retention frees nothing under a retention hold, or while the configuration may be stale.
-        let isKept = configuration.keepFrom != nil || limitsWait
-        let retention = isKept ? TopicConfiguration.Retention() : configuration.retention
-        var messages = min(usage.messages, retention.maxMessages ?? .max)
-        var bytes = min(size(usage), retention.maxBytes ?? .max)
-        if configuration.isArchived {
-            // Messages that wait for the archive count, except for one run. A message is archived
-            // only once it exceeds a limit, which it cannot do unless a newer one is admitted.
-            messages = max(messages, usage.messages - min(usage.messages, Self.archiveRunMessages))
-            bytes = max(bytes, size(usage) - min(size(usage), Self.archiveRunBytes))
-        }
-        if messages > quota.messages ?? .max { return .quotaOfMessages }
-        return bytes > quota.bytes ?? .max ? .quotaOfBytes : nil
+        usage.excess(in: configuration, limitsWait: limitsWait)
     }
 
     /// The earlier messages of the same subject that a publish deletes.

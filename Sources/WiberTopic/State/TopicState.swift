@@ -47,18 +47,7 @@ public struct TopicState {
     var archivedRun: ArchiveRun?
     var removals = Removals()
     var unfinishedRollups = UnfinishedRollups()
-    /// The messages by subject, if a limit or a request needs them.
-    var index: MessageIndex?
-    var indexRequest = IndexRequest.none
-    /// Whether a requested index was dropped for lack of memory since the last ``configure(_:)``.
-    var wasIndexOverBudget = false
-    /// The bytes charged to ``subjects`` for the index.
-    var indexBytes = 0
-    /// The subject number below which ``sweepSubjects(most:isLeader:)`` continues.
-    var sweptSubject = 0
-    /// The number of subjects that the sweep still has to visit.
-    var unsweptSubjects = 0
-    let subjects: SubjectBudget
+    var subjects: TopicSubjects
     /// The expiry times of messages with a TTL, if the topic allows them.
     var deadlines: Deadlines?
     /// The bytes charged to ``deadlineBudget``.
@@ -69,8 +58,6 @@ public struct TopicState {
     /// `openID` also covers the open chunk.
     var tailID = LastID()
     var openID = LastID()
-    /// The subject under which messages without a subject are indexed.
-    let nameBytes: [UInt8]
     var rate = RateMeter()
     /// An upper bound on the timestamp of the last message with an event time, if known.
     var lastEventStamp: Timestamp?
@@ -87,9 +74,8 @@ public struct TopicState {
     ) {
         self.configuration = configuration
         self.budget = budget
-        self.subjects = subjects
+        self.subjects = TopicSubjects(configuration, budget: subjects)
         deadlineBudget = deadlines
-        nameBytes = Array((configuration.ownSubject ?? configuration.name).utf8)
         dedup = DedupTable(budget: budget)
     }
 
@@ -98,8 +84,7 @@ public struct TopicState {
         guard new.dedupKey == configuration.dedupKey else { return }
         configuration = new
         if !mayTrim { head.reset() }
-        wasIndexOverBudget = false
-        if !wantsIndex { dropIndex() }
+        subjects.configure(new)
         if !wantsDeadlines { dropDeadlines() }
         deadlines?.release()
         sweepSubjectsAgain()

@@ -1,0 +1,41 @@
+import WiberBase
+import WiberSubject
+
+/// The messages that count against a topic's quota, and the total size of their bodies.
+struct Usage {
+    var messages: UInt64
+    var bytes: UInt64
+
+    mutating func remove(_ rows: [MessageIndex.Row]) {
+        for row in rows {
+            messages -= min(messages, 1)
+            bytes -= min(bytes, UInt64(row.length))
+        }
+    }
+
+    /// The size as limits and quotas count it, in bytes.
+    func size(in configuration: TopicConfiguration) -> UInt64 {
+        configuration.stream.size(messages: messages, bodies: bytes)
+    }
+
+    /// The quota that is exceeded even after retention has applied its limits, if any.
+    func excess(in configuration: TopicConfiguration, limitsWait: Bool) -> AdmissionRefusal? {
+        let (quota, size) = (configuration.quota, size(in: configuration))
+        // Retention frees nothing under a retention hold, or while the configuration may be stale.
+        let isKept = configuration.keepFrom != nil || limitsWait
+        let retention = isKept ? TopicConfiguration.Retention() : configuration.retention
+        var messages = min(self.messages, retention.maxMessages ?? .max)
+        var bytes = min(size, retention.maxBytes ?? .max)
+        if configuration.isArchived {
+            // Messages that wait for the archive count, except for one run. A message is archived
+            // only once it exceeds a limit, which it cannot do unless a newer one is admitted.
+            messages = max(
+                messages,
+                self.messages - min(self.messages, TopicState.archiveRunMessages)
+            )
+            bytes = max(bytes, size - min(size, TopicState.archiveRunBytes))
+        }
+        if messages > quota.messages ?? .max { return .quotaOfMessages }
+        return bytes > quota.bytes ?? .max ? .quotaOfBytes : nil
+    }
+}

@@ -21,6 +21,7 @@ package final class Broker {
     package let consumerLog: ConsumerLog
     package let idle: IdleExpiry
     package let publisher: Publisher
+    package let internalPublisher: InternalPublisher
     package let autoCreation: TopicAutoCreation
     package let timeEntries: TimeEntryWriter
     package let backups: Backups
@@ -56,6 +57,7 @@ package final class Broker {
         idle = IdleExpiry(lower, commits)
         admission = PublishAdmission(lower, commits, idle)
         publisher = Publisher(lower, commits, idle, admission)
+        internalPublisher = InternalPublisher(lower, publisher)
         autoCreation = TopicAutoCreation(lower, publisher)
         timeEntries = TimeEntryWriter(lower, commits)
         backups = Backups(lower, consumerLog)

@@ -79,6 +79,8 @@ extension Mutant {
         case .deletedStillPending, .pendingZeroEarly: "invariant: Pending counts"
         case .deletedStillOpen, .pullsForgotten: "invariant: Consumer liveness"
         case .copyWithoutJump: "invariant: Ordered consumers"
+        case .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit:
+            "invariant: Dead letters"
         case .everyRedeliveryLogged: "invariant: Idle consumers"
         case .refusedUpdateApplied: "invariant: Refused consumer commands"
         }

@@ -261,6 +261,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     case pullsForgotten
     /// A new leader continues a volatile consumer with the consumer sequence of its copy.
     case copyWithoutJump
+    /// A dead message is done even if its copy was refused or may be lost.
+    case deadDoneWithoutCopy
+    /// The log records a dead message as done, so that the next leader does not copy it.
+    case deadLoggedAsDone
+    /// A dead message is copied before its death is committed.
+    case deadCopiedBeforeCommit
     /// Every redelivery is logged, so that an idle topic's log keeps growing.
     case everyRedeliveryLogged
     /// An update that is refused has already changed the consumer.

@@ -26,6 +26,15 @@ public struct MessageBody {
     public static let growthMax = 16
     static let eventTimeFlag: UInt8 = 2
 
+    /// The start of the IDs that a node gives to its own copies of messages.
+    public static let internalIDPrefix = "$wiber."
+
+    /// The ID, if the message is a copy that a node has made, such as a dead letter.
+    public var internalID: UnsafeRawBufferPointer? {
+        guard let id, id.first == UInt8(ascii: "$") else { return nil }
+        return id.starts(with: Self.internalIDPrefix.utf8) ? id : nil
+    }
+
     /// Creates a body that has only a payload.
     public init(payload: UnsafeRawBufferPointer) { self.payload = payload }
 

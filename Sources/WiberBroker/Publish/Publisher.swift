@@ -106,6 +106,11 @@ package final class Publisher {
         {
             return admission.admit(slot, body, from: connection)
         }
+        queue(slot, body, from: connection)
+    }
+
+    /// Adds a publish to the topic's outbox, or refuses it.
+    func queue(_ slot: Int, _ body: MessageBody, from connection: ConnectionID) {
         guard !groups[slot].isLost else {
             return clients.refuse(connection, .lost, groups[slot].lostText)
         }

@@ -202,6 +202,7 @@ public final class ShardCore {
             rounds += 1
             for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
             consumers.run()
+            broker.internalPublisher.flush()
             frontend.flushSessions()
         }
         consumers.endTurn()

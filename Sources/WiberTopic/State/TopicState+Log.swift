@@ -111,7 +111,7 @@ extension TopicState {
         switch key {
         case .none: nil
         case .id: body.id.map(digester)
-        case .content: digester(body.payload)
+        case .content: digester(body.internalID ?? body.payload)
         }
     }
 

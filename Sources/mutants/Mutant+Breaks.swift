@@ -83,6 +83,7 @@ extension Mutant {
             "invariant: Dead letters"
         case .everyRedeliveryLogged: "invariant: Idle consumers"
         case .refusedUpdateApplied: "invariant: Refused consumer commands"
+        case .keyReleasedBeforeCommit, .keysForgottenOnFailover: "invariant: Key order"
         }
     }
 }

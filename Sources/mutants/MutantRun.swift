@@ -124,6 +124,7 @@ extension Mutant {
             .deletedStillPending, .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,
             .copyWithoutJump, .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)
+        case .keyReleasedBeforeCommit, .keysForgottenOnFailover: .nodes(.consumers)
         default: .nodes(.swarm)
         }
     }

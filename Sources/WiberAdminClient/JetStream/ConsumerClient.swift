@@ -94,6 +94,7 @@ package final class ConsumerClient {
         repeat {
             let expiry = min(max(end - .now, .milliseconds(1)), expiryMax)
             var pull = PullRequest()
+            pull.group = settings.priority.groups.first ?? ""
             pull.expiry = UInt64(expiry / .nanoseconds(1))
             let reply = try server.firstReply(
                 Self.prefix + subject,

@@ -49,6 +49,13 @@ package struct ConsumerRequest: Sendable {
         return Self(.consumerPause, topic: topic, consumer: consumer, payload: json.bytes)
     }
 
+    /// Ends the pin of a priority group.
+    package static func unpin(topic: String, consumer: String, group: String) -> Self {
+        var json = JSONWriter()
+        json.object { $0.field("group", group) }
+        return Self(.consumerUnpin, topic: topic, consumer: consumer, payload: json.bytes)
+    }
+
     /// Reads the end of a pause from a duration or an RFC 3339 time; `nil` unless it is ahead.
     package static func pauseEnd(_ text: String) -> Timestamp? {
         let now = UInt64(max(0, Date().timeIntervalSince1970) * 1e9)

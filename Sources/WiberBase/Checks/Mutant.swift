@@ -271,6 +271,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case everyRedeliveryLogged
     /// An update that is refused has already changed the consumer.
     case refusedUpdateApplied
+    /// A key's next message is released before the acknowledgement of the last one is committed.
+    case keyReleasedBeforeCommit
+    /// A new leader does not read the keys of the deliveries that it inherits.
+    case keysForgottenOnFailover
 
     #if Mutants
     /// The active mutant, which is set once at startup.

@@ -86,6 +86,12 @@ extension ConsumerCommand {
                         + " '\(Terminal.safe(settings.push.subject))' instead."
                 )
             }
+            guard settings.priority.policy != .pinnedClient else {
+                throw ClientError.refused(
+                    "Cannot pull from \(names): this command would become its pinned worker, and"
+                        + " lock out the others. Read the topic with `wiber sub` instead."
+                )
+            }
             guard settings.ackPolicy == .none else { return action.answer }
             guard action == .ack || action == .noAck else {
                 throw ClientError.refused(

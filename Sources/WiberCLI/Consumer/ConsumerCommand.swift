@@ -22,7 +22,7 @@ struct ConsumerCommand: ParsableCommand {
             """,
         subcommands: [
             List.self, Info.self, Explain.self, Create.self, Next.self, Pause.self, Resume.self,
-            Delete.self,
+            Unpin.self, Delete.self,
         ]
     )
 
@@ -40,6 +40,7 @@ struct ConsumerCommand: ParsableCommand {
                   wiber consumer add orders mail --filter 'orders.*.paid' --deliver new
                   wiber consumer add orders export --backoff 1s,30s,5m --max-deliver 5
                   wiber consumer add orders audit --target audit.in --deliver-group auditors
+                  wiber consumer add orders ship --key subject:2
                   wiber consumer add sensors charts --order event-time --window 250ms
                 """,
             aliases: ["create", "new"]
@@ -116,6 +117,25 @@ struct ConsumerCommand: ParsableCommand {
         func run() throws {
             try client.send(.pause(topic: names.topic, consumer: names.consumer, until: nil)) { _ in
                 "Resumed \(names)."
+            }
+        }
+    }
+
+    struct Unpin: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Let another worker take over a consumer with a pinned worker.",
+            discussion: """
+                Examples:
+                  wiber consumer unpin orders billing main
+                """
+        )
+        @OptionGroup var names: ConsumerNames
+        @Argument(help: "The consumer's priority group.") var group: String
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.send(.unpin(topic: names.topic, consumer: names.consumer, group: group)) { _ in
+                "Unpinned \(names). The next worker that gets a message is pinned."
             }
         }
     }

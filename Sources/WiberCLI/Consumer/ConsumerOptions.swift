@@ -13,6 +13,10 @@ struct ConsumerOptions: ParsableArguments {
 
     enum Acks: String, ExpressibleByArgument, CaseIterable { case explicit, all, none }
 
+    enum Priority: String, ExpressibleByArgument, CaseIterable {
+        case overflow, pinned, prioritized
+    }
+
     private static let ackPendingDefault: UInt64 = 1_000
 
     @Option(help: "A description of the consumer.") var description: String?
@@ -107,6 +111,28 @@ struct ConsumerOptions: ParsableArguments {
         transform: OrderOptions.milliseconds
     )
     var windowMilliseconds: UInt64?
+    @Option(
+        help: ArgumentHelp(
+            "Keep one message of each key in flight. The key is subject, subject:N for the Nth"
+                + " token, or header:Name.",
+            valueName: "source"
+        )
+    )
+    var key: String?
+    @Option(help: ArgumentHelp("How to choose among waiting workers.", valueName: "policy"))
+    var priority: Priority?
+    @Option(
+        help: ArgumentHelp("The group that workers name in their requests.", valueName: "name")
+    )
+    var priorityGroup: String?
+    @Option(
+        help: ArgumentHelp(
+            "Unpin a worker after this long without a request. (default: 2m)",
+            valueName: "duration"
+        ),
+        transform: Self.nanoseconds
+    )
+    var pinTimeout: UInt64?
 
     func validate() throws {
         let hasRedelivery = ackWait != nil || backoff != nil || maxDeliver != nil
@@ -122,6 +148,15 @@ struct ConsumerOptions: ParsableArguments {
                 "--ack-wait, --backoff, --max-deliver and --max-ack-pending need acknowledgements."
                     + " Omit --ack none."
             ),
+            (
+                key != nil && key.flatMap(KeySource.init) == nil,
+                "--key must be subject, subject:N (such as subject:2) or header:Name."
+            ),
+            (
+                (priority == nil) != (priorityGroup == nil),
+                "Pass --priority and --priority-group together."
+            ),
+            (pinTimeout != nil && priority != .pinned, "--pin-timeout requires --priority pinned."),
             (deliverGroup != nil && target == nil, "--deliver-group requires --target SUBJECT."),
             (
                 order == .eventTime && windowMilliseconds == nil,
@@ -165,6 +200,16 @@ struct ConsumerOptions: ParsableArguments {
         settings.push.group = deliverGroup?.text ?? ""
         settings.inactiveThreshold = inactiveThreshold ?? 0
         settings.reorderWindow = (windowMilliseconds ?? 0) * 1_000_000
+        settings.metadata[KeySource.metadataKey] = key
+        settings.priority.policy =
+            switch priority {
+            case nil: .none
+            case .overflow: .overflow
+            case .pinned: .pinnedClient
+            case .prioritized: .prioritized
+            }
+        settings.priority.groups = priorityGroup.map { [$0] } ?? []
+        settings.priority.timeout = pinTimeout ?? 0
         return settings
     }
 

@@ -38,6 +38,8 @@ struct ConsumerDetails {
             ("Filters", settings.filters.isEmpty ? nil : settings.filters.joined(separator: ", ")),
             ("Start", start),
             ("Order", window.map { "event time, within \($0)" } ?? "sequence"),
+            ("One at a time by", settings.metadata[KeySource.metadataKey]),
+            ("Priority", priority),
             ("Inactive threshold", Self.duration(settings.inactiveThreshold)),
             ("Created", Self.time(info.created)),
         ]
@@ -62,10 +64,22 @@ struct ConsumerDetails {
             ("Ack pending", Units.count(info.ackPending)),
             ("Redelivered", Units.count(info.redelivered)),
             ("Waiting pulls", settings.isPush ? nil : Units.count(info.waiting)),
+            ("Pinned worker", info.pin.map { "\($0.id), since \(Self.time($0.since))" }),
             ("Subscribed", settings.isPush ? (info.isPushBound ? "yes" : "no") : nil),
             ("Delivered through", Self.position(info.delivered, info.lastDelivery)),
             ("Acknowledged through", Self.position(info.ackFloor, info.lastAck)),
         ]
+    }
+
+    private var priority: String? {
+        let group = "group " + settings.priority.groups.joined(separator: ", ")
+        return switch settings.priority.policy {
+        case .none: nil
+        case .overflow: "overflow, \(group)"
+        case .prioritized: "prioritized, \(group)"
+        case .pinnedClient:
+            "pinned, \(group), timeout \(Self.duration(settings.priority.timeout) ?? "none")"
+        }
     }
 
     private var start: String {

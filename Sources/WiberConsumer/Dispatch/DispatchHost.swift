@@ -24,12 +24,15 @@ public protocol DispatchHost: AnyObject {
     /// `readsAhead` says that the following messages will be needed too.
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool
 
+    /// Returns a hash of the key by which a message is ordered, or `nil` if it has none.
+    func key(of message: Message) -> UInt64?
+
     /// Returns how well a subject's subscribers can be reached.
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach
     /// Returns the size of a delivery's subject, ack subject, headers and payload, in bytes.
-    func size(of message: Message, _ delivery: Delivery, isLate: Bool) -> Int
-    /// Delivers a message, and returns its ``size(of:_:isLate:)``.
-    func send(_ message: Message, _ delivery: Delivery, isLate: Bool, to subject: [UInt8]) -> Int
+    func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int
+    /// Delivers a message, and returns its ``size(of:_:notes:)``.
+    func send(_ message: Message, _ delivery: Delivery, notes: DeliveryNotes, to subject: [UInt8]) -> Int
     /// Sends a status message.
     func send(_ status: ConsumerStatus, to subject: [UInt8])
     /// Publishes an advisory or a metric.

@@ -6,20 +6,20 @@ extension Dispatcher {
     private static let runBytes = 256 << 10
 
     /// The next step of a run.
-    private enum Step {
+    enum Step {
         /// Delivers a message for the first time, straight from the topic.
         case deliver(Sequence)
         /// Delivers the open message at this position.
         case deliverOpen(Int)
-        /// Reads a message to sort it by event time.
+        /// Reads a message to order it by event time or by key.
         case hold(Sequence)
-        /// Reads a message that an earlier leader held.
+        /// Reads a message that an earlier leader had opened.
         case resume(OpenMessage)
         case stop(Stop)
     }
 
     /// The values that stay known during a run, because the topic does not change meanwhile.
-    private struct Run {
+    struct Run {
         let now: Instant
         let end: Sequence
         let hasMemory: Bool
@@ -39,6 +39,8 @@ extension Dispatcher {
         let last = heartbeatPosition
         if ackDeadline <= now { expireDeliveries(host) }
         if pulls.deadline <= now { pulls.runTimers(host, last: last) }
+        if priority.deadline <= now { priority.unpin(isTimeout: true, &pulls, host) }
+        if keys != nil { noteClosedKeys() }
         guard isStarted else {
             deadline = min(ackDeadline, pulls.deadline)
             return
@@ -48,10 +50,10 @@ extension Dispatcher {
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
         if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
-        if !pulls.isEmpty, stop == .caughtUp || stop == .paused && !hasMessages(host) {
+        if !pulls.isEmpty, stop == .caughtUp || stop == .standingBy || stop == .paused && !hasMessages(host) {
             pulls.endNoWait(host)
         }
-        deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? .distantFuture)
+        deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
         if case .throttled(let until) = stop { deadline = min(deadline, until) }
         if stop == .ackPendingFull { deadline = min(deadline, inheritedDeadline ?? .distantFuture) }
         let next = pauseEnd ?? inactivityDeadline(host)
@@ -112,19 +114,29 @@ extension Dispatcher {
         )
         while run.stop == nil {
             guard run.budget > 0 else { return .yielded }
-            if let stop = obstacle(host) { return stop }
+            if let stop = obstacle(run, host) { return stop }
             if !perform(nextStep(run, host), &run, host) { return .reading }
         }
         return run.stop ?? .yielded
     }
 
     /// Returns why no client can take a message now, or `nil` if one can.
-    private mutating func obstacle(_ host: any DispatchHost) -> Stop? {
+    private mutating func obstacle(_ run: Run, _ host: any DispatchHost) -> Stop? {
         if push?.isStalled == true { return .stalled }
-        switch push?.reach ?? pulls.findReachable(host, run: runCount) {
-        case .none: return .noClient
+        switch push?.reach ?? findPull(run, host) {
+        case .none: return pulls.isEmpty ? .noClient : .standingBy
         case .congested: return .congested
         case .open: return nil
+        }
+    }
+
+    private mutating func findPull(_ run: Run, _ host: any DispatchHost) -> Reach {
+        let policy = definition.configuration.priority.policy
+        guard policy != .none else { return pulls.findReachable(host, run: runCount) }
+        let pending = run.unread + UInt64(tracker.progress.open.heldCount)
+        let ackPending = UInt64(tracker.progress.open.deliveredCount)
+        return pulls.findReachable(host, run: runCount) { [priority] in
+            priority.rank(of: $0, policy, pending: pending, ackPending: ackPending)
         }
     }
 
@@ -138,6 +150,7 @@ extension Dispatcher {
             if !run.hasMemory { return .stop(.memoryFull) }
         }
         if order != nil { return nextOrderedStep(run, host) }
+        if keys != nil { return nextKeyedStep(run, host) }
         return nextUnread(run, host).map { .deliver($0) } ?? .stop(catchUp(run))
     }
 
@@ -179,7 +192,7 @@ extension Dispatcher {
         tracker.updateMarks(.soon) { $0.watermark = watermark }
     }
 
-    private func nextUnread(_ run: Run, _ host: any DispatchHost) -> Sequence? {
+    func nextUnread(_ run: Run, _ host: any DispatchHost) -> Sequence? {
         guard run.unread > 0 else { return nil }
         guard backlog == nil else { return backlog?.next }
         let cursor = tracker.progress.marks.cursor
@@ -188,7 +201,7 @@ extension Dispatcher {
     }
 
     /// Moves the cursor past the messages of other subjects, which a later filter must not revive.
-    private mutating func catchUp(_ run: Run) -> Stop {
+    mutating func catchUp(_ run: Run) -> Stop {
         guard backlog?.scanPosition == nil else { return .scanning }
         if backlog != nil, tracker.progress.marks.cursor < run.end {
             tracker.updateMarks(.whenever) { $0.cursor = run.end }
@@ -219,6 +232,7 @@ extension Dispatcher {
             return host.withMessage(at: sequence, readsAhead: run.readsAhead) { message in
                 var open = OpenMessage(sequence: sequence)
                 open.isLate = order?.hold(message) ?? false
+                keys?.add(sequence, key: host.key(of: message))
                 take(sequence, keeping: open, &run)
                 noteWatermark()
                 run.budget -= 64
@@ -226,6 +240,7 @@ extension Dispatcher {
         case .resume(let open):
             return host.withMessage(at: open.sequence, readsAhead: true) { message in
                 order?.resume(message, isLate: open.isLate)
+                keys?.add(open.sequence, key: host.key(of: message))
                 run.budget -= 64
             }
         }
@@ -245,7 +260,11 @@ extension Dispatcher {
         _ host: any DispatchHost
     ) {
         let open = position.map { tracker.progress.open[$0] }
-        let (count, isLate) = (UInt64(open?.deliveries ?? 0) + 1, open?.isLate ?? false)
+        let count = UInt64(open?.deliveries ?? 0) + 1
+        var notes = DeliveryNotes(isLate: open?.isLate ?? false)
+        if definition.configuration.priority.policy == .pinnedClient {
+            notes.pin = priority.pinID(at: host.time)
+        }
         if let until = pacer?.earliest(for: message, isFirstDelivery: count == 1), until > run.now {
             run.stop = .throttled(until: until)
             return
@@ -258,11 +277,15 @@ extension Dispatcher {
             pending: run.unread + UInt64(tracker.progress.open.heldCount) - (count == 1 ? 1 : 0)
         )
         if push == nil, pulls.bytesLeft > 0,
-            host.size(of: message, delivery, isLate: isLate) > pulls.bytesLeft
+            host.size(of: message, delivery, notes: notes) > pulls.bytesLeft
         {
             return pulls.refuseForSize(host)
         }
-        let size = host.send(message, delivery, isLate: isLate, to: push?.subject ?? pulls.inbox)
+        if let id = notes.pin {
+            let timeout = definition.configuration.priority.timeout
+            priority.pinCurrent(of: &pulls, id: id, timeout: timeout, host)
+        }
+        let size = host.send(message, delivery, notes: notes, to: push?.subject ?? pulls.inbox)
         run.budget -= size + 32
         lastDelivery = run.now
         record(delivery, at: position, &run)

@@ -28,6 +28,7 @@ extension Dispatcher {
         info.waiting = UInt64(pulls.count)
         info.pending = pendingCount(host)
         info.isPushBound = push?.isBound ?? false
+        info.pin = priority.pin
         info.condition = condition(info, host)
         return info
     }
@@ -52,9 +53,13 @@ extension Dispatcher {
             if most > 0, info.ackPending >= most { return .ackPendingFull }
             if info.pending == 0 { return .caughtUp(nextRedelivery: nextRedelivery(host.now)) }
             if stop == .memoryFull { return .memoryFull }
+            if keys != nil, stop == .caughtUp || stop == .committing, keys?.next == nil {
+                return .keysBusy(held: UInt64(tracker.progress.open.heldCount))
+            }
             if stop == .caughtUp, order?.next == nil { return .reordering(held: info.pending) }
         }
         if push == nil, pulls.isEmpty { return .noPullRequest }
+        if stop == .standingBy { return .standingBy }
         if case .throttled = stop { return .throttled }
         return stop == .stalled
             ? .flowControlStalled : stop == .congested ? .congested : .delivering

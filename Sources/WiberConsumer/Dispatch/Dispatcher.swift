@@ -27,6 +27,10 @@ public struct Dispatcher {
         case noClient
         /// A client wants messages, and there are none. A commit may change that.
         case caughtUp
+        /// Requests wait, but the priority policy serves none of them. A commit may change that.
+        case standingBy
+        /// Held messages wait until the acknowledgements before them are committed.
+        case committing
         /// The matching messages are still being searched.
         case scanning
         /// The next message is being read from disk.
@@ -67,6 +71,8 @@ public struct Dispatcher {
     var push: PushTarget?
     var pacer: Pacer?
     var order: EventTimeOrder?
+    var keys: KeyOrder?
+    var priority = PriorityGroup()
     /// The messages to deliver again, and some that were acknowledged meanwhile.
     var due = Heap<Sequence>()
     /// No acknowledgement is overdue before this time.
@@ -90,7 +96,8 @@ public struct Dispatcher {
     public init(_ stored: StoredConsumer, origin: Origin, _ host: any DispatchHost) {
         let configuration = stored.definition.configuration
         definition = stored.definition
-        tracker = ProgressTracker(stored.progress)
+        keys = configuration.keySource.map { _ in KeyOrder(stored.progress) }
+        tracker = ProgressTracker(stored.progress, ordersByKey: keys != nil)
         isStarted = origin != .created
         isDefinitionLogged = origin == .failover || origin == .handover
         lastActive = host.now
@@ -116,7 +123,7 @@ public struct Dispatcher {
     /// An estimate of the memory that the consumer uses, in bytes.
     public var memoryBytes: Int {
         tracker.memoryBytes + pulls.memoryBytes + (backlog?.memoryBytes ?? 0)
-            + (order?.memoryBytes ?? 0) + due.count * 8
+            + (order?.memoryBytes ?? 0) + (keys?.memoryBytes ?? 0) + due.count * 8
     }
 
     // MARK: Commands
@@ -144,11 +151,19 @@ public struct Dispatcher {
         if new.push.rateMax != old.push.rateMax {
             pacer = Pacer(new, end: host.nextSequence, now: host.now)
         }
+        if new.priority != old.priority { unpin(host) }
         if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host.now) }
     }
 
     /// Moves the waiting pull requests of a consumer that was reset to its replacement.
-    public mutating func takePulls(from old: Dispatcher) { pulls = old.pulls }
+    public mutating func takePulls(from old: Dispatcher) {
+        (pulls, priority) = (old.pulls, old.priority)
+    }
+
+    /// Ends the pin of the pinned client, if there is one.
+    public mutating func unpin(_ host: any DispatchHost) {
+        priority.unpin(isTimeout: false, &pulls, host)
+    }
 
     /// Tells the waiting clients that the consumer no longer exists.
     public mutating func close(_ host: any DispatchHost) {
@@ -192,12 +207,17 @@ public struct Dispatcher {
         if limits.bytesMax > 0, request.bytesMax > limits.bytesMax {
             return .bytesTooMany(limits.bytesMax)
         }
+        if let status = priority.admit(request, definition.configuration.priority, at: host.now) {
+            return status
+        }
         let most = host.hasMemory ? limits.waitingMax : 1
         if most > 0, pulls.count >= most {
             pulls.dropAbandoned(host)
             if pulls.count >= most { return .tooManyWaiting }
         }
-        guard request.isNoWait, request.expiry == 0, !pulls.isEmpty else { return nil }
+        guard request.isNoWait, request.expiry == 0, !pulls.isEmpty,
+            definition.configuration.priority.policy == .none
+        else { return nil }
         let available = pendingCount(host) + UInt64(due.count)
         return available > 0 && available <= pulls.demand ? .requestsPending : nil
     }

@@ -22,9 +22,12 @@ struct ProgressTracker {
     private var changed: [Sequence] = []
     /// The messages after the logged cursor that are already exhausted.
     private var newlyExhausted: [Sequence] = []
+    /// The messages that stopped being open since ``takeClosed()``; `nil` without order by key.
+    private var closed: [Sequence]?
 
-    init(_ progress: ConsumerProgress) {
+    init(_ progress: ConsumerProgress, ordersByKey: Bool) {
         self.progress = progress
+        closed = ordersByKey ? [] : nil
         logged = progress.marks
     }
 
@@ -89,6 +92,7 @@ struct ProgressTracker {
     mutating func finish(from start: Sequence, to end: Sequence) -> Bool {
         let (count, first) = (progress.open.count, progress.open.first?.sequence)
         progress.open.remove(from: start, to: end) { message in
+            closed?.append(message.sequence)
             if message.sequence < logged.cursor, !message.isChanged {
                 changed.append(message.sequence)
             }
@@ -106,6 +110,12 @@ struct ProgressTracker {
         return true
     }
 
+    /// Returns the messages that have stopped being open since the last call.
+    mutating func takeClosed() -> [Sequence] {
+        defer { closed?.removeAll() }
+        return closed ?? []
+    }
+
     /// Moves the ack floor up to the first open message.
     mutating func raiseFloor() {
         let marks = progress.marks
@@ -117,8 +127,8 @@ struct ProgressTracker {
         progress.marks.ackFloor.stream = max(marks.ackFloor.stream, stream)
         if progress.open.deliveredCount == 0 {
             progress.marks.ackFloor.consumer = marks.delivered.consumer
-        } else if marks.watermark == .zero, first.firstDelivery > 0 {
-            // In event-time order, the lowest sequence need not be the earliest delivery.
+        } else if marks.watermark == .zero, closed == nil, first.firstDelivery > 0 {
+            // In event-time or key order, the lowest sequence need not be the earliest delivery.
             progress.marks.ackFloor.consumer = max(marks.ackFloor.consumer, first.firstDelivery - 1)
         }
     }
@@ -126,6 +136,7 @@ struct ProgressTracker {
     private mutating func close(at position: Int) {
         let message = progress.open[position]
         if message.sequence < logged.cursor, !message.isChanged { changed.append(message.sequence) }
+        closed?.append(message.sequence)
         progress.open.remove(at: position)
         raise(to: .soon)
     }

@@ -6,7 +6,7 @@ import WiberBase
 struct PullQueue {
     struct Pull {
         let inbox: [UInt8]
-        let request: PullRequest
+        var request: PullRequest
         /// The topic's next sequence when the request arrived, including uncommitted messages.
         let horizon: Sequence
         let expiry: Instant
@@ -75,6 +75,54 @@ struct PullQueue {
             }
         }
         return pulls.isEmpty ? .none : .congested
+    }
+
+    /// Gives the turn to the reachable request with the lowest rank, and skips those without one.
+    ///
+    /// Requests of the same rank take turns.
+    mutating func findReachable(
+        _ host: any DispatchHost,
+        run: UInt64,
+        rank: (PullRequest) -> UInt8?
+    ) -> Reach {
+        var result = Reach.none
+        for wanted in UInt8(0)...9 {
+            var (unvisited, hasLater) = (pulls.count, false)
+            while unvisited > 0 {
+                unvisited -= 1
+                let place = rank(pulls[turn].request)
+                hasLater = hasLater || place ?? 0 > wanted
+                if place == wanted {
+                    if pulls[turn].checkedIn == run { return .open }
+                    switch host.reach(of: inbox, .anyone) {
+                    case .open:
+                        pulls[turn].checkedIn = run
+                        return .open
+                    case .congested: result = .congested
+                    case .none:
+                        removeCurrent()
+                        continue
+                    }
+                }
+                turn = (turn + 1) % pulls.count
+            }
+            guard hasLater else { break }
+        }
+        return result
+    }
+
+    /// Gives the current request a pin, and returns its group.
+    mutating func pinCurrent(_ id: UInt64) -> String {
+        pulls[turn].request.pin = id
+        return pulls[turn].request.group
+    }
+
+    /// Ends the requests that carry a pin.
+    mutating func endPinned(_ host: any DispatchHost) {
+        removeAll { pull in
+            if pull.request.pin != nil { host.send(.pinLost(pull.remainder), to: pull.inbox) }
+            return pull.request.pin != nil
+        }
     }
 
     /// Charges a delivery of `size` bytes to the current request, and passes the turn on.
@@ -169,7 +217,7 @@ struct PullQueue {
 
     private mutating func tally(_ pull: Pull, _ step: Int) {
         if pull.request.isNoWait { noWaitCount += step }
-        memoryBytes += step * (160 + pull.inbox.count)
+        memoryBytes += step * (224 + pull.inbox.count)
     }
 }
 

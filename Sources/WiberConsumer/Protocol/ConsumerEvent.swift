@@ -16,6 +16,10 @@ public enum ConsumerEvent: Equatable, Sendable {
     case naked(Delivery)
     /// A client gave up on a message.
     case terminated(Delivery, reason: String)
+    /// A client was pinned.
+    case pinned(ConsumerPin)
+    /// A pin ended, because its client stopped pulling or on request.
+    case unpinned(group: String, isTimeout: Bool)
     /// A sampled acknowledgement, which arrived `delay` nanoseconds after the delivery.
     case sampled(Delivery, delay: UInt64)
 }

@@ -30,10 +30,14 @@ public enum ConsumerCondition: Equatable, Sendable {
     case memoryFull
     /// No message is due, and this many are held until the event-time window has passed.
     case reordering(held: UInt64)
+    /// No message is due, and this many are held behind earlier messages with the same key.
+    case keysBusy(held: UInt64)
     /// No message is due. Unacknowledged ones are due again in `nextRedelivery` nanoseconds.
     case caughtUp(nextRedelivery: UInt64?)
     /// Messages are available, but no pull request is waiting.
     case noPullRequest
+    /// Pull requests are waiting, but the priority policy serves none of them.
+    case standingBy
     /// The client has not answered a flow control request.
     case flowControlStalled
     /// The connection to the client, or to its node, is full.
@@ -68,6 +72,8 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var pending: UInt64 = 0
     /// Whether a client subscribes to the deliver subject of a push consumer.
     public var isPushBound = false
+    /// The pinned client, if there is one.
+    public var pin: ConsumerPin?
     /// The reason why the consumer is or is not delivering.
     public var condition = ConsumerCondition.caughtUp(nextRedelivery: nil)
 

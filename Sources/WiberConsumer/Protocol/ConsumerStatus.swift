@@ -48,6 +48,10 @@ public enum ConsumerStatus: Equatable, Sendable {
     case serverShutdown
     /// `412 Required Api Level`.
     case apiLevelRequired
+    /// `423 Nats-Pin-Id mismatch`: the request's pin is not the current one.
+    case pinMismatch
+    /// `423 Nats-Wrong-Pin-Id`: the pin ended while the request waited.
+    case pinLost(Remainder)
     /// `503`: the stream or the consumer does not exist.
     case noResponders
 }

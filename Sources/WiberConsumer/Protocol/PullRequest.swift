@@ -12,6 +12,18 @@ public struct PullRequest: Equatable, Sendable {
     public var isNoWait = false
     /// The time without a delivery after which a heartbeat is sent.
     public var heartbeat: UInt64 = 0
+    /// The priority group, or empty.
+    public var group = ""
+    /// The ID of the pin that the client believes it has.
+    public var pin: UInt64?
+    /// The number of undelivered messages from which an overflow request is served.
+    public var pendingMin: UInt64 = 0
+    /// The number of unacknowledged messages from which an overflow request is served.
+    public var ackPendingMin: UInt64 = 0
+    /// The place in line under the policy `prioritized`, from 0 (first) to 9.
+    public var priority: UInt8 = 0
+
+    var hasThreshold: Bool { pendingMin > 0 || ackPendingMin > 0 }
 
     /// Creates a request for one message that never expires.
     public init() {}

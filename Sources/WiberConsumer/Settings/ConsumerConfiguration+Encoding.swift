@@ -15,13 +15,15 @@ extension ConsumerConfiguration {
         static let backoff: UInt8 = 131
         static let filter: UInt8 = 132
         static let metadata: UInt8 = 133
+        static let priorityPolicy: UInt8 = 134
+        static let priorityGroup: UInt8 = 135
     }
 
     private static var numbers: [WritableKeyPath<Self, UInt64>] {
         [
             \.startSequence, \.ackWait, \.deliveriesMax, \.ackPendingMax, \.pull.waitingMax,
             \.pull.batchMax, \.pull.expiryMax, \.pull.bytesMax, \.push.heartbeat, \.push.rateMax,
-            \.inactiveThreshold, \.replicas, \.reorderWindow,
+            \.inactiveThreshold, \.replicas, \.reorderWindow, \.priority.timeout,
         ]
     }
 
@@ -56,6 +58,8 @@ extension ConsumerConfiguration {
         if let pauseUntil { add(Tag.pauseUntil, pauseUntil.rawValue) }
         for delay in backoff { add(Tag.backoff, delay) }
         for filter in filterSubjects { add(Tag.filter, Array(filter.utf8)) }
+        if priority.policy != .none { add(Tag.priorityPolicy, [priority.policy.rawValue]) }
+        for group in priority.groups { add(Tag.priorityGroup, Array(group.utf8)) }
         for (key, value) in metadata.sorted(by: { $0.key < $1.key }) {
             var pair: [UInt8] = []
             pair.appendString(key)
@@ -93,6 +97,8 @@ extension ConsumerConfiguration {
         case Tag.pauseUntil: pauseUntil = try value.identifier(Timestamp.self)
         case Tag.backoff: backoff.append(try value.integer())
         case Tag.filter: filterSubjects.append(try Self.rest(&value))
+        case Tag.priorityPolicy: priority.policy = try Self.policy(&value)
+        case Tag.priorityGroup: priority.groups.append(try Self.rest(&value))
         case Tag.metadata:
             let key = try value.string(limit: value.remaining)
             metadata[key] = try Self.rest(&value)

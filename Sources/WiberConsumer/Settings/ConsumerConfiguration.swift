@@ -38,6 +38,31 @@ public struct ConsumerConfiguration: Equatable, Sendable {
         case original
     }
 
+    /// The rule by which a pull consumer chooses among waiting requests.
+    public enum PriorityPolicy: UInt8, Sendable, CaseIterable {
+        /// All requests are served in turn.
+        case none
+        /// A request with a threshold is served only while the consumer's backlog reaches it.
+        case overflow
+        /// One client is served until it stops pulling.
+        case pinnedClient
+        /// Requests with a lower priority number are served first.
+        case prioritized
+    }
+
+    /// The settings of priority groups.
+    public struct Priority: Equatable, Sendable {
+        /// The rule for choosing among waiting requests.
+        public var policy = PriorityPolicy.none
+        /// The names of which each request must give one.
+        public var groups: [String] = []
+        /// The time without a request after which a client loses its pin.
+        public var timeout: UInt64 = 0
+
+        /// Creates the settings of a consumer without priority groups.
+        public init() {}
+    }
+
     /// The limits on the requests to a pull consumer.
     public struct Pull: Equatable, Sendable {
         /// The maximum number of requests that wait for messages.
@@ -104,6 +129,8 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     public var sendsHeadersOnly = false
     /// The limits on pull requests.
     public var pull = Pull()
+    /// The choice among pull requests.
+    public var priority = Priority()
     /// The settings for pushing.
     public var push = Push()
     /// The time without a client after which the consumer is deleted.

@@ -25,6 +25,8 @@ package final class ConsumerRunner: Job {
     private var chargedBytes = 0
     /// The pause before a full connection is tried again, which doubles while it stays full.
     private var congestionPause = Instant.Span.milliseconds(1)
+    /// Whether the consumer waits for a commit that unblocks keys.
+    private var isReleasingKeys = false
     /// Whether the consumer is in its topic's list of those that wait for messages.
     var isWaitingForMessages = false
     /// Whether the consumer is in the list of those with changes to log or to copy.
@@ -90,6 +92,12 @@ package final class ConsumerRunner: Job {
         context.scheduler.wake(self)
     }
 
+    /// Ends the pin of the pinned client, if there is one.
+    package func unpin() {
+        dispatcher.unpin(host)
+        context.scheduler.wake(self)
+    }
+
     /// Publishes an advisory about this consumer.
     package func report(_ event: ConsumerEvent) { host.report(event) }
 
@@ -103,7 +111,7 @@ package final class ConsumerRunner: Job {
         switch dispatcher.stop {
         case .inactive: return topic.remove(self)
         case .yielded: scheduler.yield(self)
-        case .caughtUp, .paused: topic.waitForMessages(self)
+        case .caughtUp, .standingBy, .committing, .paused: topic.waitForMessages(self)
         case .memoryFull: scheduler.wake(self, by: context.shard.now + .seconds(1))
         case .congested:
             scheduler.waitUntilWritable(self)
@@ -116,7 +124,22 @@ package final class ConsumerRunner: Job {
             ? min(congestionPause.scaled(by: 2), .seconds(1)) : .milliseconds(1)
         scheduler.wake(self, by: dispatcher.deadline)
         if dispatcher.urgency > .whenever { topic.noteChanges(of: self) }
+        if dispatcher.blockedKeyCount > 0, !isReleasingKeys { releaseKeys() }
         charge()
+    }
+
+    /// Commits the acknowledgements so far, and then lets the next messages of their keys go out.
+    private func releaseKeys() {
+        isReleasingKeys = true
+        topic.whenCommitted([self]) { [self, count = dispatcher.blockedKeyCount] isCommitted in
+            isReleasingKeys = false
+            guard !isCancelled else { return }
+            guard isCommitted else {
+                return context.scheduler.wake(self, by: context.shard.now + .milliseconds(50))
+            }
+            dispatcher.releaseKeys(count: count)
+            context.scheduler.wake(self)
+        }
     }
 
     // MARK: The topic

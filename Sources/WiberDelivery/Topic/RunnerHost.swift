@@ -15,6 +15,7 @@ final class RunnerHost: DispatchHost {
     private let name: String
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int
+    private let keySource: KeySource?
 
     /// The job to wake when a disk read has finished.
     unowned var job: Job?
@@ -35,6 +36,7 @@ final class RunnerHost: DispatchHost {
         sendsHeadersOnly = configuration.sendsHeadersOnly
         ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
         ackPrefixLength = ackSubject.count
+        keySource = configuration.keySource
     }
 
     /// Releases the last chunk, and accounts for what the run has sent.
@@ -95,18 +97,24 @@ final class RunnerHost: DispatchHost {
         return false
     }
 
+    func key(of message: Message) -> UInt64? {
+        ownSubject.withUnsafeBytes {
+            keySource?.hash(subject: message.body.subject ?? $0, headers: message.body.headers)
+        }
+    }
+
     // MARK: The clients
 
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
         context.output.reach(of: subject, audience)
     }
 
-    func size(of message: Message, _ delivery: Delivery, isLate: Bool) -> Int {
-        withOutgoing(message, delivery, isLate: isLate) { _ in }
+    func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int {
+        withOutgoing(message, delivery, notes: notes) { _ in }
     }
 
-    func send(_ message: Message, _ delivery: Delivery, isLate: Bool, to subject: [UInt8]) -> Int {
-        let size = withOutgoing(message, delivery, isLate: isLate) { outgoing in
+    func send(_ message: Message, _ delivery: Delivery, notes: DeliveryNotes, to subject: [UInt8]) -> Int {
+        let size = withOutgoing(message, delivery, notes: notes) { outgoing in
             subject.withUnsafeBytes { context.output.outlet?.send(outgoing, to: $0) }
         }
         sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
@@ -139,7 +147,7 @@ final class RunnerHost: DispatchHost {
     private func withOutgoing(
         _ message: Message,
         _ delivery: Delivery,
-        isLate: Bool,
+        notes: DeliveryNotes,
         _ body: (NATSPublish) -> Void
     ) -> Int {
         ackSubject.removeLast(ackSubject.count - ackPrefixLength)
@@ -152,11 +160,11 @@ final class RunnerHost: DispatchHost {
                     headers: message.body.headers,
                     payload: message.body.payload
                 )
-                guard isLate || sendsHeadersOnly else {
+                guard !notes.isEmpty || sendsHeadersOnly else {
                     body(outgoing)
                     return outgoing.size
                 }
-                return extendedHeaders(of: message.body, isLate: isLate).withUnsafeBytes {
+                return extendedHeaders(of: message.body, notes: notes).withUnsafeBytes {
                     headers in
                     outgoing.headers = headers
                     if sendsHeadersOnly { outgoing.payload = .init(start: nil, count: 0) }
@@ -167,13 +175,17 @@ final class RunnerHost: DispatchHost {
         }
     }
 
-    private func extendedHeaders(of body: MessageBody, isLate: Bool) -> [UInt8] {
+    private func extendedHeaders(of body: MessageBody, notes: DeliveryNotes) -> [UInt8] {
         var headers = body.headers.map { Array($0) } ?? []
         while headers.last == UInt8(ascii: "\n") || headers.last == UInt8(ascii: "\r") {
             headers.removeLast()
         }
         if headers.isEmpty { headers.appendLiteral("NATS/1.0") }
-        if isLate { headers.appendLiteral("\r\nWiber-Late: true") }
+        if notes.isLate { headers.appendLiteral("\r\nWiber-Late: true") }
+        if let pin = notes.pin {
+            headers.appendLiteral("\r\nNats-Pin-Id: ")
+            headers.appendDecimal(pin)
+        }
         if sendsHeadersOnly {
             headers.appendLiteral("\r\nNats-Msg-Size: ")
             headers.appendDecimal(UInt64(body.payload.count))

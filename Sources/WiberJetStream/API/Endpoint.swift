@@ -84,7 +84,7 @@ public enum Endpoint: Sendable, CaseIterable {
         case .directGet: Row("DIRECT.GET", .streamAndMore, .replica, "")
         case .streamSnapshot: Row("STREAM.SNAPSHOT", .stream, .unsupported, "stream_snapshot")
         case .streamRestore: Row("STREAM.RESTORE", .stream, .unsupported, "stream_restore")
-        case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .unsupported, "consumer_unpin")
+        case .consumerUnpin: Row("CONSUMER.UNPIN", .consumer, .leader, "consumer_unpin")
         }
     }
 

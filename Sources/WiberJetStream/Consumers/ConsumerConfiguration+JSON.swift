@@ -17,6 +17,7 @@ extension ConsumerConfiguration {
         if reorderWindow != new.reorderWindow {
             return .consumerRefused("wiber.order and wiber.order.window can not be updated")
         }
+        if keySource != new.keySource { return .consumerRefused("wiber.key can not be updated") }
         guard isVolatile == new.isVolatile else {
             return .consumerRefused(
                 "replicas of an ephemeral consumer without acks can not be updated to or from 1"

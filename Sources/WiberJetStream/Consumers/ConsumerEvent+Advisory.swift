@@ -29,6 +29,8 @@ extension ConsumerEvent {
         case .exhausted: ("ADVISORY.CONSUMER.MAX_DELIVERIES", "advisory.v1.max_deliver")
         case .naked: ("ADVISORY.CONSUMER.MSG_NAKED", "advisory.v1.nak")
         case .terminated: ("ADVISORY.CONSUMER.MSG_TERMINATED", "advisory.v1.terminated")
+        case .pinned: ("ADVISORY.CONSUMER.PINNED", "advisory.v1.consumer_group_pinned")
+        case .unpinned: ("ADVISORY.CONSUMER.UNPINNED", "advisory.v1.consumer_group_unpinned")
         case .sampled: ("METRIC.CONSUMER.ACK", "metric.v1.consumer_ack")
         }
     }
@@ -56,6 +58,12 @@ extension ConsumerEvent {
         case .terminated(let delivery, let reason):
             write(delivery)
             if !reason.isEmpty { json.field("reason", reason) }
+        case .pinned(let pin):
+            json.field("group", pin.group)
+            json.field("pinned_id", "\(pin.id)")
+        case .unpinned(let group, let isTimeout):
+            json.field("group", group)
+            json.field("reason", isTimeout ? "timeout" : "admin")
         case .sampled(let delivery, let delay):
             write(delivery)
             json.field("ack_time", signed: Int64(clamping: delay))

@@ -20,6 +20,7 @@ extension ConsumerFields {
             (bytesMax < 0, "max_bytes must not be negative"),
             (heartbeat < 0, "idle_heartbeat must not be negative"),
             (inactiveThreshold < 0, "inactive_threshold must not be negative"),
+            (priorityTimeout < 0, "priority_timeout must not be negative"),
             (
                 (backoff.first ?? usualWait) != usualWait,
                 "first backoff value has to equal batch AckWait"
@@ -46,6 +47,9 @@ extension ConsumerFields {
         if let first = backoff.first { ackWait = first }
         if ackPendingMax == 0 { ackPendingMax = Int64(clamping: limits.consumerAckPendingMax) }
         if ackPendingMax == 0, takesAcks { ackPendingMax = Self.ackPendingMaxDefault }
+        if priorityTimeout <= 0, plain.priority.policy == .pinnedClient {
+            priorityTimeout = PriorityRules.timeoutDefault
+        }
         if inactiveThreshold <= 0 {
             let standard = durableName.isEmpty ? Self.ephemeralThresholdDefault : 0
             let limit = limits.consumerInactiveThreshold

@@ -63,19 +63,24 @@ extension ConsumerFields {
         Field("num_replicas", \.replicas, .signed, .always),
         Field("metadata", \.plain.metadata, .textMap),
         Field("pause_until", \.plain.pauseUntil, .optional(.time)),
+        Field("priority_groups", \.plain.priority.groups, .list(.text)),
+        Field("priority_policy", \.plain.priority.policy, priorityPolicy),
+        Field("priority_timeout", \.priorityTimeout, .signed),
     ]
 
     private static let unsupported: [Field<ConsumerFields>] = [
         .unsupported("direct", "direct consumers"),
         .unsupported("sourcing", "consumers for mirrors and sources"),
-        .unsupported("priority_groups", "priority groups"),
-        .unsupported("priority_policy", "priority groups", default: #""none""#),
-        .unsupported("priority_timeout", "priority groups"),
     ]
 
     private static let deliverPolicy = FieldKind<ConsumerConfiguration.DeliverPolicy>.choice([
         "all": .all, "last": .last, "new": .new, "by_start_sequence": .byStartSequence,
         "by_start_time": .byStartTime, "last_per_subject": .lastPerSubject, "undefined": .all,
+    ])
+
+    private static let priorityPolicy = FieldKind<ConsumerConfiguration.PriorityPolicy>.choice([
+        "none": .none, "overflow": .overflow, "pinned_client": .pinnedClient,
+        "prioritized": .prioritized,
     ])
 
     private static let ackPolicy: FieldKind<ConsumerConfiguration.AckPolicy> = {

@@ -17,6 +17,7 @@ struct ConsumerFields: Equatable {
     var heartbeat: Int64 = 0
     var inactiveThreshold: Int64 = 0
     var replicas: Int64 = 0
+    var priorityTimeout: Int64 = 0
 
     init() {}
 
@@ -36,6 +37,7 @@ struct ConsumerFields: Equatable {
         heartbeat = Int64(clamping: configuration.push.heartbeat)
         inactiveThreshold = Int64(clamping: configuration.inactiveThreshold)
         replicas = Int64(clamping: configuration.replicas)
+        priorityTimeout = Int64(clamping: configuration.priority.timeout)
     }
 
     /// The settings without the server's metadata, and with 0 for each negative number.
@@ -54,6 +56,7 @@ struct ConsumerFields: Equatable {
         result.push.heartbeat = UInt64(clamping: heartbeat)
         result.inactiveThreshold = UInt64(clamping: inactiveThreshold)
         result.replicas = UInt64(clamping: replicas)
+        result.priority.timeout = UInt64(clamping: priorityTimeout)
         result.metadata = ServerMetadata.removed(from: plain.metadata)
         if result.pauseUntil?.rawValue == 0 { result.pauseUntil = nil }
         return result

@@ -19,6 +19,8 @@ extension ConsumerCondition {
         case .ackPendingFull: "ack_pending_full"
         case .memoryFull: "memory_full"
         case .reordering: "reordering"
+        case .keysBusy: "keys_busy"
+        case .standingBy: "standing_by"
         case .caughtUp: "caught_up"
         case .noPullRequest: "no_pull_request"
         case .flowControlStalled: "flow_control_stalled"
@@ -57,6 +59,15 @@ extension ConsumerInfo {
             let window = DurationText.format(nanoseconds: configuration.reorderWindow)
             return "\(Self.messages(held, "is", "are")) held until the event-time window of"
                 + " \(window) has passed. No action is needed."
+        case .keysBusy(let held):
+            return "\(Self.messages(held, "is", "are")) held until earlier messages with the same key"
+                + " are acknowledged. If this lasts, look for a message that keeps failing."
+        case .standingBy where pin != nil:
+            return "The consumer has \(backlog), but the pinned client is not asking for messages."
+                + " Wait until its pin expires, or unpin it."
+        case .standingBy:
+            return "The consumer has \(backlog), which is below the thresholds of all waiting"
+                + " requests. Start a client that pulls without min_pending and min_ack_pending."
         case .caughtUp(let nextRedelivery): return caughtUp(nextRedelivery: nextRedelivery)
         case .noPullRequest:
             return "The consumer has \(backlog), but no client is asking for messages."

@@ -55,6 +55,21 @@ private struct ConsumerInfoFields {
         }
     }
 
+    struct Group: Equatable {
+        var name = ""
+        var pinID = ""
+        var pinnedSince = Timestamp(rawValue: 0)
+
+        static let table = FieldTable(
+            Group(),
+            [
+                Field("group", \.name, .text, .always),
+                Field("pinned_client_id", \.pinID, .text),
+                Field("pinned_ts", \.pinnedSince, .time, .always),
+            ]
+        )
+    }
+
     /// The values that have the same form in JSON.
     var plain = ConsumerInfo(
         configuration: ConsumerConfiguration(),
@@ -67,6 +82,7 @@ private struct ConsumerInfoFields {
     var isPaused = false
     var pauseRemaining: UInt64 = 0
     var now = Timestamp(rawValue: 0)
+    var groups: [Group] = []
     var condition = ""
     var explanation = ""
     var held: UInt64 = 0
@@ -89,6 +105,7 @@ private struct ConsumerInfoFields {
         Field("paused", \.isPaused, .flag),
         Field("pause_remaining", \.pauseRemaining, .duration),
         Field("ts", \.now, .time, .always),
+        Field("priority_groups", \.groups, .list(.object(Group.table))),
     ]
 
     private static let extensions: [Field<ConsumerInfoFields>] = [
@@ -107,8 +124,13 @@ private struct ConsumerInfoFields {
         settings = ConsumerFields(info.configuration)
         settings.plain.metadata = ServerMetadata.added(
             to: OrderMetadata.metadata(of: info.configuration),
-            requiredLevel: info.configuration.pauseUntil == nil ? 0 : 1
+            requiredLevel: info.configuration.pauseUntil == nil && info.configuration.priority.policy == .none ? 0 : 1
         )
+        if let pin = info.pin {
+            groups = [Group(name: pin.group, pinID: "\(pin.id)", pinnedSince: pin.since)]
+        } else {
+            groups = info.configuration.priority.groups.prefix(1).map { Group(name: $0) }
+        }
         delivered = Position(info.delivered, lastActive: info.lastDelivery)
         ackFloor = Position(info.ackFloor, lastActive: info.lastAck)
         if let until = info.configuration.pauseUntil, until > now {
@@ -120,6 +142,7 @@ private struct ConsumerInfoFields {
         condition = info.condition.word
         explanation = info.explanation
         if case .reordering(let count) = info.condition { held = count }
+        if case .keysBusy(let count) = info.condition { held = count }
         if case .caughtUp(let delay) = info.condition { nextRedelivery = delay }
     }
 
@@ -130,9 +153,12 @@ private struct ConsumerInfoFields {
         info.configuration.reorderWindow = try OrderMetadata.window(of: info.configuration)
         (info.delivered, info.lastDelivery) = (delivered.position, delivered.lastActive)
         (info.ackFloor, info.lastAck) = (ackFloor.position, ackFloor.lastActive)
+        if let group = groups.first, let id = UInt64(group.pinID) {
+            info.pin = ConsumerPin(id: id, group: group.name, since: group.pinnedSince)
+        }
         let conditions: [ConsumerCondition] = [
             .paused(until: info.configuration.pauseUntil ?? now), .scanning, .noSubscriber,
-            .ackPendingFull, .memoryFull, .reordering(held: held),
+            .ackPendingFull, .memoryFull, .reordering(held: held), .keysBusy(held: held), .standingBy,
             .caughtUp(nextRedelivery: nextRedelivery), .noPullRequest, .flowControlStalled,
             .congested, .throttled, .delivering,
         ]

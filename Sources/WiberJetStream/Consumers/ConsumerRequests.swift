@@ -28,6 +28,17 @@ public enum ConsumerRequests {
         [Field("pause_until", \.self, .time)]
     )
     private static let reset = FieldTable(UInt64(0), [Field("seq", \.self, .unsigned)])
+    private static let unpin = FieldTable("", [Field("group", \.self, .text)])
+
+    /// Checks that `CONSUMER.UNPIN` names one of a consumer's priority groups.
+    public static func checkUnpin(_ payload: [UInt8], groups: [String]) throws(APIError) {
+        let group = try unpin.decode(bounded(payload))
+        guard !group.isEmpty else { throw .invalidJSON("consumer group not specified") }
+        try PriorityRules.check(name: group)
+        guard groups.contains(group) else {
+            throw APIError(400, 10_160, "Provided priority group does not exist for this consumer")
+        }
+    }
 
     /// Returns the end of the pause that `CONSUMER.PAUSE` asks for, or `nil` to resume.
     public static func pauseTime(_ payload: [UInt8]) throws(APIError) -> Timestamp? {

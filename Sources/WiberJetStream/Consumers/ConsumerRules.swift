@@ -33,6 +33,8 @@ struct ConsumerRules {
         try rules.checkStart()
         try rules.checkRest()
         settings.reorderWindow = try OrderMetadata.window(of: settings)
+        try KeySource.check(settings)
+        try PriorityRules.check(settings)
         return settings
     }
 

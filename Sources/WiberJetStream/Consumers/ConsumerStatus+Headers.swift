@@ -41,6 +41,8 @@ extension ConsumerStatus {
         case .leadershipChange: block.status("409 Leadership Change")
         case .serverShutdown: block.status("409 Server Shutdown")
         case .apiLevelRequired: block.status("412 Required Api Level")
+        case .pinMismatch: block.status("423 Nats-Pin-Id mismatch")
+        case .pinLost(let remainder): block.status("423 Nats-Wrong-Pin-Id", remainder)
         case .noResponders: block.status("503")
         }
         return block.finish()

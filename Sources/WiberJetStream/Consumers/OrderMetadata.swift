@@ -13,12 +13,12 @@ enum OrderMetadata {
     /// Returns the reorder window in nanoseconds, or 0 for log order.
     static func window(of settings: ConsumerConfiguration) throws(APIError) -> UInt64 {
         let unknown = settings.metadata.keys.filter {
-            $0.utf8.starts(with: "wiber.".utf8) && $0 != orderKey && $0 != windowKey
+            $0.utf8.starts(with: "wiber.".utf8) && $0 != orderKey && $0 != windowKey && $0 != KeySource.metadataKey
         }
         if let key = unknown.min() {
             let shown = String(decoding: key.utf8.prefix(64), as: UTF8.self)
             throw refusal(
-                "Unknown metadata key '\(shown)': Wiber's keys are \(orderKey) and \(windowKey)."
+                "Unknown metadata key '\(shown)': Wiber's keys are \(KeySource.metadataKey), \(orderKey) and \(windowKey)."
             )
         }
         guard let order = settings.metadata[orderKey] else {

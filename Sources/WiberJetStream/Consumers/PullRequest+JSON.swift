@@ -28,7 +28,11 @@ extension PullRequest {
         if fields.request.heartbeat > fields.request.expiry / 2 {
             return .failure(PullError("heartbeat value too large"))
         }
-        return fields.priorityRefusal.map { .failure(PullError($0)) } ?? .success(fields.request)
+        guard (0...9).contains(fields.priority) else {
+            return .failure(PullError("Priority must be between 0 and 9"))
+        }
+        fields.request.priority = UInt8(fields.priority)
+        return .success(fields.request)
     }
 
     /// The request as a client sends it.
@@ -40,6 +44,11 @@ extension PullRequest {
             if expiry > 0 { json.field("expires", expiry) }
             if isNoWait { json.field("no_wait", true) }
             if heartbeat > 0 { json.field("idle_heartbeat", heartbeat) }
+            if !group.isEmpty { json.field("group", group) }
+            if let pin { json.field("id", "\(pin)") }
+            if pendingMin > 0 { json.field("min_pending", pendingMin) }
+            if ackPendingMin > 0 { json.field("min_ack_pending", ackPendingMin) }
+            if priority > 0 { json.field("priority", UInt64(priority)) }
         }
         return json.bytes
     }
@@ -48,16 +57,7 @@ extension PullRequest {
 /// Reads a pull request without a ``FieldTable``, which would make a string of each name.
 private struct PullFields {
     var request = PullRequest()
-    private var hasThreshold = false
-    private var hasPin = false
-    private var priority: Int64 = 0
-
-    /// The reason why a consumer without priority groups refuses the request.
-    var priorityRefusal: String? {
-        if hasThreshold { return "Not a Overflow Priority consumer" }
-        if hasPin { return "Not a Pinned Client Priority consumer" }
-        return (0...9).contains(priority) ? nil : "Priority must be between 0 and 9"
-    }
+    var priority: Int64 = 0
 
     mutating func read(_ text: UnsafeRawBufferPointer) throws(JSONError) {
         var json = JSONReader(text)
@@ -85,10 +85,18 @@ private struct PullFields {
             request.heartbeat = UInt64(clamping: try json.integer() ?? 0)
         } else if name.isWord("max_bytes") {
             request.bytesMax = UInt64(clamping: try json.integer() ?? 0)
-        } else if name.isWord("min_pending") || name.isWord("min_ack_pending") {
-            if try json.integer() ?? 0 != 0 { hasThreshold = true }
+        } else if name.isWord("min_pending") {
+            request.pendingMin = UInt64(clamping: try json.integer() ?? 0)
+        } else if name.isWord("min_ack_pending") {
+            request.ackPendingMin = UInt64(clamping: try json.integer() ?? 0)
+        } else if name.isWord("group") {
+            // One byte more than a valid name has is enough to refuse it.
+            let group = (try json.text() ?? "").utf8.prefix(PriorityRules.nameLengthMax + 1)
+            request.group = String(decoding: group, as: UTF8.self)
         } else if name.isWord("id") {
-            hasPin = try json.text()?.isEmpty == false
+            // No pin has the ID 0, which stands for any text that is not a number.
+            let id = try json.text() ?? ""
+            request.pin = id.isEmpty ? nil : UInt64(id) ?? 0
         } else if name.isWord("priority") {
             priority = try json.integer() ?? 0
         } else {

@@ -44,6 +44,9 @@ final class PlannedConsumer {
         {
             settings.reorderWindow = random.pick([1_000_000, 250_000_000, 2_000_000_000]) ?? 0
         }
+        if topic == "keys", settings.ackPolicy == .explicit, random.chance(perMille: 400) {
+            settings.metadata[KeySource.metadataKey] = "subject:2"
+        }
         if random.chance(perMille: 450) {
             settings.deliverPolicy =
                 random.pick(ConsumerConfiguration.DeliverPolicy.allCases) ?? .all

@@ -68,6 +68,11 @@ final class ConsumerAPI {
             topic.remove(consumer)
             respond(to: request, after: [], topic) { $0.field("success", true) }
         case .consumerPause: try pause(request, consumer, topic)
+        case .consumerUnpin:
+            let names = consumer.definition.configuration.priority.groups
+            try ConsumerRequests.checkUnpin(request.payload, groups: names)
+            consumer.unpin()
+            respond(to: request, after: [], topic) { _ in }
         case .consumerReset: try reset(request, consumer, topic, slot)
         default: throw .badRequest
         }

@@ -18,15 +18,23 @@ public enum NATSHeaders {
         of key: StaticString,
         in headers: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer? {
+        let name = UnsafeRawBufferPointer(start: key.utf8Start, count: key.utf8CodeUnitCount)
+        return valueOrEmpty(of: name, in: headers)
+    }
+
+    /// Returns the trimmed first value of a key that is not known in advance, even if it is empty.
+    public static func valueOrEmpty(
+        of key: UnsafeRawBufferPointer,
+        in headers: UnsafeRawBufferPointer
+    ) -> UnsafeRawBufferPointer? {
         var start = 0
         while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
             start = end + 1
-            guard line.count > key.utf8CodeUnitCount,
-                line[key.utf8CodeUnitCount] == UInt8(ascii: ":"),
-                (0..<key.utf8CodeUnitCount).allSatisfy({ line[$0] == key.utf8Start[$0] })
+            guard line.count > key.count, line[key.count] == UInt8(ascii: ":"),
+                line.starts(with: key)
             else { continue }
-            return trimmed(line[(key.utf8CodeUnitCount + 1)...])
+            return trimmed(line[(key.count + 1)...])
         }
         return nil
     }

@@ -23,6 +23,8 @@ final class FakeHost: DispatchHost {
     var reaches: [String: Reach] = [:]
     var isOnDisk = false
     var deliveries: [(inbox: String, delivery: Delivery, isLate: Bool)] = []
+    /// The pin of the last delivery.
+    var pin: UInt64?
     var statuses: [ConsumerStatus] = []
     var events: [ConsumerEvent] = []
 
@@ -50,14 +52,21 @@ final class FakeHost: DispatchHost {
         return true
     }
 
+    /// The key is the first byte of the subject, and `-` means none.
+    func key(of message: Message) -> UInt64? {
+        let subject = messages[message.sequence.rawValue]?.subject
+        return subject == "-" ? nil : subject?.utf8.first.map(UInt64.init)
+    }
+
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
         reaches[String(decoding: subject, as: UTF8.self)] ?? .open
     }
 
-    func size(of message: Message, _ delivery: Delivery, isLate: Bool) -> Int { messageSize }
+    func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int { messageSize }
 
-    func send(_ message: Message, _ delivery: Delivery, isLate: Bool, to subject: [UInt8]) -> Int {
-        deliveries.append((String(decoding: subject, as: UTF8.self), delivery, isLate))
+    func send(_ message: Message, _ delivery: Delivery, notes: DeliveryNotes, to subject: [UInt8]) -> Int {
+        deliveries.append((String(decoding: subject, as: UTF8.self), delivery, notes.isLate))
+        pin = notes.pin
         return messageSize
     }
 

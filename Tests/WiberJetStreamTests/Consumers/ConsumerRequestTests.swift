@@ -56,14 +56,45 @@ struct ConsumerRequestTests {
 
     @Test func `unknown fields are ignored, and missing features are refused`() {
         #expect(code(#""unknown":{"a":[1]}"#) == 0)
-        #expect(throws: APIError.unsupported("priority groups")) {
-            try create(#""priority_groups":["a"]"#)
+        #expect(throws: APIError.unsupported("direct consumers")) { try create(#""direct":true"#) }
+        #expect(code(#""ack_policy":"flow_control""#) == 10_003)
+    }
+
+    @Test func `priority groups follow the rules of nats-server`() throws {
+        let overflow = #""priority_policy":"overflow""#
+        #expect(code(overflow) == 10_159)
+        #expect(code(#""priority_groups":["g"]"#) == 10_196)
+        #expect(code(#""priority_timeout":1"#) == 10_197)
+        #expect(code(overflow + #","priority_groups":[""]"#) == 10_161)
+        #expect(code(overflow + #","priority_groups":["a b"]"#) == 10_162)
+        #expect(code(overflow + #","priority_groups":["g"],"deliver_subject":"x""#) == 10_178)
+        let pinned = try create(#""priority_policy":"pinned_client","priority_groups":["g"]"#)
+        #expect(pinned.priority.timeout == 120_000_000_000)
+    }
+
+    @Test func `metadata selects order by key`() throws {
+        func config(_ key: String) -> String {
+            #""ack_policy":"explicit","metadata":{"wiber.key":"\#(key)"}"#
         }
-        for config in [
-            #""priority_policy":"overflow""#, #""direct":true"#, #""ack_policy":"flow_control""#,
-        ] {
-            #expect(code(config) == 10_003)
+        func hash(_ key: String, _ subject: String, _ header: String = "") throws -> UInt64? {
+            let source = try #require(try create(config(key)).keySource)
+            return Array(subject.utf8).withUnsafeBytes { subject in
+                Array("NATS/1.0\r\n\(header)\r\n\r\n".utf8).withUnsafeBytes {
+                    source.hash(subject: subject, headers: $0)
+                }
+            }
         }
+        let seven = try #require(try hash("subject", "7"))
+        #expect(try hash("subject", "8") != seven)
+        #expect(try hash("subject:2", "a.7.b") == seven)
+        #expect(try hash("subject:3", "a.b.7") == seven)
+        #expect(try hash("subject:3", "a.7") == nil)
+        #expect(try hash("header:User", "a", "User: 7") == seven)
+        #expect(try hash("header:User", "a", "Users: 7") == nil)
+        for key in ["", "subject:0", "subject:", "header:", "header:a b", "token:1"] {
+            #expect(code(config(key)) == 10_003, "\(key)")
+        }
+        #expect(code(#""ack_policy":"all","metadata":{"wiber.key":"subject"}"#) == 10_003)
     }
 
     @Test func `metadata selects event-time order`() throws {

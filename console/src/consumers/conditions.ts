@@ -8,6 +8,8 @@ const conditions: Record<string, Condition | undefined> = {
   paused: { tone: "neutral", label: "Paused" },
   scanning: { tone: "accent", label: "Scanning" },
   reordering: { tone: "accent", label: "Reordering" },
+  keys_busy: { tone: "accent", label: "Waiting for keys" },
+  standing_by: { tone: "neutral", label: "Standing by" },
   throttled: { tone: "accent", label: "Throttled" },
   no_pull_request: { tone: "neutral", label: "No pull request" },
   no_subscriber: { tone: "neutral", label: "No subscriber" },

@@ -54,6 +54,15 @@ final class LoggedConsumer {
         return lateness?.isLate(sequence, in: log)
     }
 
+    /// Returns an earlier message that must keep this one from being delivered, in order by key.
+    func unfinishedWithKey(of sequence: UInt64, _ messages: MessageLedger) -> UInt64? {
+        guard plan.configuration.keySource != nil else { return nil }
+        return (unfinished + messages.existing(examined..<max(examined, sequence))).first {
+            $0 < sequence && messages[$0].subject == messages[sequence].subject
+                && messages[$0].isLive && mustDeliver($0, messages)
+        }
+    }
+
     /// The number of messages that the consumer must still deliver, or get acknowledged.
     func remaining(_ messages: MessageLedger) -> Int {
         (unfinished + messages.existing(examined..<UInt64.max)).count {

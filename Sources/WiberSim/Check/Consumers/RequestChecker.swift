@@ -85,6 +85,13 @@ final class RequestChecker {
         if let expected = start.consumer.isLate(sequence, in: world.checker.eventLog) {
             checkOrder(delivery, isLate: isLate, expected: expected, world)
         }
+        if let earlier = start.consumer.unfinishedWithKey(of: sequence, messages) {
+            world.checker.require(
+                false,
+                "key order",
+                "\(name) delivered \(sequence) before \(earlier), which has its key, was finished"
+            )
+        }
         guard delivery.count == 1, let bounds = pendingBounds(after: delivery.sequence, world)
         else {
             return
@@ -116,9 +123,9 @@ final class RequestChecker {
 
     /// Counts the messages after `last` that were pending all the time, and at any time.
     ///
-    /// - Returns: `nil` in event-time order, where earlier messages may be pending too.
+    /// - Returns: `nil` in event-time or key order, where earlier messages may be pending too.
     private func pendingBounds(after last: Sequence, _ world: World) -> ClosedRange<UInt64>? {
-        guard let start, plan.configuration.reorderWindow == 0 else { return nil }
+        guard let start, plan.configuration.reorderWindow == 0, plan.configuration.keySource == nil else { return nil }
         let messages = world.checker.consumers.messages(of: plan.topic)
         var (least, most) = (UInt64(0), UInt64(0))
         for sequence in messages.existing(last.rawValue + 1..<UInt64.max) {

@@ -1,0 +1,41 @@
+import WiberBase
+
+/// Order by key.
+extension Dispatcher {
+    /// The number of closed messages whose keys stay blocked until ``releaseKeys(count:)``.
+    public var blockedKeyCount: Int { keys?.uncommittedCount ?? 0 }
+
+    /// Unblocks keys, once the state of the moment at which ``blockedKeyCount`` was `count` is
+    /// committed.
+    public mutating func releaseKeys(count: Int) { keys?.didCommit(count: count) }
+
+    mutating func noteClosedKeys() {
+        for sequence in tracker.takeClosed() { keys?.close(sequence) }
+        if Mutant.keyReleasedBeforeCommit.isOn { releaseKeys(count: blockedKeyCount) }
+    }
+
+    mutating func nextKeyedStep(_ run: Run, _ host: any DispatchHost) -> Step {
+        if let start = keys?.resumeFrom {
+            if let position = tracker.progress.open.position(from: start),
+                !Mutant.keysForgottenOnFailover.isOn || tracker.progress.open.heldCount > 0
+            {
+                return .resume(tracker.progress.open[position])
+            }
+            keys?.finishResuming()
+        }
+        while let sequence = keys?.next {
+            if let position = tracker.progress.open.position(of: sequence),
+                tracker.progress.open[position].deliveries == 0
+            {
+                return .deliverOpen(position)
+            }
+            keys?.removeNext()
+        }
+        let heldCount = tracker.progress.open.heldCount
+        if heldCount < KeyOrder.heldMax, let sequence = nextUnread(run, host) {
+            return .hold(sequence)
+        }
+        if heldCount > 0, blockedKeyCount > 0 { return .stop(.committing) }
+        return .stop(heldCount < KeyOrder.heldMax ? catchUp(run) : .caughtUp)
+    }
+}

@@ -1,0 +1,29 @@
+public import WiberBase
+
+/// The client that receives all messages of a consumer with the policy `pinned_client`.
+public struct ConsumerPin: Equatable, Sendable {
+    /// The number that the client's pull requests must carry.
+    public var id: UInt64
+    /// The priority group that the client named.
+    public var group: String
+    /// The cluster time at which the client was pinned.
+    public var since: Timestamp
+
+    /// Creates a pin.
+    public init(id: UInt64, group: String, since: Timestamp) {
+        self.id = id
+        self.group = group
+        self.since = since
+    }
+}
+
+/// The facts about a delivery that travel in added headers.
+public struct DeliveryNotes: Equatable, Sendable {
+    /// Whether the message arrived too late for event-time order (`Wiber-Late`).
+    public var isLate = false
+    /// The ID of the client's pin (`Nats-Pin-Id`).
+    public var pin: UInt64?
+
+    /// Whether no header is added.
+    public var isEmpty: Bool { !isLate && pin == nil }
+}

@@ -1,0 +1,34 @@
+/// The part of a message that is its key, for a consumer that orders by key.
+public enum KeySource: Equatable, Sendable {
+    /// The whole subject.
+    case subject
+    /// One token of the subject, counted from 1.
+    case token(Int)
+    /// The first value of the header with this case-sensitive name.
+    case header([UInt8])
+
+    /// The metadata key that selects a source.
+    public static let metadataKey = "wiber.key"
+
+    /// Parses `subject`, `subject:N` or `header:Name`.
+    public init?(_ text: String) {
+        let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+        if parts == ["subject"] {
+            self = .subject
+        } else if parts.count == 2, parts[0] == "subject", let number = UInt8(parts[1]), number > 0
+        {
+            self = .token(Int(number))
+        } else if parts.count == 2, parts[0] == "header", (1...255).contains(parts[1].utf8.count),
+            parts[1].utf8.allSatisfy({ (0x21...0x7e).contains($0) && $0 != UInt8(ascii: ":") })
+        {
+            self = .header(Array(parts[1].utf8))
+        } else {
+            return nil
+        }
+    }
+}
+
+extension ConsumerConfiguration {
+    /// The key by which messages are ordered, or `nil` if any may be in flight together.
+    public var keySource: KeySource? { metadata[KeySource.metadataKey].flatMap(KeySource.init) }
+}

@@ -1,0 +1,87 @@
+import Testing
+import WiberBase
+
+@testable import WiberConsumer
+
+@Suite struct KeyOrderTests {
+    private let rig = Rig()
+
+    init() { rig.create { $0.metadata["wiber.key"] = "subject" } }
+
+    /// Returns the sequences that a request for everything gets.
+    private func pull() -> [String] {
+        (rig.run() + rig.pull(100_000)).map { String($0.prefix { $0 != "/" }) }
+    }
+
+    private func commit() throws {
+        rig.run()
+        let count = rig.dispatcher.blockedKeyCount
+        try rig.flush()
+        rig.dispatcher.releaseKeys(count: count)
+    }
+
+    @Test func `a key's next message waits until the acknowledgement is committed`() throws {
+        rig.publish("a", "a", "b", "-", "-", "a")
+        #expect(pull() == ["s1", "s3", "s4", "s5"])
+        #expect(rig.info.pending == 2)
+        #expect(rig.info.condition == .keysBusy(held: 2))
+        rig.ack(1)
+        #expect(pull() == [])
+        #expect(rig.dispatcher.stop == .committing)
+        try commit()
+        #expect(rig.run() == ["s2/c5/d1/p1"])
+    }
+
+    @Test func `a message that fails blocks only its own key, until it is given up`() throws {
+        rig.create { ($0.metadata["wiber.key"], $0.deliveriesMax) = ("subject", 2) }
+        rig.publish("a", "a")
+        #expect(pull() == ["s1"])
+        rig.ack(1, .nak(delay: 0))
+        rig.publish("b")
+        #expect(pull() == ["s1", "s3"])
+        rig.ack(1, .nak(delay: 0))
+        try commit()
+        #expect(pull() == ["s2"])
+    }
+
+    @Test func `deleted messages leave their key's queue`() throws {
+        rig.publish("a", "a", "a", "a")
+        #expect(pull() == ["s1"])
+        rig.delete(2..<3)
+        rig.delete(4..<5)
+        try commit()
+        rig.publish("a")
+        #expect(pull() == [])
+        rig.delete(1..<2)
+        try commit()
+        #expect(pull() == ["s3"])
+        rig.ack(3)
+        try commit()
+        #expect(pull() == ["s5"])
+    }
+
+    @Test func `a new leader keeps the keys of inherited deliveries blocked`() throws {
+        rig.publish("a", "b")
+        #expect(pull() == ["s1", "s2"])
+        try rig.flush()
+        rig.publish("a", "b", "c")
+        try rig.failOver()
+        #expect(pull() == ["s5"])
+        rig.ack(2)
+        try commit()
+        #expect(pull() == ["s4"])
+    }
+
+    @Test func `an acknowledgement that arrives before its key was read must be committed too`()
+        throws
+    {
+        rig.publish("a", "a")
+        #expect(pull() == ["s1"])
+        try rig.flush()
+        try rig.failOver()
+        rig.ack(1)
+        #expect(pull() == [])
+        try commit()
+        #expect(pull() == ["s2"])
+    }
+}

@@ -21,7 +21,8 @@ struct RecordTests {
         (settings.push.hasFlowControl, settings.push.rateMax) = (true, 14)
         (settings.inactiveThreshold, settings.replicas, settings.usesMemoryStorage) = (15, 16, true)
         (settings.metadata, settings.pauseUntil) = (["k": "v", "": ""], Timestamp(17))
-        settings.reorderWindow = 18
+        (settings.reorderWindow, settings.priority.timeout) = (18, 19)
+        (settings.priority.policy, settings.priority.groups) = (.pinnedClient, ["y", "x"])
         #expect(
             try settings.encoded.withUnsafeBytes { try ConsumerConfiguration(encoded: $0) }
                 == settings

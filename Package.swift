@@ -217,6 +217,7 @@ let package = Package(
             dependencies: [
                 "WiberBackup", "WiberBase", "WiberConfig", "WiberConsumer", "WiberJetStream",
                 "WiberSubject", "WiberTopic", "WiberWire",
+                .product(name: "Crypto", package: "swift-crypto"),
             ],
             swiftSettings: settings
         ),

@@ -16,6 +16,7 @@ struct Wiber: AsyncParsableCommand {
               wiber topic view notifications      Read stored messages.
               wiber topic ls                      List the topics.
               wiber consumer ls                   List the consumers and their backlogs.
+              wiber kv ls                         List the key-value buckets.
               wiber cluster status                Check the nodes and the topics.
             """,
         version: Version.current,
@@ -28,6 +29,7 @@ struct Wiber: AsyncParsableCommand {
                 name: "Topic",
                 subcommands: [TopicCommand.self, ConsumerCommand.self, Topics.self, Stats.self]
             ),
+            CommandGroup(name: "Bucket", subcommands: [KeyValueCommand.self, ObjectCommand.self]),
             CommandGroup(
                 name: "Cluster",
                 subcommands: [

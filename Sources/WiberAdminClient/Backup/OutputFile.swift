@@ -11,11 +11,11 @@ package final class OutputFile {
     /// Creates the file under a temporary name, which must not exist yet.
     ///
     /// - Throws: ``ClientError/file(path:reason:)``
-    package init(_ name: String, in folder: String, temporarySuffix: String) throws {
+    package init(_ name: String, in folder: String, temporarySuffix: String, mode: UInt32 = 0o600) throws {
         self.folder = folder
         self.name = name
         temporary = folder + "/" + name + temporarySuffix
-        descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
         guard descriptor >= 0 else { throw Self.failure(temporary) }
     }
 
@@ -33,8 +33,11 @@ package final class OutputFile {
         try Self.sync(folder: folder)
     }
 
+    /// Deletes a file that will not be finished.
+    package func discard() { unlink(temporary) }
+
     /// Writes all bytes, and continues after short or interrupted writes.
-    static func write(_ bytes: ArraySlice<UInt8>, to descriptor: Int32, path: String) throws {
+    package static func write(_ bytes: ArraySlice<UInt8>, to descriptor: Int32, path: String) throws {
         var rest = bytes
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }

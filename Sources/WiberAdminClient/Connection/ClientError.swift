@@ -51,8 +51,8 @@ package enum ClientError: Error, CustomStringConvertible {
             "Node \(server) is running, but this command also needs its HTTP port. "
                 + "Cannot connect to \(address): \(reason). Open or forward that port."
         case .notWiber(let address):
-            "The NATS server at \(address) is not Wiber. Only pub, sub, req, reply, consumer and "
-                + "bench work with other servers. Choose a Wiber node with --server."
+            "The NATS server at \(address) is not Wiber. Only pub, sub, req, reply, consumer, kv, "
+                + "object and bench work with other servers. Choose a Wiber node with --server."
         case .closed(let address): "The server at \(address) closed the connection."
         case .timeout(let address, let seconds):
             "No reply from \(address) within \(seconds) s. Check the nodes with "

@@ -134,7 +134,7 @@ package final class ConsumerClient {
         return Delivered(message: stored, delivery: delivery, ackSubject: subject)
     }
 
-    private static func delivery(_ ackSubject: String) -> Delivery? {
+    static func delivery(_ ackSubject: String) -> Delivery? {
         Array(ackSubject.utf8).withUnsafeBytes { bytes in
             JetStreamSubject(bytes).flatMap { AckSubject.parse($0.rest) }
         }

@@ -2,7 +2,8 @@ import Foundation
 
 /// A progress line on standard error, shown only on a terminal.
 struct ProgressBar {
-    private let what: String
+    /// The label of the count; `nil` if it counts bytes.
+    private let what: String?
     private let goal: Int?
     private let start = ContinuousClock.now
     private var shownAt = ContinuousClock.now
@@ -16,6 +17,12 @@ struct ProgressBar {
         self.goal = goal
     }
 
+    /// Counts bytes up to a goal, if that is known.
+    init(bytes goal: Int?) {
+        what = nil
+        self.goal = goal
+    }
+
     /// Shows a count, at most ten times a second.
     mutating func show(_ count: Int) {
         let now = ContinuousClock.now
@@ -23,7 +30,9 @@ struct ProgressBar {
         shownAt = now
         isShown = true
         let rate = Double(count) / max(0.001, (now - start) / .seconds(1))
-        var text = "\(count) \(what), \(Int(rate))/s"
+        var text =
+            what.map { "\(count) \($0), \(Int(rate))/s" }
+            ?? "\(Units.bytes(count)), \(Units.bytes(Int(rate)))/s"
         if let goal, goal > 0, rate > 0 {
             let share = min(1, Double(count) / Double(goal))
             let filled = Int(share * 30)

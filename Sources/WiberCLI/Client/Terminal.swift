@@ -49,7 +49,11 @@ enum Terminal {
         }
     }
 
-    static func printJSON(_ value: [String: Any]) {
+    static func printJSON(_ value: [String: Any]) { printEncoded(value) }
+
+    static func printJSON(list: [Any]) { printEncoded(list) }
+
+    private static func printEncoded(_ value: Any) {
         let options: JSONSerialization.WritingOptions = [.sortedKeys, .withoutEscapingSlashes]
         guard let data = try? JSONSerialization.data(withJSONObject: value, options: options) else {
             return

@@ -388,11 +388,14 @@ final class ClusterLauncher: Sendable {
         if let console { say("Console: http://\(console)") }
         guard let first = configuration.nodes.first else { return }
         let topic = configuration.topics.first?.name ?? "notifications"
+        let replicas = configuration.nodes.count >= 3 ? " --replicas 3" : ""
         var examples: [(command: String, purpose: String)] = [
             ("\(program) pub \(topic) \"hello\"", "store a message"),
             ("\(program) history \(topic)", "read it back"),
             ("\(program) consumer add \(topic) worker", "create a consumer"),
             ("\(program) consumer next \(topic) worker", "fetch and acknowledge a message"),
+            ("\(program) kv add config\(replicas)", "create a key-value bucket"),
+            ("\(program) kv put config theme dark", "store a key"),
             ("\(program) cluster status", "show nodes and topics"),
         ]
         // A smaller cluster does not survive the loss of a node.

@@ -58,7 +58,8 @@ enum MessagePrinter {
         }
     }
 
-    private static func oneLine(_ payload: [UInt8]) -> String {
+    /// Shows a payload on one line, in Base64 if it is not UTF-8.
+    static func oneLine(_ payload: [UInt8]) -> String {
         guard !payload.isEmpty else { return "(empty)" }
         guard let text = String(validating: payload, as: UTF8.self) else {
             return "base64:" + Data(payload).base64EncodedString()

@@ -3,7 +3,7 @@ package enum Quantities {
     /// Parses a size in bytes, such as `1048576`, `1MiB` or `500 MB`.
     ///
     /// Returns `nil` for invalid text, which includes fractions and signs.
-    static func bytes(_ text: String) -> UInt64? {
+    package static func bytes(_ text: String) -> UInt64? {
         let units: [String: UInt64] = [
             "": 1, "b": 1, "kb": 1_000, "kib": 1 << 10, "k": 1 << 10, "mb": 1_000_000,
             "mib": 1 << 20, "m": 1 << 20, "gb": 1_000_000_000, "gib": 1 << 30, "g": 1 << 30,

@@ -59,6 +59,7 @@ package struct NodeRoutes: Sendable {
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
         TopicDataRoutes(host: host, server: server).add(to: router)
+        BucketRoutes(server: server).add(to: router)
         addStatus(to: router)
         addRemoteDocuments(to: router)
         return router

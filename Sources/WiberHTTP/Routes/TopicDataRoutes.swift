@@ -155,23 +155,24 @@ struct TopicDataRoutes: Sendable {
     }
 
     /// Turns a client's result or failure into a response.
-    private static func attempt(_ body: () throws -> [String: Any]) -> Response {
+    static func attempt(isChange: Bool = false, _ body: () throws -> [String: Any]) -> Response {
         do {
             let options: JSONSerialization.WritingOptions = [.sortedKeys, .withoutEscapingSlashes]
             return .json(
                 Array(try JSONSerialization.data(withJSONObject: body(), options: options))
             )
         } catch let error as ClientError {
-            return .error(status(of: error), error.description)
+            return .error(status(of: error, isChange: isChange), error.description)
         } catch {
             return .error(.internalServerError, "\(error)")
         }
     }
 
-    private static func status(of error: ClientError) -> HTTPResponse.Status {
+    private static func status(of error: ClientError, isChange: Bool) -> HTTPResponse.Status {
         guard case .refused = error else { return .gatewayTimeout }
         return switch error.code {
-        case "NO_TOPIC": .notFound
+        case "NO_TOPIC", "NO_BUCKET", "NO_KEY": isChange ? .badRequest : .notFound
+        case "CONFLICT": .conflict
         case "OVERLOADED", "LIMIT": .tooManyRequests
         case "NO_LEADER", "UNKNOWN", "STORAGE": .gatewayTimeout
         case _: .badRequest

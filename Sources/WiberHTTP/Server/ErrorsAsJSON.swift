@@ -23,7 +23,8 @@ package struct ErrorsAsJSON: RouterMiddleware {
             return .error(
                 .notFound,
                 "Not found. Try GET /healthz, /metrics, /varz, /connz, /subsz, /routez, /jsz,"
-                    + " /api/cluster, /api/consumers, /api/topics or /api/topics/<name>."
+                    + " /api/cluster, /api/consumers, /api/buckets, /api/topics or"
+                    + " /api/topics/<name>."
             )
         } catch {
             return .error(.serviceUnavailable, "The node is shutting down. Try another node.")

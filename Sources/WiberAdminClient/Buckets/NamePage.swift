@@ -1,0 +1,13 @@
+/// One page of the keys or objects of a bucket, in the order of their names.
+package struct NamePage<Entry> {
+    /// The entries on the page.
+    package let entries: [Entry]
+    /// The number of entries on all pages.
+    package let total: Int
+
+    /// Looks up the names at the positions `range`, and skips those that are gone by then.
+    init(names: [String], range: Range<Int>, lookUp: (String) throws -> Entry?) rethrows {
+        entries = try names.sorted()[range.clamped(to: names.indices)].compactMap(lookUp)
+        total = names.count
+    }
+}

@@ -1,0 +1,214 @@
+import ArgumentParser
+import Foundation
+import WiberAdminClient
+import WiberBase
+
+extension KeyValueCommand {
+    struct Put: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Set a key's value.",
+            discussion: """
+                Examples:
+                  wiber kv put config theme dark
+                  wiber kv put config logo < logo.png
+                """
+        )
+        @OptionGroup var name: KeyName
+        @Argument(help: "The value. (default: standard input)") var value: String?
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.write(name) { try $0.put(name.key, try KeyValueCommand.bytes(of: value)) }
+        }
+    }
+
+    struct Create: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Set a key's value, unless the key exists.",
+            discussion: """
+                Of several clients that create the same key, exactly one succeeds.
+
+                Examples:
+                  wiber kv create config theme dark
+                  wiber kv create locks leader host-1 --ttl 10s
+                """
+        )
+        @OptionGroup var name: KeyName
+        @Argument(help: "The value. (default: standard input)") var value: String?
+        @Option(help: "Delete the value after this time, such as 10s.", transform: seconds)
+        var ttl: UInt64?
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.write(name) { store in
+                try store.create(name.key, try KeyValueCommand.bytes(of: value), seconds: ttl)
+            }
+        }
+    }
+
+    struct Update: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Set a key's value, unless the key has changed since a revision.",
+            discussion: """
+                This is a compare-and-set. `wiber kv get` prints a key's latest revision.
+
+                Examples:
+                  wiber kv update config theme light 3
+                """
+        )
+        @OptionGroup var name: KeyName
+        @Argument(help: "The value.") var value: String
+        @Argument(help: "The key's latest revision.") var revision: UInt64
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.write(name) { try $0.update(name.key, Array(value.utf8), revision: revision) }
+        }
+    }
+
+    struct Revert: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Set a key to the value of an earlier revision.",
+            discussion: """
+                The value gets a new revision. `wiber kv history` lists the earlier ones.
+
+                Examples:
+                  wiber kv revert config theme 1
+                """
+        )
+        @OptionGroup var name: KeyName
+        @Argument(help: "The revision to restore.") var revision: UInt64
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.write(name) { store in
+                let old = try store.get(name.key, revision: revision)
+                let action = "set key \(name.key) to the value of revision \(revision)"
+                try confirmation.ask(to: action, output: client.output)
+                return try store.put(name.key, old.value)
+            }
+        }
+    }
+
+    struct Delete: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "del",
+            abstract: "Delete a key, or a whole bucket.",
+            discussion: """
+                A deleted key gets a delete marker as its latest revision. Its earlier revisions \
+                stay, as far as the bucket's history allows.
+
+                Examples:
+                  wiber kv del config theme
+                  wiber kv del config --yes
+                """,
+            aliases: ["rm", "delete"]
+        )
+        @OptionGroup var bucket: BucketName
+        @Argument(help: "The key. (default: delete the bucket)") var key: String?
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            guard let key else {
+                return try BucketActions(kind: .keyValue, client: client)
+                    .delete(bucket.name, confirmation)
+            }
+            try client.withKeys(of: bucket.name) { store in
+                _ = try store.get(key)
+                let what = "key \(key) of bucket \(bucket.name)"
+                try confirmation.require(to: "delete \(what)", output: client.output)
+                client.report("Deleted \(what).", ["key": key, "revision": try store.delete(key)])
+            }
+        }
+    }
+
+    struct Purge: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a key and its history.",
+            discussion: """
+                Only a marker stays, which tells watchers that the key is gone.
+
+                Examples:
+                  wiber kv purge config password
+                  wiber kv purge config password --ttl 1h --yes
+                """
+        )
+        @OptionGroup var name: KeyName
+        @Option(help: "Also delete the marker after this time, such as 1h.", transform: seconds)
+        var ttl: UInt64?
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.withKeys(of: name.bucket.name) { store in
+                _ = try store.history(name.key, truncatedTo: 0)
+                let what = "key \(name.key) of bucket \(name.bucket.name) and its history"
+                try confirmation.require(to: "permanently delete \(what)", output: client.output)
+                let revision = try store.purge(name.key, seconds: ttl)
+                client.report("Deleted \(what).", ["key": name.key, "revision": revision])
+            }
+        }
+    }
+
+    struct Compact: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove the history and the markers of all deleted keys.",
+            discussion: """
+                Recent delete markers stay, so that a watcher that is behind still sees them.
+
+                Examples:
+                  wiber kv compact config
+                  wiber kv compact config --keep-markers none --yes
+                """
+        )
+        @OptionGroup var bucket: BucketName
+        @Option(
+            help: ArgumentHelp("Keep the markers that are younger. (default: 30m)", valueName: "age"),
+            transform: BucketOptions.duration
+        )
+        var keepMarkers: UInt64?
+        @OptionGroup var confirmation: Confirmation
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.withKeys(of: bucket.name) { store in
+                let action = "permanently delete the history of all deleted keys of \(store.bucket)"
+                try confirmation.require(to: action, output: client.output)
+                let age = keepMarkers ?? 1_800_000_000_000
+                let now = UInt64(max(0, Date().timeIntervalSince1970 * 1e9))
+                let cutoff = Timestamp(rawValue: age == 0 ? .max : now - min(now, age))
+                let count = try store.compact(markersUntil: cutoff)
+                let text = "Removed the history of \(Units.count(count, "deleted key"))."
+                client.report(text, ["deleted_keys": count])
+            }
+        }
+    }
+
+    private static func bytes(of value: String?) throws -> [UInt8] {
+        if let value { return Array(value.utf8) }
+        if isatty(STDIN_FILENO) == 1 { Terminal.printError("Type the value, then press Ctrl-D.") }
+        return try PayloadFile.read("-")
+    }
+
+    private static func seconds(_ text: String) throws -> UInt64 {
+        let (seconds, rest) = try BucketOptions.duration(text)
+            .quotientAndRemainder(dividingBy: 1_000_000_000)
+        guard seconds > 0, rest == 0 else {
+            throw ValidationError("Use whole seconds, such as 10s or 1h.")
+        }
+        return seconds
+    }
+}
+
+extension ClientOptions {
+    /// Runs a write that returns its revision, and prints the result.
+    fileprivate func write(_ name: KeyName, _ body: (KeyValueStore) throws -> UInt64) throws {
+        try withKeys(of: name.bucket.name) { store in
+            let revision = try body(store)
+            let text = "Stored key \(name.key) with revision \(revision)."
+            report(text, ["key": name.key, "revision": revision])
+        }
+    }
+}

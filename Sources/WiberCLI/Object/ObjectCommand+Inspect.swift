@@ -1,0 +1,111 @@
+import ArgumentParser
+import WiberAdminClient
+
+extension ObjectCommand {
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "ls",
+            abstract: "List the buckets, or the objects of one bucket.",
+            discussion: """
+                Examples:
+                  wiber object ls
+                  wiber object ls files --json
+                """,
+            aliases: ["list"]
+        )
+        @Argument(help: "The bucket. (default: list the buckets)", transform: BucketOptions.name)
+        var bucket: String?
+        @Flag(help: "Print only the names, one on each line.") var names = false
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            guard let bucket else {
+                return try BucketActions(kind: .object, client: client).list(namesOnly: names)
+            }
+            try client.withObjects(of: bucket) { store in
+                let objects = try store.list()
+                let rows = objects.map { object in
+                    [
+                        object.name, object.link == nil ? Units.bytes(object.size) : "link",
+                        Listing.time(object.time), object.description,
+                    ]
+                }
+                Listing(
+                    columns: [.text, .number, .label, .text],
+                    heading: ["OBJECT", "SIZE", "WRITTEN", "DESCRIPTION"],
+                    whenEmpty: "Bucket \(bucket) has no objects. Add one with"
+                        + " `wiber object put \(bucket) FILE`."
+                ).print(rows, json: objects.map(\.fields), namesOnly: names, as: client.output)
+            }
+        }
+    }
+
+    struct Info: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Describe an object, or a bucket.",
+            discussion: """
+                Examples:
+                  wiber object info files
+                  wiber object info files report.pdf
+                """,
+            aliases: ["status", "show"]
+        )
+        @OptionGroup var bucket: BucketName
+        @Argument(help: "The object. (default: describe the bucket)") var object: String?
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            guard let object else {
+                return try BucketActions(kind: .object, client: client).describe(bucket.name)
+            }
+            try client.withObjects(of: bucket.name) { store in
+                let info = try store.info(object)
+                guard client.output == .text else { return Terminal.printJSON(info.fields) }
+                let headers = (info.fields["headers"] as? [String: [String]] ?? [:])
+                    .sorted { $0.key < $1.key }
+                    .flatMap { name, values in values.map { "\(name): \($0)" } }
+                let rows: [DetailSection.Row] = [
+                    ("Name", info.name),
+                    ("Description", info.description.isEmpty ? nil : info.description),
+                    ("Link to", info.link.map { "\($0.bucket) \($0.name)" }),
+                    ("Size", "\(Units.bytes(info.size)) in \(Units.count(info.chunks, "chunk"))"),
+                    ("Written", Listing.time(info.time)),
+                    ("SHA-256", info.hexDigest),
+                ]
+                DetailSection.print([
+                    DetailSection.lines("Object", rows + headers.map { ("Header", $0) })
+                ])
+            }
+        }
+    }
+
+    struct Watch: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print each object of a bucket, and then every change.",
+            discussion: """
+                Examples:
+                  wiber object watch files
+                """
+        )
+        @OptionGroup var bucket: BucketName
+        @Option(help: "Exit after this many lines.", transform: BucketOptions.positive)
+        var count: UInt64?
+        @OptionGroup var client: ClientOptions
+
+        func run() throws {
+            try client.withObjects(of: bucket.name) { store in
+                var printed: UInt64 = 0
+                try store.watch {
+                    Terminal.printError("Watching \(store.bucket). Press Ctrl-C to stop.")
+                } _: { info in
+                    let change =
+                        info.isDeleted
+                        ? "delete  \(info.name)" : "put  \(info.name)  \(Units.bytes(info.size))"
+                    client.report("\(Listing.time(info.time))  \(change)", info.fields)
+                    printed += 1
+                    return printed != count
+                }
+            }
+        }
+    }
+}

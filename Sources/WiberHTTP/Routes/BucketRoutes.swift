@@ -1,0 +1,157 @@
+import Foundation
+import Hummingbird
+import WiberAdminClient
+
+/// The routes that browse key-value buckets and object buckets, and that put and delete keys.
+///
+/// These routes are clients of the node's own client port, so they read and write exactly what
+/// `wiber kv` and the NATS clients do.
+struct BucketRoutes: Sendable {
+    private static let example = #"{"data":"dark"}, or {"data":"dark","revision":3}"#
+    private static let limitMax = 100
+    /// The number of bytes of each value in a list of keys, and in a key's history.
+    private static let previewLength = 200
+    private static let historyLength = 64 << 10
+
+    /// This node's client port.
+    private let server: ServerAddress
+    private let calls = BlockingCalls(limit: 8)
+
+    private struct Put: RequestBody {
+        static let keys = ["data", "data_base64", "revision"]
+        let data: String?
+        let dataBase64: Data?
+        let revision: UInt64?
+
+        private enum CodingKeys: String, CodingKey {
+            case data, revision
+            case dataBase64 = "data_base64"
+        }
+    }
+
+    init(server: ServerAddress) { self.server = server }
+
+    func add(to router: Router<BasicRequestContext>) {
+        router.get("/api/buckets") { _, _ in
+            await respond { session in
+                let buckets = try BucketKind.allCases.flatMap { try Bucket.all($0, in: session) }
+                return ["buckets": buckets.map(\.fields)]
+            }
+        }
+        router.get("/api/objects/:name") { request, context in
+            let (name, query) = (context.name, request.parameters)
+            return await respond { session in
+                let (store, (filter, range)) = (try ObjectStore(name, in: session), try Self.page(query))
+                let page = try store.page(filter: filter, range: range)
+                return [
+                    "bucket": try store.bucket.status().fields, "total": page.total,
+                    "objects": page.entries.map(Self.summary),
+                ]
+            }
+        }
+        router.get("/api/kv/:name") { request, context in
+            let query = request.parameters
+            return await withKey(context) { store, _ in
+                let (filter, range) = try Self.page(query)
+                let page = try store.page(filter: filter, range: range, truncatedTo: Self.previewLength)
+                return [
+                    "bucket": try store.bucket.status().fields, "total": page.total,
+                    "keys": page.entries.map(\.fields),
+                ]
+            }
+        }
+        addKeys(to: router)
+    }
+
+    private func addKeys(to router: Router<BasicRequestContext>) {
+        router.get("/api/kv/:name/:key") { _, context in
+            await withKey(context) { try $0.get($1).fields }
+        }
+        router.get("/api/kv/:name/:key/history") { _, context in
+            await withKey(context) { store, key in
+                ["revisions": try store.history(key, truncatedTo: Self.historyLength).map(\.fields)]
+            }
+        }
+        router.delete("/api/kv/:name/:key") { _, context in
+            await withKey(context, isChange: true) { ["revision": try $0.delete($1)] }
+        }
+        router.post("/api/kv/:name/:key") { request, context in
+            try await JetStreamFailure.responding {
+                let body = try await AdminRoutes.body(of: request)
+                let put = try AdminRoutes.decode(Put.self, body, Self.example)
+                let forms = [put.data.map { Array($0.utf8) }, put.dataBase64.map { Array($0) }]
+                guard let value = forms[0] ?? forms[1], forms.contains(nil) else {
+                    let text = "Give either data or data_base64. Example: \(Self.example)"
+                    throw JetStreamFailure(.badRequest, text)
+                }
+                let expected = put.revision
+                return await withKey(context, isChange: true) { store, key in
+                    switch expected {
+                    case nil: ["revision": try store.put(key, value)]
+                    case 0: ["revision": try store.create(key, value)]
+                    case let last?: ["revision": try store.update(key, value, revision: last)]
+                    }
+                }
+            }
+        }
+    }
+
+    /// Describes an object with a bounded size, although its writer chose the description.
+    private static func summary(_ object: ObjectInfo) -> [String: Any] {
+        var fields: [String: Any] = [
+            "name": shortened(object.name), "size": object.size, "chunks": object.chunks,
+            "time": object.time.rfc3339, "deleted": object.isDeleted,
+        ]
+        if !object.description.isEmpty { fields["description"] = shortened(object.description) }
+        if let digest = object.hexDigest { fields["sha256"] = shortened(digest) }
+        if let link = object.link {
+            fields["link"] = ["bucket": shortened(link.bucket), "name": shortened(link.name)]
+        }
+        return fields
+    }
+
+    private static func shortened(_ text: String) -> String {
+        String(String.UnicodeScalarView(text.unicodeScalars.prefix(4_096)))
+    }
+
+    private static func page(_ query: [(name: String, value: String)]) throws -> (String, Range<Int>) {
+        func value(_ name: String) -> String? { query.first { $0.name == name }?.value }
+        guard let offset = UInt32(value("offset") ?? "0"), let limit = Int(value("limit") ?? "25"),
+            (1...limitMax).contains(limit)
+        else {
+            throw ClientError.refused(
+                "Invalid `limit` or `offset`: expected whole numbers, and a limit from 1 to"
+                    + " \(limitMax)."
+            )
+        }
+        return (value("filter") ?? "", Int(offset)..<Int(offset) + limit)
+    }
+
+    private func withKey(
+        _ context: BasicRequestContext,
+        isChange: Bool = false,
+        _ body: @escaping @Sendable (KeyValueStore, _ key: String) throws -> [String: Any]
+    ) async -> Response {
+        let (name, part) = (context.name, context.parameters.get("key") ?? "")
+        return await respond(isChange: isChange) { session in
+            try body(try KeyValueStore(name, in: session), part.removingPercentEncoding ?? part)
+        }
+    }
+
+    private func respond(
+        isChange: Bool = false,
+        _ body: @escaping @Sendable (JetStreamSession) throws -> [String: Any]
+    ) async -> Response {
+        await calls.respond {
+            TopicDataRoutes.attempt(isChange: isChange) {
+                try body(
+                    try JetStreamSession(
+                        servers: server.description,
+                        name: "HTTP API",
+                        patience: .seconds(3)
+                    )
+                )
+            }
+        }
+    }
+}

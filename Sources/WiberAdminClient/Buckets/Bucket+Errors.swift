@@ -16,6 +16,7 @@ extension Bucket {
             return response
         }
         let command = "wiber \(kind.rawValue)"
+        let reason = error.text.dropLast(error.text.hasSuffix(".") ? 1 : 0)
         let text =
             switch error.code {
             case APIError.streamNotFound.code:
@@ -40,10 +41,10 @@ extension Bucket {
                     + " `\(command) edit \(name) --max-bucket-size SIZE`."
             case _ where error.status == 503 || error.status == 429:
                 throw ClientError.unavailable(
-                    "The \(self) is unavailable: \(error.text). Check the nodes with"
+                    "The \(self) is unavailable: \(reason). Check the nodes with"
                         + " `wiber cluster status`."
                 )
-            case _: "The server refused the request for the \(self): \(error.text)."
+            case _: "The server refused the request for the \(self): \(reason)."
             }
         throw ClientError.refused(text)
     }

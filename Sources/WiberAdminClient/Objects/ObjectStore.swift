@@ -42,7 +42,10 @@ package struct ObjectStore {
     ///
     /// `source` returns the next bytes, no bytes if it has none yet, or `nil` at the end. If the
     /// upload fails or `source` throws, the new chunks are deleted and the old object stays.
-    package func put(_ draft: Draft, from source: () throws -> [UInt8]?) throws -> (size: UInt64, digest: String) {
+    package func put(
+        _ draft: Draft,
+        from source: () throws -> [UInt8]?
+    ) throws -> (size: UInt64, digest: String) {
         precondition(draft.chunkSize > 0, "chunk size \(draft.chunkSize)")
         let subject = try infoSubject(draft.name)
         let id = Inbox.unique()
@@ -67,9 +70,12 @@ package struct ObjectStore {
                 "\(error) If `wiber object info` does not show the new object, free its space with"
                     + " `\(purgeCommand(id))`."
             )
+        } catch let error as ClientError where error.code == "SEALED" {
+            // A sealed bucket would refuse the purge too.
+            throw error
         } catch {
             writer.abandon()
-            if writer.chunks > 0 { try deleteChunks(id, after: "\(error) Nothing was replaced.") }
+            if writer.chunks > 0 { try deleteChunks(id, after: "The upload failed. \(error)") }
             throw error
         }
         try deleteChunks(replaced?.chunkID, after: "The new object is stored.")
@@ -206,7 +212,9 @@ package struct ObjectStore {
         let problem =
             size == object.size
             ? "its SHA-256 digest is wrong" : "it has \(size) bytes instead of \(object.size)"
-        throw ClientError.refused("ERR CORRUPT Object \(name) is damaged: \(problem). Put it again.")
+        throw ClientError.refused(
+            "ERR CORRUPT Object \(name) is damaged: \(problem). Put it again."
+        )
     }
 
     /// Returns the descriptions of all objects, in the order of their names.

@@ -1,6 +1,7 @@
 import Foundation
 import Hummingbird
 import WiberAdminClient
+import WiberBase
 
 /// The routes that browse key-value buckets and object buckets, and that put and delete keys.
 ///
@@ -41,7 +42,9 @@ struct BucketRoutes: Sendable {
         router.get("/api/objects/:name") { request, context in
             let (name, query) = (context.name, request.parameters)
             return await respond { session in
-                let (store, (filter, range)) = (try ObjectStore(name, in: session), try Self.page(query))
+                let (store, (filter, range)) = (
+                    try ObjectStore(name, in: session), try Self.page(query)
+                )
                 let page = try store.page(filter: filter, range: range)
                 return [
                     "bucket": try store.bucket.status().fields, "total": page.total,
@@ -53,7 +56,11 @@ struct BucketRoutes: Sendable {
             let query = request.parameters
             return await withKey(context) { store, _ in
                 let (filter, range) = try Self.page(query)
-                let page = try store.page(filter: filter, range: range, truncatedTo: Self.previewLength)
+                let page = try store.page(
+                    filter: filter,
+                    range: range,
+                    truncatedTo: Self.previewLength
+                )
                 return [
                     "bucket": try store.bucket.status().fields, "total": page.total,
                     "keys": page.entries.map(\.fields),
@@ -114,7 +121,9 @@ struct BucketRoutes: Sendable {
         String(String.UnicodeScalarView(text.unicodeScalars.prefix(4_096)))
     }
 
-    private static func page(_ query: [(name: String, value: String)]) throws -> (String, Range<Int>) {
+    private static func page(
+        _ query: [(name: String, value: String)]
+    ) throws -> (String, Range<Int>) {
         func value(_ name: String) -> String? { query.first { $0.name == name }?.value }
         guard let offset = UInt32(value("offset") ?? "0"), let limit = Int(value("limit") ?? "25"),
             (1...limitMax).contains(limit)

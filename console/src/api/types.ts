@@ -203,3 +203,40 @@ export interface ClusterTime {
   peers: PeerClock[];
   topics_ahead: { topic: string; ahead_ms: number }[];
 }
+
+export interface Bucket {
+  kind: "kv" | "object";
+  name: string;
+  topic: string;
+  description?: string;
+  replicas: number;
+  sealed: boolean;
+  messages: number;
+  bytes: number;
+  last_revision: number;
+  history?: number;
+  ttl_ms?: number;
+  max_bytes?: number;
+}
+
+/** One revision of a key. `data` may be only the start of the value, whose full length is `size`. */
+export interface Revision {
+  key: string;
+  revision: number;
+  time: string;
+  operation: "put" | "delete" | "purge";
+  size: number;
+  data?: string;
+  data_base64?: string;
+}
+
+export interface StoredObject {
+  name: string;
+  description?: string;
+  size: number;
+  chunks: number;
+  time: string;
+  deleted: boolean;
+  sha256?: string;
+  link?: { bucket: string; name: string };
+}

@@ -1,8 +1,8 @@
-import { memo, useMemo, useState } from "react";
+import { memo, useState } from "react";
 import { formatBytes, formatExactTime, formatTime } from "../components/format";
-import { Choice, Segmented } from "../components/Inputs";
 import { Fact, Facts } from "../components/Layout";
-import { hexBytesMax, hexDump, indentJson, ShownMessage, shownBytesMax, toText } from "./payload";
+import { ShownMessage } from "./payload";
+import { PayloadView } from "./PayloadView";
 
 interface Props {
   messages: ShownMessage[];
@@ -43,14 +43,7 @@ const MessageItem = memo(function MessageItem({ message, onOpen }: { message: Sh
   );
 });
 
-type Format = "text" | "json" | "hex";
-
 function MessageDetail({ message }: { message: ShownMessage }) {
-  const text = useMemo(() => toText(message.bytes), [message]);
-  const json = useMemo(() => (message.isBinary ? undefined : indentJson(text)), [text]);
-  const [format, setFormat] = useState<Format>(message.isBinary ? "hex" : json ? "json" : "text");
-  const formats: Choice<Format>[] = [["text", "Text"], ["json", "JSON"], ["hex", "Hex"]];
-  const limit = format === "hex" ? hexBytesMax : shownBytesMax;
   const facts: Fact[] = [
     ["Subject", message.subject],
     ["Time", formatExactTime(message.time)],
@@ -61,19 +54,7 @@ function MessageDetail({ message }: { message: ShownMessage }) {
 
   return (
     <div className="message-detail">
-      <div>
-        <div className="action-row">
-          <h3>Payload</h3>
-          <Segmented
-            aria-label="Payload format" value={format} onChange={setFormat}
-            choices={formats.filter(([choice]) => choice !== "json" || json)}
-          />
-        </div>
-        <pre className={format === "hex" ? "payload" : "payload wrapped"} tabIndex={0} aria-label="Payload">
-          {format === "hex" ? hexDump(message.bytes) : format === "json" ? json : text}
-        </pre>
-        {message.size > limit && <small>Showing the first {formatBytes(limit)} of {formatBytes(message.size)}.</small>}
-      </div>
+      <PayloadView title="Payload" payload={message} />
       <div>
         <h3>Details</h3>
         <Facts layout="rows" facts={facts.filter(([, value]) => value != null)} />

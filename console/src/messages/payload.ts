@@ -7,27 +7,36 @@ const headersMax = 200;
 const previewLength = 200;
 const indentMax = 16;
 
-/** A message, cut down to the part that the console displays. */
-export interface ShownMessage extends Pick<Message, "sequence" | "time" | "subject" | "lamport" | "event_time" | "id"> {
-  headers: [name: string, value: string][];
-  /** The first `shownBytesMax` bytes of the payload. */
+/** A payload or a value, cut down to the part that the console displays. */
+export interface ShownPayload {
+  /** The first `shownBytesMax` bytes. */
   bytes: Uint8Array;
   size: number;
   isBinary: boolean;
   preview: string;
 }
 
-export function prepare({ data, data_base64, headers, headers_base64, ...fields }: Message): ShownMessage {
+type MessageFields = Pick<Message, "sequence" | "time" | "subject" | "lamport" | "event_time" | "id">;
+
+export interface ShownMessage extends ShownPayload, MessageFields {
+  headers: [name: string, value: string][];
+}
+
+export function preparePayload({ data, data_base64 }: Pick<Message, "data" | "data_base64">): ShownPayload {
   const isBinary = data_base64 !== undefined;
   const payload = data_base64 === undefined ? new TextEncoder().encode(data ?? "") : decodeBase64(data_base64);
   const bytes = payload.slice(0, shownBytesMax);
   const preview = isBinary
     ? hexPairs(bytes.subarray(0, 32))
     : toText(bytes.subarray(0, previewLength)).replace(/\s+/g, " ");
+  return { bytes, size: payload.length, isBinary, preview };
+}
+
+export function prepare({ data, data_base64, headers, headers_base64, ...fields }: Message): ShownMessage {
   const pairs = headers_base64 === undefined
     ? Object.entries(headers ?? {}).flatMap(([name, values]) => values.map((value): [string, string] => [name, value]))
     : parseHeaderBlock(toText(decodeBase64(headers_base64).subarray(0, shownBytesMax)));
-  return { ...fields, headers: limitHeaders(pairs), bytes, size: payload.length, isBinary, preview };
+  return { ...fields, headers: limitHeaders(pairs), ...preparePayload({ data, data_base64 }) };
 }
 
 function parseHeaderBlock(block: string): [string, string][] {

@@ -2,6 +2,10 @@ import { Component, ReactNode } from "react";
 import { endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { ConsoleInfo } from "../api/types";
+import { BucketsPage } from "../buckets/BucketsPage";
+import { KeyPage } from "../buckets/KeyPage";
+import { KeysPage } from "../buckets/KeysPage";
+import { ObjectsPage } from "../buckets/ObjectsPage";
 import { ClusterPage } from "../cluster/ClusterPage";
 import { Badge, Empty, Loaded } from "../components/Status";
 import { Toasts } from "../components/Toasts";
@@ -25,6 +29,7 @@ const sections = [
   { id: "cluster", title: "Cluster" },
   { id: "topics", title: "Topics" },
   { id: "consumers", title: "Consumers" },
+  { id: "buckets", title: "Buckets" },
   { id: "connections", title: "Connections" },
   { id: "time", title: "Time" },
   guides,
@@ -79,6 +84,11 @@ function Page({ path: [section, ...rest] }: { path: string[] }) {
     case "consumers":
       if (rest.length < 2) return <ConsumersPage />;
       return <ConsumerPage key={rest.join("/")} topic={rest[0]} name={rest[1]} />;
+    case "buckets":
+      if (rest.length === 0) return <BucketsPage />;
+      if (rest[1] === "objects") return <ObjectsPage key={rest[0]} bucket={rest[0]} />;
+      if (rest.length < 3) return <KeysPage key={rest[0]} bucket={rest[0]} />;
+      return <KeyPage key={rest.join("/")} bucket={rest[0]} name={rest[2]} />;
     case "connections":
       return <ConnectionsPage />;
     case "time":

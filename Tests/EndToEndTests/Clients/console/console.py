@@ -8,7 +8,7 @@ import re
 import socket
 import time
 
-from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until
+from harness import PHONE, Browser, Cluster, assert_no_horizontal_overflow, until, wiber
 from playwright.sync_api import expect
 
 HOSTILE = "<img/src=x/onerror=alert(1)><script>alert(2)</script>"
@@ -23,6 +23,10 @@ PAGES = {
     "topics/orders/settings": "Maximum age",
     "consumers": "Ack pending",
     "consumers/orders/billing": "Maximum deliveries",
+    "buckets": "Object buckets",
+    "buckets/config/keys": "users.00",
+    "buckets/config/keys/a%2Fb": "History",
+    "buckets/files/objects": "report.txt",
     "connections": "Pending",
     "time": "Hybrid logical clock",
 }
@@ -221,6 +225,58 @@ class Steps:
         self.visit("consumers/orders/mail")
         expect(page.get_by_text("The topic orders has no consumer mail")).to_be_visible()
 
+    def test_keys_are_filtered_and_paged(self):
+        page = self.page
+        self.visit("buckets")
+        expect(page.get_by_text("No key-value buckets yet")).to_be_visible()
+        wiber(self.cluster, "kv", "add", "config", "--history", "5", "--replicas", "3")
+        for number in range(30):
+            self.cluster.api("POST", f"/api/kv/config/users.{number:02}", {"data": HOSTILE})
+        page.get_by_role("link", name="config").click()
+        expect(page.locator("tbody a")).to_have_count(25)
+        expect(page.get_by_text(HOSTILE, exact=True).first).to_be_visible()
+        button(page, "Next").click()
+        expect(page.locator("tbody a")).to_have_text([f"users.{n}" for n in range(25, 30)])
+        page.get_by_label("Filter keys").fill("7")
+        expect(page.locator("tbody a")).to_have_text(["users.07", "users.17", "users.27"])
+        page.get_by_label("Filter keys").fill("*.12")
+        expect(page.locator("tbody a")).to_have_text(["users.12"])
+        page.get_by_label("Filter keys").fill(">.x")
+        expect(page.get_by_role("alert")).to_contain_text("Invalid key pattern")
+
+    def test_a_key_is_added_edited_and_deleted(self):
+        page = self.page
+        page.get_by_label("Filter keys").fill("a/")
+        submit(fill_dialog(page, "Add key", {"Key": "a/b", "Value": '{"n":1}'}), "Save")
+        page.get_by_role("link", name="a/b").click()
+        value = page.get_by_label("Value", exact=True)
+        expect(value).to_have_text('{\n  "n": 1\n}')
+        dialog = fill_dialog(page, "Edit value", {"Value": "mine"})
+        wiber(self.cluster, "kv", "put", "config", "a/b", "theirs")
+        button(dialog, "Save").click()
+        expect(dialog.get_by_role("alert")).to_contain_text("nothing was changed")
+        button(dialog, "Cancel").click()
+        expect(value).to_have_text("theirs")
+        submit(fill_dialog(page, "Edit value", {"Value": "mine"}), "Save")
+        assert wiber(self.cluster, "kv", "get", "config", "a/b", "--raw") == b"mine"
+        submit(fill_dialog(page, "Delete", {}), "Delete")
+        expect(page.get_by_text("This key has no value")).to_be_visible()
+        expect(page.locator("tbody td:first-child")).to_have_text(["34", "33", "32", "31"])
+        button(page, "Show revision 32").click()
+        expect(value).to_have_text("theirs")
+        self.visit("buckets/config/keys/absent")
+        expect(page.get_by_text("The bucket config has no key absent")).to_be_visible()
+
+    def test_objects_are_listed(self):
+        wiber(self.cluster, "object", "add", "files", "--replicas", "3")
+        for name in ["report.txt", HOSTILE]:
+            wiber(self.cluster, "object", "put", "files", "--name", name, data=b"abc")
+        self.visit("buckets")
+        self.page.get_by_role("link", name="files").click()
+        expect(self.page.locator("tbody td:first-child")).to_have_text([HOSTILE, "report.txt"])
+        self.page.get_by_label("Filter objects").fill("report")
+        expect(self.page.locator("tbody tr")).to_have_text(re.compile("ba7816bf.*3 B"))
+
     def test_every_page_fits_a_phone(self):
         phone = self.browser.open(self.cluster.console, viewport=PHONE, color_scheme="dark")
         expect(phone.locator("html")).to_have_attribute("data-theme", "dark")
@@ -293,7 +349,7 @@ class Steps:
         submit(fill_dialog(self.page, "Purge", {confirmation: "orders"}), "Purge")
         expect(figure(self.page, "Messages")).to_have_text("0")
         submit(fill_dialog(self.page, "Delete", {confirmation: "orders"}), "Delete")
-        expect(self.page.locator("tbody a")).to_have_count(5)
+        expect(self.page.locator("tbody a")).to_have_count(7)
         self.visit("topics/orders")
         expect(self.page.get_by_text("The topic orders does not exist")).to_be_visible()
         self.page.context.close()
@@ -317,9 +373,13 @@ class Steps:
         with Cluster(nodes=1, config=config) as cluster:
             page = self.browser.open(cluster.console)
             expect(page.get_by_text("Read-only")).to_be_visible()
-            changes = re.compile("Create|Publish|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
+            changes = re.compile("Add|Create|Publish|Edit|Purge|Delete|Transfer|Balance|Stop|Kill")
             cluster.api("POST", "/api/topics/orders/consumers", {"name": "billing"})
             paths = ["cluster", "topics", "topics/orders/replicas", "topics/orders/settings"]
+            wiber(cluster, "kv", "add", "config")
+            for key in ["users.00", "a/b"]:
+                wiber(cluster, "kv", "put", "config", key, "value")
+            paths += ["buckets/config/keys", "buckets/config/keys/a%2Fb"]
             for path in paths + ["consumers/orders/billing"]:
                 page.goto(f"{cluster.console}/#/{path}")
                 expect(page.locator("main")).to_contain_text(PAGES[path])

@@ -136,6 +136,13 @@ class Cluster:
         return match and match[1]
 
 
+def wiber(cluster, *arguments, data=b""):
+    """Runs a command against the cluster, with `data` as its input, and returns its output."""
+    server = f"nats://127.0.0.1:{cluster.ports['n1']}"
+    command = [os.environ["WIBER_BINARY"], *arguments, "--server", server]
+    return subprocess.run(command, input=data, stdout=subprocess.PIPE, check=True).stdout
+
+
 class Browser:
     """Runs Chromium. Leaving the `with` block fails if any page had a problem.
 

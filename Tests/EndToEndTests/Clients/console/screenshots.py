@@ -1,7 +1,7 @@
 """Takes the pictures of the README and the docs. Usage: screenshots.py DIRECTORY
 
 console.png shows the overview of a cluster with traffic, and guide.png the replication guide.
-consumers.png shows consumers in several states.
+consumers.png shows consumers in several states, and keys.png the keys of a bucket.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ import sys
 import threading
 import time
 
-from harness import Browser, Cluster
+from harness import Browser, Cluster, wiber
 from playwright.sync_api import expect
 
 TOPICS = """topics:
@@ -104,6 +104,28 @@ def show_consumers(cluster, browser, path):
         page.screenshot(path=path)
 
 
+def show_keys(cluster, browser, path):
+    """Fills a bucket, and takes a picture of its keys."""
+    settings = ["--history", "5", "--replicas", "3", "--description", "Settings of the shop"]
+    wiber(cluster, "kv", "add", "config", *settings)
+    for key, value in [
+        ("checkout.currency", "EUR"),
+        ("checkout.limits", '{"items":50,"total":2000}'),
+        ("features.gift-cards", "off"),
+        ("features.old-search", "on"),
+        ("features.gift-cards", "on"),
+        ("shipping.carriers", '["dhl","ups","postnl"]'),
+        ("theme", "dark"),
+    ]:
+        wiber(cluster, "kv", "put", "config", key, value)
+    wiber(cluster, "kv", "del", "config", "features.old-search", "--yes")
+    viewport = {"width": 1280, "height": 620}
+    page = browser.open(cluster.console + "/#/buckets/config/keys", viewport=viewport)
+    expect(page.get_by_text("Deleted")).to_be_visible()
+    expect(page.get_by_role("link", name="Healthy")).to_be_visible()
+    page.screenshot(path=path)
+
+
 def main(directory):
     directory.mkdir(parents=True, exist_ok=True)
     with Cluster(config=TOPICS) as cluster, Browser() as browser:
@@ -120,6 +142,7 @@ def main(directory):
         page.wait_for_timeout(1000)  # Lets the transitions finish.
         page.screenshot(path=directory / "guide.png")
         show_consumers(cluster, browser, directory / "consumers.png")
+        show_keys(cluster, browser, directory / "keys.png")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,57 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("How-to guides")
+    struct HowToTests {
+        private typealias Block = (language: String, text: String)
+
+        private static let pages = [
+            "store-keys-and-values", "elect-a-leader", "store-objects", "run-a-job-queue",
+            "handle-dead-letters",
+        ]
+
+        /// Runs the `sh` and `python` blocks of each page in order, on one cluster.
+        ///
+        /// A block must print the `text` block that follows it. Without one, it must succeed.
+        @Test func `the examples work as printed`() throws {
+            let cluster = try Cluster.started(nodes: 3)
+            for page in Self.pages {
+                let file = Settings.projectRoot.appending(path: "docs/how-to/\(page).md")
+                let blocks = Self.blocks(of: try String(contentsOf: file, encoding: .utf8))
+                #expect(blocks.contains { $0.language == "python" }, "\(page) has no program")
+                for (block, next) in zip(blocks, blocks.dropFirst() + [("", "")])
+                where ["sh", "python"].contains(block.language) {
+                    let showsOutput = next.language == "text"
+                    let command = try run(block, stopsAtErrors: !showsOutput, on: cluster)
+                    let isRight =
+                        showsOutput
+                        ? Self.withoutTimes(command.output) == Self.withoutTimes(next.text)
+                        : command.isSuccess
+                    #expect(isRight, "\(page):\n\(block.text)\n\(command.output)\(command.errors)")
+                    if !isRight { break }
+                }
+            }
+        }
+
+        private func run(_ block: Block, stopsAtErrors: Bool, on cluster: Cluster) throws -> Command
+        {
+            guard block.language == "python" else {
+                return try cluster.shell((stopsAtErrors ? "set -eo pipefail\n" : "") + block.text)
+            }
+            var program = block.text
+            for (index, node) in cluster.nodes.enumerated() {
+                program = program.replacing(":\(9_101 + index)\"", with: ":\(node.port)\"")
+            }
+            return try cluster.python(program)
+        }
+
+        private static func blocks(of page: String) -> [Block] {
+            page.matches(of: /(?s)```(\w+)\n(.*?)```/).map { (String($0.1), String($0.2)) }
+        }
+
+        private static func withoutTimes(_ text: String) -> String {
+            text.replacing(/\d{4}-\d\d-\d\dT[\d:.]+Z/, with: "TIME")
+        }
+    }
+}

@@ -1,0 +1,91 @@
+import { ReactNode, useEffect, useState } from "react";
+import { endpoint, get, hasStatus } from "../api/client";
+import { refreshAll, usePoll } from "../api/poll";
+import { Bucket } from "../api/types";
+import { capitalize, formatBytes, formatCount, formatMs } from "../components/format";
+import { TextInput, useDebounced } from "../components/Inputs";
+import { Column, Fact, Facts, lastPageOffset, PageHeader, Pager, Panel, Table } from "../components/Layout";
+import { Empty, Loaded } from "../components/Status";
+import { href } from "../shell/route";
+
+const limit = 25;
+
+interface Props<Row> {
+  name: string;
+  /** The field of the response that has the rows. */
+  noun: "keys" | "objects";
+  columns: Column<Row>[];
+  rowKey: (row: Row) => string;
+  /** The placeholder of the filter. */
+  filterHint: string;
+  /** The command that adds the first row. */
+  example: string;
+  actions?: ReactNode;
+}
+
+type Listing<Row> = { bucket: Bucket; total: number } & Record<Props<Row>["noun"], Row[]>;
+
+/** A bucket's keys or objects, one page at a time. It is not polled, because the server sorts all names for it. */
+export function BucketBrowser<Row>({ name, noun, columns, rowKey, filterHint, example, actions }: Props<Row>) {
+  const [text, setText] = useState("");
+  const filter = useDebounced(text.trim());
+  const [position, setPosition] = useState({ filter, offset: 0 });
+  const offset = position.filter === filter ? position.offset : 0;
+  const setOffset = (offset: number) => setPosition({ filter, offset });
+  const url = endpoint([noun === "keys" ? "kv" : "objects", name], { filter, offset, limit });
+  const page = usePoll(url, (signal) => get<Listing<Row>>(url, signal), { keepPrevious: true });
+
+  // Expired entries can leave the current page empty.
+  const lastOffset = page.data && !page.isOutdated ? lastPageOffset(page.data.total, limit) : offset;
+  useEffect(() => setOffset(Math.min(offset, lastOffset)), [filter, lastOffset]);
+
+  // An invalid filter must not take the bucket's figures away while the user types.
+  const [bucket, setBucket] = useState<Bucket>();
+  useEffect(() => page.data && setBucket(page.data.bucket), [page.data]);
+
+  if (hasStatus(page.error, 404)) {
+    return <Empty title={`The bucket ${name} does not exist`}><a href={href("buckets")}>Show all buckets</a></Empty>;
+  }
+  const filterBox = (
+    <TextInput type="search" aria-label={`Filter ${noun}`} placeholder={filterHint} value={text} onChange={setText} />
+  );
+  return (
+    <div className="page">
+      <PageHeader title={<><BucketsCrumb />{name}</>} description={bucket?.description}>
+        <RefreshButton />{actions}
+      </PageHeader>
+      {bucket && <Facts layout="figures" facts={figures(bucket)} />}
+      <Panel title={capitalize(noun)} actions={filterBox}>
+        <Loaded polled={page} noun={`the ${noun}`}>
+          {(listing) => listing.total > 0 ? (
+            <>
+              <Table columns={columns} rows={listing[noun]} rowKey={rowKey} />
+              <Pager offset={offset} limit={limit} total={listing.total} onChange={setOffset} />
+            </>
+          ) : filter ? <Empty title={`No matching ${noun}`}>Try another filter.</Empty> : (
+            <Empty title={`No ${noun} yet`}><span>To add one, run <code>{example}</code>.</span></Empty>
+          )}
+        </Loaded>
+      </Panel>
+    </div>
+  );
+}
+
+export function BucketsCrumb() {
+  return <><a className="crumb" href={href("buckets")}>Buckets</a><span className="crumb"> / </span></>;
+}
+
+export function RefreshButton() {
+  return <button className="button" onClick={refreshAll}>Refresh</button>;
+}
+
+function figures(bucket: Bucket): Fact[] {
+  return [
+    ["Size", formatBytes(bucket.bytes)],
+    ["Maximum size", bucket.max_bytes ? formatBytes(bucket.max_bytes) : "No limit"],
+    bucket.kind === "kv" ? ["History", formatCount(bucket.history)] : ["Sealed", bucket.sealed ? "Yes" : "No"],
+    ["TTL", bucket.ttl_ms ? formatMs(bucket.ttl_ms) : "None"],
+    ["Messages", formatCount(bucket.messages)],
+    ["Replicas", <a href={href("topics", bucket.topic, "replicas")}>{bucket.replicas}</a>],
+  ];
+}

@@ -1,0 +1,74 @@
+import { useState } from "react";
+import { endpoint, get } from "../api/client";
+import { usePoll } from "../api/poll";
+import { Bucket } from "../api/types";
+import { formatBytes, formatCount, formatMs, missing } from "../components/format";
+import { Column, lastPageOffset, PageHeader, Pager, Panel, Table } from "../components/Layout";
+import { Badge, Empty, Loaded } from "../components/Status";
+import { href } from "../shell/route";
+
+const limit = 25;
+
+export function BucketsPage() {
+  const url = endpoint(["buckets"]);
+  const polled = usePoll(url, (signal) => get<{ buckets: Bucket[] }>(url, signal), { intervalMs: 2000 });
+  return (
+    <div className="page">
+      <PageHeader title="Buckets" description="Key-value buckets hold small values. Object buckets hold files." />
+      <Loaded polled={polled} noun="the buckets">
+        {({ buckets }) => (
+          <div className="page">
+            <BucketTable title="Key-value buckets" kind="kv" example="config" all={buckets} />
+            <BucketTable title="Object buckets" kind="object" example="files" all={buckets} />
+          </div>
+        )}
+      </Loaded>
+    </div>
+  );
+}
+
+interface TableProps {
+  title: string;
+  kind: Bucket["kind"];
+  example: string;
+  all: Bucket[];
+}
+
+function BucketTable({ title, kind, example, all }: TableProps) {
+  const buckets = all.filter((bucket) => bucket.kind === kind);
+  const [wanted, setOffset] = useState(0);
+  const offset = Math.min(wanted, lastPageOffset(buckets.length, limit));
+  return (
+    <Panel title={title}>
+      {buckets.length === 0 ? (
+        <Empty title={`No ${title.toLowerCase()} yet`}>
+          <span>To create one, run <code>wiber {kind} add {example}</code>.</span>
+        </Empty>
+      ) : (
+        <div className="bucket-table">
+          <Table columns={columns} rows={buckets.slice(offset, offset + limit)} rowKey={(row) => row.name} />
+          <Pager offset={offset} limit={limit} total={buckets.length} onChange={setOffset} />
+        </div>
+      )}
+    </Panel>
+  );
+}
+
+const columns: Column<Bucket>[] = [
+  {
+    title: "Bucket",
+    cell: ({ name, kind, description, sealed }) => (
+      <>
+        <a className="clipped strong" href={href("buckets", name, kind === "kv" ? "keys" : "objects")} title={name}>
+          {name}
+        </a>
+        {description && <small className="clipped">{description}</small>}
+        {sealed && <Badge tone="neutral" label="Sealed" />}
+      </>
+    ),
+  },
+  { title: "Messages", isNumeric: true, isSecondary: true, cell: (row) => formatCount(row.messages) },
+  { title: "Size", isNumeric: true, cell: (row) => formatBytes(row.bytes) },
+  { title: "TTL", isNumeric: true, isSecondary: true, cell: (row) => (row.ttl_ms ? formatMs(row.ttl_ms) : missing) },
+  { title: "Replicas", isNumeric: true, cell: (row) => row.replicas },
+];

@@ -1,0 +1,48 @@
+import { Revision } from "../api/types";
+import { DialogButton } from "../components/FormDialog";
+import { formatBytes, formatTime } from "../components/format";
+import { Column } from "../components/Layout";
+import { Badge } from "../components/Status";
+import { preparePayload } from "../messages/payload";
+import { href } from "../shell/route";
+import { useSession } from "../shell/session";
+import { BucketBrowser } from "./BucketBrowser";
+import { PutDialog } from "./KeyDialogs";
+
+export function KeysPage({ bucket }: { bucket: string }) {
+  const { canChange } = useSession();
+  const columns: Column<Revision>[] = [
+    {
+      title: "Key",
+      cell: ({ key }) => (
+        <a className="clipped strong" href={href("buckets", bucket, "keys", key)} title={key}>{key}</a>
+      ),
+    },
+    valueColumn,
+    { title: "Revision", isNumeric: true, isSecondary: true, cell: (row) => row.revision },
+    ...detailColumns,
+  ];
+  const actions = canChange && (
+    <DialogButton label="Add key" className="primary">
+      {(close) => <PutDialog bucket={bucket} onClose={close} />}
+    </DialogButton>
+  );
+  return (
+    <BucketBrowser
+      name={bucket} noun="keys" columns={columns} rowKey={(row) => row.key} filterHint="Part of a key, or users.>"
+      example={`wiber kv put ${bucket} KEY VALUE`} actions={actions}
+    />
+  );
+}
+
+export const valueColumn: Column<Revision> = {
+  title: "Value",
+  cell: (row) => row.operation === "put"
+    ? <span className="clipped mono muted">{row.size ? preparePayload(row).preview : "(empty)"}</span>
+    : <Badge tone="neutral" label={row.operation === "delete" ? "Deleted" : "Purged"} />,
+};
+
+export const detailColumns: Column<Revision>[] = [
+  { title: "Written", isNumeric: true, isSecondary: true, cell: (row) => formatTime(row.time) },
+  { title: "Size", isNumeric: true, isSecondary: true, cell: (row) => formatBytes(row.size) },
+];

@@ -1,0 +1,38 @@
+import { StoredObject } from "../api/types";
+import { formatBytes, formatTime, missing } from "../components/format";
+import { Column } from "../components/Layout";
+import { Badge } from "../components/Status";
+import { BucketBrowser } from "./BucketBrowser";
+
+export function ObjectsPage({ bucket }: { bucket: string }) {
+  return (
+    <BucketBrowser
+      name={bucket} noun="objects" columns={columns} rowKey={(row) => row.name} filterHint="Part of a name"
+      example={`wiber object put ${bucket} FILE`}
+    />
+  );
+}
+
+const columns: Column<StoredObject>[] = [
+  {
+    title: "Object",
+    cell: ({ name, description, link }) => (
+      <>
+        <span className="clipped strong" title={name}>{name}</span>
+        {link && <small className="clipped">Link to {link.bucket} {link.name}</small>}
+        {description && <small className="clipped" title={description}>{description}</small>}
+      </>
+    ),
+  },
+  {
+    title: "SHA-256",
+    isSecondary: true,
+    cell: ({ sha256 }) => sha256 ? <span className="mono muted" title={sha256}>{sha256.slice(0, 16)}…</span> : missing,
+  },
+  { title: "Written", isSecondary: true, cell: (row) => formatTime(row.time) },
+  {
+    title: "Size",
+    isNumeric: true,
+    cell: (row) => row.deleted ? <Badge tone="neutral" label="Deleted" /> : formatBytes(row.size),
+  },
+];

@@ -24,6 +24,8 @@ final class BucketReader {
     private let filter: String
     private let omitsPayloads: Bool
     private let created: String
+    /// The sequence at which ``readExisting(_:)`` stops, so that fast writers cannot prolong it.
+    private let end: UInt64
     private var start: Start
     private var consumer: String?
     private var hadConsumer = false
@@ -37,14 +39,20 @@ final class BucketReader {
         self.filter = filter
         self.start = start
         self.omitsPayloads = omitsPayloads
-        created = try bucket.status().created
+        let status = try bucket.status()
+        created = status.created
+        // The newest message of a subject may be replaced by a later one before it is read.
+        end = if case .all = start { status.lastRevision } else { .max }
     }
 
     /// Passes messages to `body` until the reader has caught up with the bucket.
     func readExisting(_ body: (BucketMessage) throws -> Void) throws {
         defer { close() }
         repeat {
-            for message in try batch(waits: false) { try body(message) }
+            for message in try batch(waits: false) {
+                try body(message)
+                if message.sequence >= end { return }
+            }
         } while pending > 0
     }
 

@@ -96,6 +96,12 @@ package final class JetStreamSession {
             client = nil
             // The server's -ERR ends the connection, and says nothing about earlier requests.
             guard wasConnected, case ClientError.refused(let line) = error else { throw error }
+            guard line != "-ERR 'Maximum Payload Violation'" else {
+                throw ClientError.refused(
+                    "The message and its headers exceed the server's max_payload. Use a smaller"
+                        + " value or chunk size, or store the data as an object."
+                )
+            }
             throw ClientError.unavailable("The server at \(address) ended the connection: \(line).")
         }
     }

@@ -73,6 +73,8 @@ extension EndToEnd {
             try cluster.succeed("wiber kv put b a \(value)")
             try cluster.expectFailure("wiber kv put b c \(value)\(value)", saying: "too large")
             try cluster.expectFailure("wiber kv put b c \(value)", saying: "(FULL)")
+            let huge = "head -c 1M /dev/zero | wiber kv create b c"
+            try cluster.expectFailure(huge, saying: "max_payload")
             let edited = try cluster.succeed(
                 "wiber kv edit b --ttl 1m --max-bucket-size none -y --json"
             )

@@ -275,7 +275,7 @@ class Steps:
         self.page.get_by_role("link", name="files").click()
         expect(self.page.locator("tbody td:first-child")).to_have_text([HOSTILE, "report.txt"])
         self.page.get_by_label("Filter objects").fill("report")
-        expect(self.page.locator("tbody tr")).to_have_text(re.compile("ba7816bf.*3 B"))
+        expect(self.page.locator("tbody tr")).to_have_text([re.compile("ba7816bf.*3 B")])
 
     def test_every_page_fits_a_phone(self):
         phone = self.browser.open(self.cluster.console, viewport=PHONE, color_scheme="dark")

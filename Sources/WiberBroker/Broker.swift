@@ -72,6 +72,9 @@ package final class Broker {
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
     }
 
+    /// Sets the component that knows which new messages consumers need.
+    package func connect(to interest: any InterestOracle) { admission.interest = interest }
+
     // MARK: - Group events
 
     /// Appends the requests that a group has collected during the turn, and sends the replies that

@@ -15,7 +15,7 @@ package import WiberWire
 /// A leader takes over a topic's consumers once it has applied an entry of its own term, and drops
 /// them when it stops leading. On the other replicas, the service keeps the copies of volatile
 /// consumers.
-package final class ConsumerService {
+package final class ConsumerService: InterestOracle {
     private let context: DeliveryContext
     private let groups: GroupTable
     private let consumerLog: ConsumerLog
@@ -62,6 +62,7 @@ package final class ConsumerService {
         groups = replicas.groups
         consumerLog = broker.consumerLog
         scheduler = context.scheduler
+        broker.connect(to: self)
     }
 
     /// The way to NATS clients, which the frontend connects to.
@@ -74,13 +75,20 @@ package final class ConsumerService {
 
     /// Takes over the consumers of a topic, if this node has become ready to.
     package func endTurn(of slot: Int) {
-        guard topics[slot] == nil else { return }
+        if let topic = topics[slot] { return topic.followPolicy() }
         let group = groups[slot]
         guard group.electedAt != nil, group.id != .meta, group.isTermCommitted,
             !group.configuration.isRestoring, let logged = consumerLog.consumers(slot)
         else { return }
         let copied = copies.removeValue(forKey: slot)?.consumers ?? ConsumerState()
         topics[slot] = TopicConsumers(context, slot, logged: logged, copied: copied)
+    }
+
+    /// Follows a change of a topic's settings.
+    package func didUpdate(_ slot: Int) { topics[slot]?.followPolicy() }
+
+    package func isWanted(_ sequence: Sequence, subject: UnsafeRawBufferPointer?, _ slot: Int) -> Bool {
+        topics[slot]?.reaper?.isWanted(sequence, subject: subject) ?? true
     }
 
     package func didApply(_ chunk: Chunk, in slot: Int) {

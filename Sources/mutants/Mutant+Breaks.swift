@@ -81,6 +81,9 @@ extension Mutant {
         case .copyWithoutJump: "invariant: Ordered consumers"
         case .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit:
             "invariant: Dead letters"
+        case .ackLoggedBeforeRemoval, .ackLoggedBeforeRead, .exhaustedNotNeeded,
+            .unscannedNotNeeded, .changeNotSwept, .removedBeforeChangeLogged:
+            "invariant: Removal by consumers"
         case .everyRedeliveryLogged: "invariant: Idle consumers"
         case .refusedUpdateApplied: "invariant: Refused consumer commands"
         case .keyReleasedBeforeCommit, .keysForgottenOnFailover: "invariant: Key order"

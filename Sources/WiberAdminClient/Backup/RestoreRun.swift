@@ -37,6 +37,8 @@ package struct RestoreRun {
     private var target: String?
     /// The last sequence that the topic already has from an earlier attempt.
     private var restored: UInt64 = 0
+    /// The retention policy that the topic has in the backup.
+    private var policy = TopicConfiguration.RetentionPolicy.limits
     private var done: [ContentsBlock.Entry] = []
     /// The topics that were skipped because they were already restored from this backup.
     package private(set) var alreadyRestored: [String] = []
@@ -98,6 +100,7 @@ package struct RestoreRun {
         target = isWanted ? changes.name ?? name : nil
         progress = BackupProgress(topic: name)
         progress.add(.topic(topic))
+        policy = topic.configuration.stream.retentionPolicy
         guard let name = target else { return }
         if let existing = try status(of: name), existing.backup == topic.backup.description,
             !existing.isRestoring
@@ -127,12 +130,14 @@ package struct RestoreRun {
 
     /// Ends the restore and opens the topic to clients.
     private func finish(_ topic: String) throws {
-        if changes.keepsAll {
-            // Retention deletes expired messages as soon as the restore ends, so set the hold
-            // first.
+        // Retention deletes messages as soon as the restore ends, so change it first. Without its
+        // consumers, an interest topic would delete all of them.
+        if changes.keepsAll || changes.omitsConsumers && policy == .interest {
+            let hold = changes.keepsAll ? #","keep_from":1"# : ""
+            let json = #"{"retention":{"policy":"limits"}\#(hold)}"#
             try withRetries { client in
                 let path = "/api/topics/\(topic.inURL)"
-                _ = try client.post(path, json: #"{"keep_from":1}"#, method: "PATCH")
+                _ = try client.post(path, json: json, method: "PATCH")
             }
         }
         do {

@@ -267,6 +267,18 @@ package enum Mutant: String, CaseIterable, Sendable {
     case deadLoggedAsDone
     /// A dead message is copied before its death is committed.
     case deadCopiedBeforeCommit
+    /// A state entry is appended before the removals of the acknowledgements that it records.
+    case ackLoggedBeforeRemoval
+    /// A state entry does not wait for the read that the removal of an inherited delivery needs.
+    case ackLoggedBeforeRead
+    /// A message that has used up its deliveries no longer counts as needed.
+    case exhaustedNotNeeded
+    /// A consumer needs no message that its scan has not reached yet.
+    case unscannedNotNeeded
+    /// The deletion or the reset of a consumer starts no sweep for the messages that it needed.
+    case changeNotSwept
+    /// Messages are removed before the log has the deletion of the consumer that needed them.
+    case removedBeforeChangeLogged
     /// Every redelivery is logged, so that an idle topic's log keeps growing.
     case everyRedeliveryLogged
     /// An update that is refused has already changed the consumer.

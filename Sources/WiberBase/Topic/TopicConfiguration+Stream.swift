@@ -7,11 +7,27 @@ extension TopicConfiguration {
         case interest
         /// The acknowledgement of its only consumer.
         case workQueue
+
+        /// The name in the configuration file, the HTTP API and the command line.
+        public var name: String {
+            switch self {
+            case .limits: "limits"
+            case .interest: "interest"
+            case .workQueue: "work-queue"
+            }
+        }
     }
 
-    /// The settings that only the JetStream API can change.
+    /// The reason why the retention policy conflicts with another setting, if it does.
+    public var retentionRefusal: String? {
+        guard stream.retentionPolicy != .limits, keepFrom != nil || isArchived else { return nil }
+        return "A topic with \(stream.retentionPolicy.name) retention deletes acknowledged messages,"
+            + " so it cannot have \(isArchived ? "an archive" : "keep_from"). Use limits retention."
+    }
+
+    /// The settings that come from the JetStream API.
     ///
-    /// A topic that was created in another way has the defaults.
+    /// A topic that was created in another way has the defaults, except for the retention policy.
     public struct Stream: Equatable, Sendable {
         /// Whether the client asked for memory storage; the messages are on disk nevertheless.
         public var isMemory = false

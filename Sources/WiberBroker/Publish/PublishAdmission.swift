@@ -25,6 +25,7 @@ final class PublishAdmission {
     private let topicSync: TopicSync
     private let commits: CommitQueue
     private let idle: IdleExpiry
+    unowned var interest: (any InterestOracle)?
 
     /// The time that a batch may wait for the subject index, which is less than for a leader.
     private static let indexWaitMax = Instant.Span.seconds(1)
@@ -219,6 +220,11 @@ final class PublishAdmission {
         case .accepted(let sequence, let timestamp):
             shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
             clocks.updatedClock(slot)
+            if group.configuration.stream.retentionPolicy == .interest,
+                interest?.isWanted(sequence, subject: body.subject, slot) == false
+            {
+                group.topic.remove(sequence, length: UInt32(clamping: body.encodedLength))
+            }
             return .accepted(sequence)
         case .duplicate(let first, let index): return .duplicate(of: first, at: index)
         case .conflict(let last):

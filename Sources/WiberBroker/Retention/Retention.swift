@@ -99,6 +99,23 @@ package final class Retention {
             groups[slot].applied.rawValue + consumerLog.unappliedCount(slot)
                 == raft.lastIndex.rawValue
         else { return }
+        proposeTrim(slot)
+    }
+
+    /// Appends all queued removals to the log, without waiting for a sweep.
+    ///
+    /// - Precondition: ``ConsumerLog/mayAppend(_:)``.
+    package func logRemovals(_ slot: Int) {
+        guard groups.withTopic(slot, { $0.removalQueueCount }) > 0 else { return }
+        commits.seal(slot)
+        // Each attempt shortens the queue, even if it needs no entry.
+        while groups.withTopic(slot, { $0.removalQueueCount }) > 0, groups[slot].acceptsProposals {
+            proposeTrim(slot)
+        }
+    }
+
+    private func proposeTrim(_ slot: Int) {
+        guard let raft = groups[slot].raft else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let chunk = groups[slot].topic.trimChunk(
             group: groups[slot].id,

@@ -37,6 +37,7 @@ struct TopicDetails {
 
     private var limits: [Row] {
         [
+            ("Retention policy", text("retention", "policy")),
             ("Maximum age", duration("retention", "max_age_ms") ?? "unlimited"),
             ("Maximum size", size("retention", "max_bytes") ?? "unlimited"),
             ("Maximum messages", count("retention", "max_messages") ?? "unlimited"),

@@ -13,6 +13,16 @@ struct TopicLimits: ParsableArguments {
     )
     var subjects: [String] = []
     @Option(help: "Like --subjects, for one subject. Can be repeated.") var subject: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            """
+            What else deletes a message: limits (nothing else), work-queue (its acknowledgement) \
+            or interest (the acknowledgements of all consumers).
+            """,
+            valueName: "policy"
+        )
+    )
+    var retention: String?
     @Option(help: "Delete messages older than this, such as 24h, or none.") var maxAge: String?
     @Option(help: "Delete the oldest messages beyond this total size, such as 10GiB, or none.")
     var maxBytes: String?
@@ -90,6 +100,10 @@ struct TopicLimits: ParsableArguments {
         if let description { body["description"] = description }
         if let requestedSubjects { body["subjects"] = requestedSubjects }
         var retention: [String: Any] = [:]
+        if let policy = self.retention {
+            // The `nats` CLI has other names for a work queue.
+            retention["policy"] = ["work", "workq", "workqueue"].contains(policy) ? "work-queue" : policy
+        }
         for (key, value) in [
             ("max_age", maxAge), ("max_bytes", maxBytes), ("max_messages", maxMessages),
             ("max_per_subject", maxPerSubject),

@@ -3,7 +3,7 @@ import WiberShard
 import Yams
 
 extension ConfigurationParser {
-    private static let limits = ["max_age", "max_bytes", "max_messages", "max_per_subject"]
+    private static let limits = ["policy", "max_age", "max_bytes", "max_messages", "max_per_subject"]
 
     mutating func parseTopics(_ node: Node?, nodes: Int) -> [TopicConfiguration] {
         guard let list = reader.list(node, "topics") else { return [] }
@@ -62,6 +62,7 @@ extension ConfigurationParser {
         topic.quota = parseQuota(fields["quota"]) ?? topic.quota
         topic.compression = parseCompression(fields["compression"]) ?? topic.compression
         topic.isArchived = reader.flag(fields["archive"], "archive") ?? false
+        if let refusal = topic.retentionRefusal { reader.error(fields["retention"], refusal) }
         return topic
     }
 
@@ -118,6 +119,7 @@ extension ConfigurationParser {
         }
         if let retention = fields["retention"] {
             let limits = reader.fields(retention, "retention", known: Self.limits) ?? [:]
+            changes.retentionPolicy = parsePolicy(limits["policy"])
             changes.maxAge = limit(limits["max_age"]) { $0.duration($1, "max_age") }
             changes.maxBytes = limit(limits["max_bytes"]) { $0.bytes($1, "max_bytes") }
             changes.maxMessages = limit(limits["max_messages"]) { reader, node in
@@ -152,6 +154,12 @@ extension ConfigurationParser {
             return nil
         }
         return duration
+    }
+
+    private mutating func parsePolicy(_ node: Node?) -> TopicConfiguration.RetentionPolicy? {
+        let policies = TopicConfiguration.RetentionPolicy.allCases
+        let name = reader.choice(node, "retention.policy", among: policies.map(\.name))
+        return policies.first { $0.name == name }
     }
 
     private mutating func parseCompression(_ node: Node?) -> TopicConfiguration.Compression? {
@@ -215,6 +223,7 @@ extension ConfigurationParser {
     private mutating func parseRetention(_ node: Node?, _ topic: inout TopicConfiguration) {
         guard let node else { return }
         guard let fields = reader.fields(node, "retention", known: Self.limits) else { return }
+        topic.stream.retentionPolicy = parsePolicy(fields["policy"]) ?? .limits
         topic.retention.maxAge = reader.duration(fields["max_age"], "max_age")
         topic.retention.maxBytes = reader.bytes(fields["max_bytes"], "max_bytes")
         topic.retention.maxMessages =

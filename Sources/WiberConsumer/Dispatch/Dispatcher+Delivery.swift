@@ -288,7 +288,7 @@ extension Dispatcher {
         let size = host.send(message, delivery, notes: notes, to: push?.subject ?? pulls.inbox)
         run.budget -= size + 32
         lastDelivery = run.now
-        record(delivery, at: position, &run)
+        record(delivery, length: UInt32(clamping: message.length), at: position, &run)
         pacer?.didDeliver(message, size: size, isFirstDelivery: count == 1, at: run.now)
         if push == nil {
             pulls.didDeliver(size: size, at: run.now, host)
@@ -297,7 +297,7 @@ extension Dispatcher {
         }
     }
 
-    private mutating func record(_ delivery: Delivery, at position: Int?, _ run: inout Run) {
+    private mutating func record(_ delivery: Delivery, length: UInt32, at position: Int?, _ run: inout Run) {
         let urgency = urgency(ofDelivery: delivery.count)
         tracker.updateMarks(urgency) { marks in
             marks.delivered.consumer = delivery.consumerSequence
@@ -307,13 +307,14 @@ extension Dispatcher {
         guard definition.configuration.ackPolicy != .none else {
             if let position { return tracker.finish(at: position) }
             take(delivery.sequence, keeping: nil, &run)
+            tracker.finished?.append(FinishedMessage(sequence: delivery.sequence, length: length))
             return tracker.raiseFloor()
         }
         let deadline = run.now.adding(limit: ackWait(afterDelivery: delivery.count))
         ackDeadline = min(ackDeadline, deadline)
         func mark(_ open: inout OpenMessage) {
             if delivery.count == 1 { open.firstDelivery = delivery.consumerSequence }
-            open.deliveries = UInt32(clamping: delivery.count)
+            (open.deliveries, open.length) = (UInt32(clamping: delivery.count), length)
             (open.deadline, open.notBefore, open.stage) = (deadline, .zero, .waiting)
         }
         if let position { return tracker.update(at: position, urgency, mark) }

@@ -108,7 +108,7 @@ public struct Dispatcher {
         }
         restartScan(host)
         inheritDeliveries(mayHaveLostAcks: origin == .failover, host)
-        guard origin == .copy else { return }
+        guard origin == .copy || origin == .failover && configuration.isVolatile else { return }
         push?.announcesItself = true
         if Mutant.copyWithoutJump.isOn { return }
         tracker.updateMarks(.soon) { $0.delivered.consumer &+= Self.copyJump }
@@ -255,10 +255,10 @@ public struct Dispatcher {
     ///
     /// - Returns: Whether the dispatcher must run.
     public mutating func didDelete(from start: Sequence, to end: Sequence) -> Bool {
-        if Mutant.deletedStillPending.isOn { return tracker.finish(from: start, to: end) }
+        if Mutant.deletedStillPending.isOn { return tracker.forget(from: start, to: end) }
         backlog?.remove(from: start, to: end)
         if Mutant.deletedStillOpen.isOn { return false }
-        return tracker.finish(from: start, to: end)
+        return tracker.forget(from: start, to: end)
     }
 
     private mutating func restartScan(_ host: any DispatchHost) {
@@ -281,6 +281,15 @@ public struct Dispatcher {
 
     /// Whether the settings have changed since they were last written.
     public var hasNewDefinition: Bool { !isDefinitionLogged }
+
+    /// Turns a volatile consumer into a logged one with this ID.
+    ///
+    /// - Precondition: ``writeChanges(to:_:)`` was called since the last change.
+    public mutating func beginLogging(id: UInt64) {
+        definition.id = id
+        isDefinitionLogged = false
+        tracker.restartLogging(from: definition.start)
+    }
 
     /// Writes the records for all changes since the last call.
     public mutating func writeChanges(to writer: inout RecordWriter, _ host: any DispatchHost) {

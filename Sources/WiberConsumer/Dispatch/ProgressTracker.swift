@@ -24,6 +24,8 @@ struct ProgressTracker {
     private var newlyExhausted: [Sequence] = []
     /// The messages that stopped being open since ``takeClosed()``; `nil` without order by key.
     private var closed: [Sequence]?
+    /// The messages that have become done, or `nil` unless the topic's retention needs to know.
+    var finished: [FinishedMessage]?
 
     init(_ progress: ConsumerProgress, ordersByKey: Bool) {
         self.progress = progress
@@ -72,6 +74,7 @@ struct ProgressTracker {
         let message = progress.open[position]
         let wasFirst = progress.open.first?.sequence == message.sequence
         close(at: position)
+        finished?.append(FinishedMessage(message))
         if wasFirst || progress.open.deliveredCount == 0 { raiseFloor() }
     }
 
@@ -90,6 +93,27 @@ struct ProgressTracker {
     /// - Returns: Whether there were any.
     @discardableResult
     mutating func finish(from start: Sequence, to end: Sequence) -> Bool {
+        if finished != nil { listFinished(from: start, to: end) }
+        return forget(from: start, to: end)
+    }
+
+    private mutating func listFinished(from start: Sequence, to end: Sequence) {
+        var position = progress.open.position(from: start)
+        while let found = position, progress.open[found].sequence < end {
+            finished?.append(FinishedMessage(progress.open[found]))
+            position = progress.open.position(after: found)
+        }
+        var next = start
+        while let sequence = progress.exhausted.first(from: next), sequence < end {
+            finished?.append(FinishedMessage(sequence: sequence, length: 0))
+            next = sequence.next
+        }
+    }
+
+    /// Drops the open and exhausted messages in `start..<end`, without listing them as finished.
+    ///
+    /// - Returns: Whether there were any.
+    mutating func forget(from start: Sequence, to end: Sequence) -> Bool {
         let (count, first) = (progress.open.count, progress.open.first?.sequence)
         progress.open.remove(from: start, to: end) { message in
             closed?.append(message.sequence)
@@ -142,6 +166,14 @@ struct ProgressTracker {
     }
 
     // MARK: Logging
+
+    /// Makes the next record state the entire progress, for a log that knows nothing of it.
+    ///
+    /// - Precondition: All changes were written, and no message is exhausted.
+    mutating func restartLogging(from start: Sequence) {
+        logged = ProgressMarks(start: start)
+        raise(to: .soon)
+    }
 
     /// Writes all changes since the last call.
     mutating func writeChanges(id: UInt64, to writer: inout RecordWriter) {

@@ -159,7 +159,8 @@ public struct ConsumerConfiguration: Equatable, Sendable {
 
     /// Whether the consumer lives in the memory of the replicas instead of in the topic's log.
     ///
-    /// Such a consumer takes no acknowledgements, so it has no promise to keep.
+    /// Such a consumer takes no acknowledgements, so it has no promise to keep. On a topic with
+    /// interest retention it is logged nevertheless, because messages are kept for it.
     public var isVolatile: Bool { !isDurable && ackPolicy == .none && replicas <= 1 }
 
     /// The share of acknowledgements that are reported as metrics, from 0 to 100.

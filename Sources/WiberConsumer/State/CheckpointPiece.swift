@@ -42,7 +42,7 @@ public struct CheckpointPiece: Sendable {
     private mutating func add(_ definition: ConsumerDefinition) throws(CodecError) {
         let settings = definition.configuration
         guard id.map({ $0 < definition.id }) ?? true, Self.idMax > definition.id,
-            definition.start > .zero, !settings.name.isEmpty, !settings.isVolatile
+            definition.start > .zero, !settings.name.isEmpty
         else { throw .invalid(field: "consumer", value: definition.id) }
         let numbers =
             settings.backoff + [

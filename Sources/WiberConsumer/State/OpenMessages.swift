@@ -23,6 +23,8 @@ struct OpenMessage: Sendable {
     var deadline = Instant.distantFuture
     /// The number of deliveries; 0 while the message is held for event-time order.
     var deliveries: UInt32 = 0
+    /// The size of the message's body, in bytes; 0 unless this leader has delivered it.
+    var length: UInt32 = 0
     /// Whether the message arrived too late for event-time order.
     var isLate = false
     var stage = Stage.waiting

@@ -16,7 +16,7 @@ package final class ConsumerRunner: Job {
     /// The name in UTF-8.
     let nameBytes: [UInt8]
     /// Whether the consumer is copied to the replicas' memory instead of being logged.
-    package let isVolatile: Bool
+    package private(set) var isVolatile: Bool
 
     private var dispatcher: Dispatcher
     /// The memory for the settings, which changes only with an update.
@@ -38,7 +38,8 @@ package final class ConsumerRunner: Job {
         self.topic = topic
         number = context.shard.token()
         nameBytes = Array(configuration.name.utf8)
-        isVolatile = configuration.isVolatile
+        // A consumer that interest retention has made a logged one stays so.
+        isVolatile = configuration.isVolatile && (origin == .created || origin == .copy)
         host = RunnerHost(context, topic.slot, configuration)
         dispatcher = Dispatcher(stored, origin: origin, host)
         super.init()
@@ -52,6 +53,7 @@ package final class ConsumerRunner: Job {
     package var progress: ConsumerProgress { dispatcher.progress }
     /// The number of matching messages that have not been delivered yet.
     package var pendingCount: UInt64 { dispatcher.pendingCount(host) }
+    var cursor: Sequence { dispatcher.progress.cursor }
     var scanPosition: Sequence? { dispatcher.scanPosition }
     var urgency: LogUrgency { dispatcher.urgency }
 
@@ -76,6 +78,7 @@ package final class ConsumerRunner: Job {
     package func acknowledge(_ verdict: Acknowledgement, of delivery: Delivery, reply: [UInt8]?) {
         context.counters.acknowledgements += 1
         let isKnown = dispatcher.acknowledge(verdict, of: delivery, host)
+        topic.reaper?.collect(from: self)
         context.scheduler.wake(self)
         guard let reply else { return }
         if case .next(let request) = verdict { return pull(request, inbox: reply) }
@@ -108,6 +111,7 @@ package final class ConsumerRunner: Job {
         }
         dispatcher.run(host)
         host.endRun()
+        topic.reaper?.collect(from: self)
         switch dispatcher.stop {
         case .inactive: return topic.remove(self)
         case .yielded: scheduler.yield(self)
@@ -151,6 +155,8 @@ package final class ConsumerRunner: Job {
 
     func advanceScan(to position: Sequence) {
         dispatcher.advanceScan(to: position, host)
+        // Messages were kept in case that the scan would find them.
+        if scanPosition == nil { topic.reaper?.sweepAll() }
         context.scheduler.wake(self)
     }
 
@@ -166,6 +172,22 @@ package final class ConsumerRunner: Job {
     }
 
     func takePulls(from old: ConsumerRunner) { dispatcher.takePulls(from: old.dispatcher) }
+
+    func listFinished(_ isListing: Bool) { dispatcher.listFinished(isListing) }
+
+    func takeFinished(into messages: inout [FinishedMessage]) {
+        dispatcher.takeFinished(into: &messages)
+    }
+
+    func neededEnd(from sequence: Sequence) -> Sequence { dispatcher.neededEnd(from: sequence) }
+
+    /// Makes a volatile consumer a logged one with this ID.
+    func beginLogging(id: UInt64) {
+        var discarded = RecordWriter()
+        writeChanges(to: &discarded)
+        dispatcher.beginLogging(id: id)
+        isVolatile = false
+    }
 
     func writeChanges(to writer: inout RecordWriter) { dispatcher.writeChanges(to: &writer, host) }
 

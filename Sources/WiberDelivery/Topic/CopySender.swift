@@ -40,6 +40,12 @@ final class CopySender: Job {
         context.scheduler.wake(self)
     }
 
+    /// Removes a consumer that goes on as a logged one.
+    func release(_ consumer: ConsumerRunner) {
+        remove(consumer)
+        consumer.isListedAsChanged = false
+    }
+
     /// Schedules the sending of a consumer's changes, at once if they concern its definition.
     func noteChanges(of consumer: ConsumerRunner, isDefinition: Bool) {
         if !consumer.isListedAsChanged { changed.append(consumer) }
@@ -72,7 +78,7 @@ final class CopySender: Job {
     override func run() {
         var writer = RecordWriter()
         for id in deleted { writer.delete(id: id) }
-        for consumer in changed {
+        for consumer in changed where consumer.isVolatile {
             consumer.isListedAsChanged = false
             if !consumer.isCancelled { consumer.writeChanges(to: &writer) }
         }

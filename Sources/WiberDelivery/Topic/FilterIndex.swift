@@ -74,6 +74,11 @@ final class FilterIndex: Job {
         }
     }
 
+    /// Returns whether a consumer with filters will consider a message that is not applied yet.
+    func hasConsumer(for sequence: Sequence, subject: UnsafeRawBufferPointer) -> Bool {
+        table.match(subject).plain.contains { consumers[$0.rawValue]?.cursor ?? sequence.next <= sequence }
+    }
+
     /// Fails the waiting requests, because this node no longer leads the topic.
     func close() {
         context.scheduler.cancel(self)

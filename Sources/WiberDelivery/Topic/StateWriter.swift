@@ -15,6 +15,8 @@ final class StateWriter: Job {
     private let consumerLog: ConsumerLog
     private let slot: Int
     private let segmentSize: Int
+    /// The source of the removals that must precede each entry, unless the topic has none.
+    var reaper: Reaper?
 
     private static let delay = Instant.Span.milliseconds(50)
     private static let waitersMax = 1 << 16
@@ -106,6 +108,7 @@ final class StateWriter: Job {
 
     /// Logs everything, and marks the entry so that the next leader repeats nothing early.
     func handOver() {
+        guard areRemovalsQueued else { return }
         for consumer in sortedConsumers where consumer.urgency > .none { noteChanges(of: consumer) }
         let isNeeded =
             !isHandedOver && consumers.values.contains { $0.progress.ackPendingCount > 0 }
@@ -118,7 +121,7 @@ final class StateWriter: Job {
         context.scheduler.cancel(self)
         while let waiter = waiters.popFirst() { unwritten.append(waiter.completion) }
         let failed = unwritten
-        (unwritten, changed, consumers) = ([], [], [:])
+        (unwritten, changed, consumers, reaper) = ([], [], [:], nil)
         for completion in failed { completion(false) }
     }
 
@@ -126,16 +129,23 @@ final class StateWriter: Job {
 
     override func run() {
         // While the log takes nothing, the changes stay in the consumers, where they are bounded.
-        if pieces.isEmpty, consumerLog.mayAppend(slot) {
+        if pieces.isEmpty, consumerLog.mayAppend(slot), areRemovalsQueued {
             makePieces(isHandover: false, evenIfEmpty: false)
             if isCheckpointDue { makeCheckpoint() }
         }
         appendPieces()
         answerWaiters()
         guard !pieces.isEmpty || !changed.isEmpty || !deleted.isEmpty || isCheckpointDue else {
-            return
+            return reaper?.didLogChanges() ?? ()
         }
         context.scheduler.wake(self, by: context.shard.now + Self.delay)
+    }
+
+    /// Whether each acknowledgement that an entry would record has its removal queued.
+    private var areRemovalsQueued: Bool {
+        var isQueued = reaper?.queueRemovals() ?? true
+        if Mutant.ackLoggedBeforeRead.isOn { isQueued = true }
+        return isQueued
     }
 
     private var sortedConsumers: [ConsumerRunner] {
@@ -190,6 +200,9 @@ final class StateWriter: Job {
     }
 
     private func appendPieces() {
+        var removing = pieces.isEmpty ? nil : reaper
+        if Mutant.ackLoggedBeforeRemoval.isOn { removing = nil }
+        removing?.logRemovals()
         while !pieces.isEmpty, consumerLog.mayAppend(slot), let piece = pieces.popFirst() {
             appended.append(consumerLog.append(piece, slot))
         }

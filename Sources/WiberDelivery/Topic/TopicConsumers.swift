@@ -21,7 +21,11 @@ package final class TopicConsumers {
     private var lastFound: ConsumerRunner?
     /// The consumers that run at the next commit, because a client waits for messages.
     private var waiting: [ConsumerRunner] = []
+    /// The consumers without filters.
+    private var unfiltered: [UInt64: ConsumerRunner] = [:]
     private var nextID: UInt64 = 1
+    /// The retention policy that is in effect on this node.
+    private var policy = TopicConfiguration.RetentionPolicy.limits
     /// The topic's first sequence, as far as the consumers have been told.
     private var firstSequence: Sequence
     private var isHandingOver = false
@@ -30,6 +34,7 @@ package final class TopicConsumers {
     private var writer: StateWriter?
     private var copies: CopySender?
     private var filters: FilterIndex?
+    private(set) var reaper: Reaper?
 
     /// Takes over the consumers in the log, and the copies of volatile ones.
     init(_ context: DeliveryContext, _ slot: Int, logged: ConsumerState, copied: ConsumerState) {
@@ -50,6 +55,7 @@ package final class TopicConsumers {
             }
         }
         context.lower.cluster.reports.setConsumerCount(count, slot)
+        followPolicy(isTakeover: true)
     }
 
     // MARK: Finding consumers
@@ -100,6 +106,7 @@ package final class TopicConsumers {
 
     /// Changes a consumer's settings in a way that an update allows.
     package func update(_ consumer: ConsumerRunner, to configuration: ConsumerConfiguration) {
+        if configuration.filters != consumer.definition.configuration.filters { reaper?.awaitLog() }
         unindex(consumer)
         consumer.update(configuration)
         index(consumer)
@@ -147,7 +154,7 @@ package final class TopicConsumers {
     ///
     /// They stop after the last state entry of a handover.
     var mayDeliver: Bool {
-        guard isHandingOver else { return true }
+        guard isHandingOver else { return reaper?.isCongested != true }
         isHandingOver = context.shard.isStopping || groups[slot].raft?.refusal == .transferring
         return !isHandingOver
     }
@@ -162,6 +169,77 @@ package final class TopicConsumers {
         copies?.noteChanges(of: consumer, isDefinition: false)
     }
 
+    // MARK: Work-queue and interest retention
+
+    /// Starts or stops removing messages, if the topic's retention policy has changed.
+    func followPolicy(isTakeover: Bool = false) {
+        var new = groups[slot].configuration.stream.retentionPolicy
+        // A node that has just started may not know that the topic has left interest retention.
+        if new == .interest, groups.withTopic(slot, { $0.limitsWait }) { new = .limits }
+        guard new != policy else { return }
+        policy = new
+        if let reaper { context.scheduler.cancel(reaper) }
+        reaper = new == .limits ? nil : Reaper(self, isWorkQueue: new == .workQueue)
+        writer?.reaper = reaper
+        for consumer in ordered where !consumer.isCancelled {
+            consumer.listFinished(reaper != nil)
+            if reaper != nil, consumer.isVolatile { beginLogging(consumer) }
+        }
+        if !isTakeover, writer != nil {
+            // The deletion of a consumer may not be in the log yet. The sweep follows it.
+            reaper?.awaitLog()
+            return resumeWriting()
+        }
+        reaper?.sweepAll()
+    }
+
+    /// Logs the removals of the acknowledgements so far, and returns the index that covers them.
+    package func logRemovals() -> LogIndex {
+        guard let reaper else { return .zero }
+        _ = reaper.queueRemovals()
+        reaper.logRemovals()
+        return groups[slot].lastEntry.index
+    }
+
+    /// Returns the end of a run of applied messages from `sequence` on that some consumer needs.
+    ///
+    /// The result is `sequence` itself if no consumer needs that message.
+    func neededEnd(from sequence: Sequence) -> Sequence {
+        for consumer in ordered where !consumer.isCancelled {
+            let end = consumer.neededEnd(from: sequence)
+            if end > sequence { return end }
+        }
+        return sequence
+    }
+
+    /// Returns whether any consumer will consider a message that is not applied yet.
+    func hasConsumer(for sequence: Sequence, subject: UnsafeRawBufferPointer?) -> Bool {
+        if unfiltered.values.contains(where: { $0.cursor <= sequence }) { return true }
+        guard let filters else { return false }
+        return groups[slot].ownSubject.withUnsafeBytes {
+            filters.hasConsumer(for: sequence, subject: subject ?? $0)
+        }
+    }
+
+    /// Lets the state writer continue, which has waited for the removal of acknowledged messages.
+    func resumeWriting() { if let writer { context.scheduler.wake(writer) } }
+
+    /// Moves a volatile consumer into the log, because messages are now kept for it.
+    private func beginLogging(_ consumer: ConsumerRunner) {
+        copies?.release(consumer)
+        // The ID of a copy may be one that a later leader has given to a logged consumer.
+        consumer.beginLogging(id: nextID)
+        nextID += 1
+        addToWriter(consumer)
+        writer?.noteChanges(of: consumer)
+    }
+
+    private func addToWriter(_ consumer: ConsumerRunner) {
+        writer = writer ?? StateWriter(context, slot)
+        writer?.reaper = reaper
+        writer?.add(consumer)
+    }
+
     // MARK: The log
 
     /// Tells the consumers about the messages that an applied chunk adds and deletes.
@@ -169,6 +247,7 @@ package final class TopicConsumers {
         let header = chunk.header
         let first = firstSequence
         firstSequence = header.firstSequence
+        if header.count > 0 { reaper?.didApply(through: header.nextSequence) }
         guard !consumers.isEmpty else { return }
         filters?.didApply(chunk)
         if header.firstSequence > first || header.removalCount > 0 {
@@ -208,6 +287,8 @@ package final class TopicConsumers {
             consumer.close(isDeleted: false)
         }
         (consumers, ordered, waiting, lastFound) = ([:], [], [], nil)
+        unfiltered = [:]
+        if let reaper = reaper.take() { context.scheduler.cancel(reaper) }
         copies?.close()
         filters?.close()
         writer?.close()
@@ -222,12 +303,15 @@ package final class TopicConsumers {
         nextID = max(nextID, stored.definition.id &+ 1)
         consumers[consumer.nameBytes] = consumer
         ordered.append(consumer)
-        if consumer.isVolatile {
+        consumer.listFinished(reaper != nil)
+        if !consumer.isVolatile {
+            addToWriter(consumer)
+        } else if reaper != nil {
+            consumer.beginLogging(id: stored.definition.id)
+            addToWriter(consumer)
+        } else {
             copies = copies ?? CopySender(context, slot)
             copies?.add(consumer)
-        } else {
-            writer = writer ?? StateWriter(context, slot)
-            writer?.add(consumer)
         }
         index(consumer)
         context.scheduler.wake(consumer)
@@ -235,6 +319,8 @@ package final class TopicConsumers {
     }
 
     private func discard(_ consumer: ConsumerRunner, isDeleted: Bool) {
+        reaper?.collect(from: consumer)
+        reaper?.awaitLog()
         unindex(consumer)
         consumer.close(isDeleted: isDeleted)
         consumers[consumer.nameBytes] = nil
@@ -252,7 +338,10 @@ package final class TopicConsumers {
     private func index(_ consumer: ConsumerRunner) {
         let configuration = consumer.definition.configuration
         context.pushTargets.add(consumer, subject: configuration.push.subject)
-        guard !configuration.filters.isEmpty else { return }
+        guard !configuration.filters.isEmpty else {
+            unfiltered[consumer.number] = consumer
+            return
+        }
         filters = filters ?? FilterIndex(context, slot)
         filters?.add(consumer)
     }
@@ -263,6 +352,7 @@ package final class TopicConsumers {
             subject: consumer.definition.configuration.push.subject
         )
         filters?.remove(consumer)
+        unfiltered[consumer.number] = nil
     }
 
     private func noteDefinition(of consumer: ConsumerRunner) {

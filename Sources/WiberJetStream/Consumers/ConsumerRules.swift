@@ -126,6 +126,11 @@ struct ConsumerRules {
 
     private func checkPull() throws(APIError) {
         try require(
+            settings.ackPolicy != .none || topic.stream.retentionPolicy != .workQueue,
+            10_084,
+            "consumer in pull mode requires explicit ack policy on workqueue stream"
+        )
+        try require(
             settings.push.rateMax == 0,
             10_086,
             "consumer in pull mode can not have rate limit set"

@@ -12,6 +12,7 @@ extension StreamConfiguration {
         name = topic.name
         description = topic.description
         subjects = topic.subjects
+        retentionPolicy = stream.retentionPolicy
         limits = Limits(
             consumers: stream.consumersMax,
             messages: (stream.discardsNew ? topic.quota.messages : topic.retention.maxMessages)
@@ -75,6 +76,9 @@ extension StreamConfiguration {
         if firstSequence == 0 { stream.firstSequence = old.firstSequence }
         try stream.validate(old: old)
         if isSealed { stream.seal() }
+        if isSealed, retentionPolicy == .interest, old.retentionPolicy == .limits {
+            throw .invalidStream("a sealed stream can not be changed to interest retention")
+        }
         if let error = Self.table.refusal(ofUpdate: old, to: stream) { throw error }
         var new = topic
         try stream.apply(to: &new)
@@ -119,6 +123,7 @@ extension StreamConfiguration {
         topic.compression = isCompressed ? .zstd : .none
         topic.allowsRollup = allowsRollup
         topic.allowsTimeToLive = allowsTimeToLive
+        topic.stream.retentionPolicy = retentionPolicy
         topic.stream.isMemory = isMemory
         topic.stream.sendsNoAcks = sendsNoAcks
         topic.stream.firstSequence = firstSequence
@@ -129,6 +134,7 @@ extension StreamConfiguration {
         topic.stream.consumerInactiveThreshold = consumerLimits.inactiveThreshold
         topic.stream.consumerAckPendingMax = consumerLimits.ackPendingMax
         topic.stream.metadata = try WiberMetadata.apply(metadata, to: &topic)
+        if let text = topic.retentionRefusal { throw .invalidStream(text) }
     }
 
     /// Makes `max_msgs` and `max_bytes` the topic's quota or its retention, depending on `discard`.

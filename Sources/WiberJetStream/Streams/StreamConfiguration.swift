@@ -1,3 +1,5 @@
+import WiberBase
+
 /// A stream's settings in the terms of the JetStream API.
 ///
 /// This is a view of a `TopicConfiguration`, which is what the cluster stores. A limit of 0 means
@@ -26,6 +28,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     var name = ""
     var description = ""
     var subjects: [String] = []
+    var retentionPolicy = TopicConfiguration.RetentionPolicy.limits
     var limits = Limits()
     var discardsNew = false
     var isMemory = false
@@ -54,11 +57,14 @@ public struct StreamConfiguration: Equatable, Sendable {
         Field("name", \.name, .text, .always, update: .fixed(.streamMismatch)),
         Field("description", \.description, .text),
         Field("subjects", \.subjects, .list(.text)),
-        .unsupported(
+        Field(
             "retention",
-            "interest and work queue retention",
-            default: #""limits""#,
-            .always
+            \.retentionPolicy,
+            .choice(["limits": .limits, "interest": .interest, "workqueue": .workQueue]),
+            .always,
+            update: .restricted(forbidden("change retention policy to/from workqueue")) {
+                ($0 == .workQueue) == ($1 == .workQueue)
+            }
         ),
     ]
 

@@ -40,7 +40,7 @@ extension MetaState {
         if let other = existing.flatMap({ self.topic($0) }), !other.isLost || !topic.isRestoring {
             return refusal(ofLost: other.group) ?? refusal(of: topic, besides: other.configuration)
         }
-        return refusal(ofPlacing: topic.replicas, topic.placement)
+        return topic.retentionRefusal ?? refusal(ofPlacing: topic.replicas, topic.placement)
             ?? refusal(ofSubjects: topic.subjects, existing)
     }
 
@@ -108,6 +108,7 @@ extension MetaState {
             return "To change the number of replicas, use `wiber topic replicas`."
         }
         if let refusal = Self.refusal(ofProtected: before, changedTo: topic) { return refusal }
+        if let refusal = Self.refusal(ofPolicy: before, changedTo: topic) { return refusal }
         if before.placement != topic.placement,
             let refusal = refusal(ofPlacing: topic.replicas, topic.placement)
         {
@@ -115,6 +116,22 @@ extension MetaState {
         }
         // Check only new subjects, because an auto-created topic may already overlap another.
         return refusal(ofSubjects: topic.subjects.filter { !before.subjects.contains($0) }, group)
+    }
+
+    private static func refusal(
+        ofPolicy before: TopicConfiguration,
+        changedTo topic: TopicConfiguration
+    ) -> String? {
+        let (old, new) = (before.stream.retentionPolicy, topic.stream.retentionPolicy)
+        // A restore may turn a work queue into a topic that keeps its messages.
+        if old != new, new == .workQueue || old == .workQueue && !before.isRestoring {
+            return "The retention policy cannot be changed to or from work-queue. Create a new"
+                + " topic instead."
+        }
+        if old != new, new == .interest, topic.stream.isSealed {
+            return "Topic \(topic.name) is sealed, so it cannot get interest retention."
+        }
+        return topic.retentionRefusal
     }
 
     /// Refuses the changes that would get around `sealed` or `deny_purge`.

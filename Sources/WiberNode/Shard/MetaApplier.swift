@@ -1,6 +1,7 @@
 import WiberBase
 import WiberBroker
 import WiberCluster
+import WiberDelivery
 import WiberFrontend
 import WiberLog
 import WiberMeta
@@ -22,6 +23,7 @@ final class MetaApplier {
     private let replicas: Replicas
     private let cluster: Cluster
     private let broker: Broker
+    private let consumers: ConsumerService
     private let jetStream: JetStreamService
     private let frontend: Frontend
 
@@ -32,6 +34,7 @@ final class MetaApplier {
         replicas = lower.replicas
         cluster = lower.cluster
         broker = lower.broker
+        consumers = lower.consumers
         jetStream = lower.jetStream
         frontend = lower.frontend
     }
@@ -111,6 +114,7 @@ final class MetaApplier {
             replicas.lifecycle.withLongestWindow(record.configuration, id)
         )
         replicas.groups.markActive(slot)
+        consumers.didUpdate(slot)
         if before.isRestoring, !record.configuration.isRestoring {
             // The restored messages may be old, so idle time counts from now.
             broker.idle.markUsed(slot)

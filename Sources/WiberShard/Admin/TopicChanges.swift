@@ -9,6 +9,8 @@ public struct TopicChanges: Equatable, Sendable {
     public var description: String?
     /// The subject filters that the topic captures.
     public var subjects: [String]?
+    /// What removes a message, in addition to the limits.
+    public var retentionPolicy: TopicConfiguration.RetentionPolicy?
     /// The maximum age of a message, in nanoseconds.
     public var maxAge: UInt64??
     /// The size above which the oldest messages are deleted, in bytes.
@@ -50,6 +52,7 @@ public struct TopicChanges: Equatable, Sendable {
         var new = configuration
         if let description { new.description = description }
         if let subjects { new.subjects = subjects }
+        if let retentionPolicy { new.stream.retentionPolicy = retentionPolicy }
         if let maxAge { new.retention.maxAge = maxAge }
         if let maxBytes { new.retention.maxBytes = maxBytes }
         if let maxMessages { new.retention.maxMessages = maxMessages }

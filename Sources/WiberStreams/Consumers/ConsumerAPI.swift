@@ -122,12 +122,13 @@ final class ConsumerAPI {
     ) throws(APIError) {
         let configuration = wanted.configuration
         if let existing = topic[configuration.name] {
-            try update(existing, wanted, topic)
+            try update(existing, wanted, topic, slot)
             return describe(existing, topic, slot, request)
         }
         guard wanted.action != .update else { throw .consumerDoesNotExist }
         let most = groups[slot].configuration.stream.consumersMax
         guard most == 0 || topic.count < most else { throw .consumerLimit }
+        try checkWorkQueue(configuration, topic, slot)
         guard topic.hasMemory else { throw .consumerMemoryFull }
         let (start, latestBefore) = start(of: configuration, horizon: request.horizon, slot)
         let consumer = topic.create(
@@ -144,7 +145,8 @@ final class ConsumerAPI {
     private func update(
         _ consumer: ConsumerRunner,
         _ wanted: ConsumerCreateRequest,
-        _ topic: TopicConsumers
+        _ topic: TopicConsumers,
+        _ slot: Int
     ) throws(APIError) {
         let old = consumer.definition.configuration
         var new = wanted.configuration
@@ -156,7 +158,19 @@ final class ConsumerAPI {
         if old.push.subject != new.push.subject, consumer.info().isPushBound {
             throw .consumerNameInUse
         }
+        if new.filters != old.filters { try checkWorkQueue(new, topic, slot) }
         topic.update(consumer, to: new)
+    }
+
+    private func checkWorkQueue(
+        _ configuration: ConsumerConfiguration,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) throws(APIError) {
+        guard groups[slot].configuration.stream.retentionPolicy == .workQueue else { return }
+        let others = topic.sorted.lazy.map(\.definition.configuration)
+            .filter { $0.name != configuration.name }.map(\.filters)
+        try WorkQueueRules.check(configuration, besides: Array(others))
     }
 
     /// Returns where a new consumer starts, unless a search by time has found a message.

@@ -31,6 +31,8 @@ package final class LeaderRequests: RequestHandler {
     private struct Waiting {
         let request: StoredRequest
         let horizon: Sequence
+        /// The entry with the removals that earlier acknowledgements have caused.
+        let fence: LogIndex
         let deadline: Instant
     }
 
@@ -84,8 +86,9 @@ package final class LeaderRequests: RequestHandler {
         let queue = queues[slot] ?? Queue()
         queues[slot] = queue
         let horizon = groups.withTopic(slot) { $0.admittedNextSequence }
+        let fence = consumers[slot]?.logRemovals() ?? .zero
         queue.requests.append(
-            Waiting(request: stored, horizon: horizon, deadline: shard.now + Self.timeout)
+            Waiting(request: stored, horizon: horizon, fence: fence, deadline: shard.now + Self.timeout)
         )
         groups.markDirty(slot)
     }
@@ -155,6 +158,7 @@ package final class LeaderRequests: RequestHandler {
         publisher.mayPerformRequests(slot)
             && (consumers[slot] != nil || groups[slot].configuration.isRestoring)
             && groups.withTopic(slot) { $0.appliedNextSequence } >= waiting.horizon
+            && groups[slot].applied >= waiting.fence
     }
 
     private func popFirst(_ queue: Queue, _ slot: Int) {

@@ -110,6 +110,7 @@ public struct TopicStatus: Sendable {
 
     private func writeLimits(into json: inout JSONWriter) {
         json.object("retention") { json in
+            json.field("policy", configuration.stream.retentionPolicy.name)
             json.field("max_age_ms", configuration.retention.maxAge.map { $0 / 1_000_000 })
             json.field("max_bytes", configuration.retention.maxBytes)
             json.field("max_messages", configuration.retention.maxMessages)

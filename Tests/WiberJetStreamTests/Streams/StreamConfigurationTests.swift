@@ -89,7 +89,10 @@ struct StreamConfigurationTests {
         (#""metadata":{"wiber.keep_from":"x"}"#, "Invalid metadata wiber.keep_from"),
         (#""metadata":{"wiber.default_ttl":"1ms"}"#, "Invalid metadata wiber.default_ttl"),
         (#""metadata":{"wiber.other":"x"}"#, "Unknown metadata key"),
-        (#""retention":"workqueue""#, "Wiber does not support interest and work queue"),
+        (
+            #""retention":"interest","metadata":{"wiber.keep_from":"1"}"#,
+            "A topic with interest retention"
+        ),
         (#""mirror":{"name":"T"}"#, "Wiber does not support mirrors"),
         (#""storage":"tape""#, "invalid JSON"),
         (#""name":"T""#, "stream name in subject does not match request"),
@@ -101,6 +104,8 @@ struct StreamConfigurationTests {
 
     @Test(arguments: [
         (#""storage":"memory""#, "", "can not change storage type"),
+        (#""retention":"workqueue""#, "", "can not change retention policy to/from workqueue"),
+        ("", #""retention":"workqueue""#, "can not change retention policy to/from workqueue"),
         (#""first_seq":5"#, #""first_seq":6"#, "can not change first sequence"),
         (#""deny_delete":true"#, "", "can not cancel deny message deletes"),
         (#""deny_purge":true"#, "", "can not cancel deny purge"),

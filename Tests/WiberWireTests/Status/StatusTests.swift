@@ -39,7 +39,7 @@ struct StatusTests {
                 + #""first_sequence":3,"last_sequence":12,"messages":10,"bytes":1280,"removed":0,"#
                 + #""first_time":null,"last_time":"2026-11-23T00:36:04.000000001Z","#
                 + #""subscribers":2,"consumers":0,"#
-                + #""publish_rate":12.500,"retention":{"max_age_ms":86400000,"#
+                + #""publish_rate":12.500,"retention":{"policy":"limits","max_age_ms":86400000,"#
                 + #""max_bytes":null,"max_messages":1000,"max_per_subject":null},"#
                 + #""compression":"none","archive":false,"rollup":false,"message_ttl":false,"dedup":{"by":"id","window_ms":120000}}"#
         )

@@ -84,7 +84,9 @@ export interface Topic {
   messages: number;
   bytes: number;
   publish_rate: number;
-  retention: Record<"max_age_ms" | "max_bytes" | "max_messages" | "max_per_subject", number | null>;
+  retention: Record<"max_age_ms" | "max_bytes" | "max_messages" | "max_per_subject", number | null> & {
+    policy: "limits" | "work-queue" | "interest";
+  };
   quota?: Record<"bytes" | "messages", number | null>;
   dedup: { by: string; window_ms: number };
   default_ttl_ms?: number;

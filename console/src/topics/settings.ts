@@ -35,6 +35,13 @@ export const settings: Setting[] = [
     hint: "The default is 3, or 1 with fewer nodes.", read: (topic) => String(topic.replicas.length),
   },
   {
+    key: "retention.policy", label: "Delete a message", group: "Retention", kind: "choice",
+    choices: [["limits", "Only at a limit"], ["work-queue", "Once acknowledged (work queue)"],
+      ["interest", "Once no consumer needs it (interest)"]],
+    hint: "Limits always apply. An existing topic cannot change to or from a work queue.",
+    read: (topic) => topic.retention.policy,
+  },
+  {
     key: "retention.max_age", label: "Maximum age", group: "Retention", kind: "text", placeholder: noLimit,
     hint: "For example, 12h or 7d.", read: (topic) => duration(topic.retention.max_age_ms),
   },

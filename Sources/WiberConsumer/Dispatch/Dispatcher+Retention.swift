@@ -1,0 +1,50 @@
+public import WiberBase
+
+/// A message that a consumer is done with.
+public struct FinishedMessage: Sendable {
+    /// The message's sequence.
+    public let sequence: Sequence
+    /// The size of the message's body, in bytes; 0 if the dispatcher does not know it.
+    public let length: UInt32
+}
+
+extension FinishedMessage {
+    init(_ open: OpenMessage) { self.init(sequence: open.sequence, length: open.length) }
+}
+
+/// The facts that work-queue and interest retention need (decision 36).
+extension Dispatcher {
+    /// Starts or stops listing the messages that become done.
+    public mutating func listFinished(_ isListing: Bool) {
+        tracker.finished = isListing ? tracker.finished ?? [] : nil
+    }
+
+    /// Moves the messages that have become done since the last call into an empty array.
+    public mutating func takeFinished(into messages: inout [FinishedMessage]) {
+        guard tracker.finished?.isEmpty == false, let finished = tracker.finished.take() else {
+            return
+        }
+        // Exchanging the arrays spares each acknowledgement an allocation.
+        (tracker.finished, messages) = (messages, finished)
+    }
+
+    /// Returns the end of a run of messages from `sequence` on that the consumer may still need.
+    ///
+    /// The result is `sequence` itself if the consumer does not need that message. An exhausted
+    /// message is needed, and so is one that the scan has not reached.
+    ///
+    /// - Precondition: The message is applied.
+    public func neededEnd(from sequence: Sequence) -> Sequence {
+        guard sequence >= tracker.progress.marks.cursor else {
+            if tracker.progress.open.position(of: sequence) != nil { return sequence.next }
+            if Mutant.exhaustedNotNeeded.isOn { return sequence }
+            return tracker.progress.exhausted.contains(sequence) ? sequence.next : sequence
+        }
+        guard let isCandidate = backlog?.candidates.contains(sequence) else {
+            return Sequence(.max)
+        }
+        if isCandidate { return sequence.next }
+        if Mutant.unscannedNotNeeded.isOn { return sequence }
+        return scanPosition.map { $0 <= sequence } == true ? Sequence(.max) : sequence
+    }
+}

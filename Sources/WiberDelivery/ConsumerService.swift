@@ -230,7 +230,32 @@ package final class ConsumerService: InterestOracle {
                 "Memory for chunks that consumers have read from disk, in bytes.",
                 context.cache.byteCount
             ),
-        ] + labelledMetrics
+        ] + deadLetterMetrics + labelledMetrics
+    }
+
+    private var deadLetterMetrics: [Metric] {
+        [
+            .counter(
+                "wiber_dead_letters_total",
+                "Dead messages that were copied to their dead-letter topic.",
+                context.counters.deadLetters
+            ),
+            .counter(
+                "wiber_dead_letter_failures_total",
+                "Attempts to copy a dead message that failed, and will be repeated.",
+                context.counters.deadLetterFailures
+            ),
+            .counter(
+                "wiber_dead_letters_lost_total",
+                "Dead messages that their topic deleted before a copy was confirmed.",
+                context.counters.deadLettersLost
+            ),
+            .gauge(
+                "wiber_dead_letters_waiting",
+                "Dead messages that wait for their dead-letter topic.",
+                topics.reduce(0) { $0 + ($1?.deadCount ?? 0) }
+            ),
+        ]
     }
 
     /// The backlog of each logged consumer, up to a limit on the number of series.

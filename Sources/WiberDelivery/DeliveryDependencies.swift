@@ -32,6 +32,9 @@ final class DeliveryContext {
         var redeliveries: UInt64 = 0
         var acknowledgements: UInt64 = 0
         var exhausted: UInt64 = 0
+        var deadLetters: UInt64 = 0
+        var deadLetterFailures: UInt64 = 0
+        var deadLettersLost: UInt64 = 0
         var checkpoints: UInt64 = 0
     }
 

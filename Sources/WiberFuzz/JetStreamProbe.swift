@@ -45,6 +45,7 @@ struct JetStreamProbe {
         case .streamStepDown, .consumerStepDown: try check(StepDownRequest.table)
         case .messageDelete: try check(MessageDeleteRequest.table)
         case .streamPurge: _ = try StreamPurgeRequest.decode(payload)
+        case .streamRedrive: _ = try RedriveRequest(payload: payload)
         case .messageGet: _ = try MessageGetRequest.decode(payload)
         case .consumerCreate, .consumerDurableCreate: try checkConsumer()
         case .consumerInfo, .consumerNames, .consumerList:

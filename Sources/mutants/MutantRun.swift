@@ -122,7 +122,8 @@ extension Mutant {
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment, .cursorAheadOfRuns,
             .deliveredBeforeCommit, .ackMovesCursor, .ackConfirmedAtOnce, .infoFromMemory,
             .deletedStillPending, .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,
-            .copyWithoutJump, .everyRedeliveryLogged, .refusedUpdateApplied:
+            .copyWithoutJump, .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit,
+            .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)
         case .keyReleasedBeforeCommit, .keysForgottenOnFailover: .nodes(.consumers)
         default: .nodes(.swarm)

@@ -1,4 +1,5 @@
 package import WiberBase
+import WiberReplica
 import WiberShard
 import WiberTransport
 package import WiberWire
@@ -19,6 +20,7 @@ package final class InternalPublisher {
     private static let connection = ConnectionID(rawValue: .max - 1)
     private static let publishesMax = 16_384
 
+    private let groups: GroupTable
     private let publisher: Publisher
     private let channel: ReplyChannel
 
@@ -27,6 +29,7 @@ package final class InternalPublisher {
     private var publishCount: UInt64 = 0
 
     init(_ lower: BrokerDependencies, _ publisher: Publisher) {
+        groups = lower.replicas.groups
         self.publisher = publisher
         channel = lower.transport.clients.open(Self.connection)
         channel.replies.isUnordered = true
@@ -47,6 +50,25 @@ package final class InternalPublisher {
         publisher.counters.publishes += 1
         // The direct path could seal a chunk, and thereby re-enter the caller.
         publisher.queue(slot, body, from: Self.connection)
+    }
+
+    /// Publishes the payload of a stored message with other fields.
+    package func publish(
+        copyOf payload: UnsafeRawBufferPointer,
+        subject: [UInt8],
+        headers: [UInt8],
+        id: [UInt8],
+        _ slot: Int,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        (subject + headers + id).withUnsafeBytes { parts in
+            var body = MessageBody(payload: payload)
+            let own = UnsafeRawBufferPointer(rebasing: parts.prefix(subject.count))
+            if groups[slot].stores(own) { body.subject = own }
+            body.headers = .init(rebasing: parts.dropFirst(subject.count).prefix(headers.count))
+            body.id = .init(rebasing: parts.suffix(id.count))
+            publish(body, slot, completion: completion)
+        }
     }
 
     /// Calls the completions whose outcomes are known.

@@ -21,8 +21,9 @@ struct ConsumerCommand: ParsableCommand {
               wiber consumer explain orders billing
             """,
         subcommands: [
-            List.self, Info.self, Explain.self, Create.self, Next.self, Pause.self, Resume.self,
-            Unpin.self, Delete.self,
+            List.self, Info.self, Explain.self, Create.self, Edit.self, Next.self, Pause.self,
+            Resume.self,
+            Unpin.self, SendBack.self, Delete.self,
         ]
     )
 
@@ -39,6 +40,7 @@ struct ConsumerCommand: ParsableCommand {
                   wiber consumer add orders billing
                   wiber consumer add orders mail --filter 'orders.*.paid' --deliver new
                   wiber consumer add orders export --backoff 1s,30s,5m --max-deliver 5
+                  wiber consumer add orders refunds --max-deliver 5 --dead-letters failed
                   wiber consumer add orders audit --target audit.in --deliver-group auditors
                   wiber consumer add orders ship --key subject:2
                   wiber consumer add sensors charts --order event-time --window 250ms
@@ -62,6 +64,7 @@ struct ConsumerCommand: ParsableCommand {
                 let pending = Units.count(reply.number("num_pending") ?? 0, "pending message")
                 return "Created \(names). It has \(pending)."
             }
+            if options.deadLetters != nil { client.warnOfDeadLetterProblem(of: names) }
         }
     }
 
@@ -134,7 +137,8 @@ struct ConsumerCommand: ParsableCommand {
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            try client.send(.unpin(topic: names.topic, consumer: names.consumer, group: group)) { _ in
+            try client.send(.unpin(topic: names.topic, consumer: names.consumer, group: group)) {
+                _ in
                 "Unpinned \(names). The next worker that gets a message is pinned."
             }
         }

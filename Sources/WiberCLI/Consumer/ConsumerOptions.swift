@@ -85,6 +85,14 @@ struct ConsumerOptions: ParsableArguments {
     var maxAckPending: UInt64?
     @Option(
         help: ArgumentHelp(
+            "Copy terminated and exhausted messages to this topic. (default: none)",
+            valueName: "topic"
+        ),
+        transform: ConsumerNames.name
+    )
+    var deadLetters: String?
+    @Option(
+        help: ArgumentHelp(
             "Push the messages to this subject, instead of waiting for pulls.",
             valueName: "subject"
         )
@@ -196,6 +204,7 @@ struct ConsumerOptions: ParsableArguments {
         settings.backoff = backoff ?? []
         settings.deliveriesMax = maxDeliver ?? 0
         settings.ackPendingMax = ack == .none ? 0 : maxAckPending ?? Self.ackPendingDefault
+        settings.deadLetterTopic = deadLetters == "none" ? nil : deadLetters
         settings.push.subject = target?.text ?? ""
         settings.push.group = deliverGroup?.text ?? ""
         settings.inactiveThreshold = inactiveThreshold ?? 0
@@ -231,7 +240,7 @@ struct ConsumerOptions: ParsableArguments {
         return nanoseconds
     }
 
-    private static func limit(_ text: String) throws -> UInt64 {
+    static func limit(_ text: String) throws -> UInt64 {
         guard let limit = Int32(text), limit > 0 else {
             throw ValidationError("Use a whole number from 1 to \(Int32.max).")
         }

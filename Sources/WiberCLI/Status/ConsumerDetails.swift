@@ -53,6 +53,7 @@ struct ConsumerDetails {
             backoff.isEmpty ? ("Ack wait", Self.duration(settings.ackWait)) : ("Backoff", backoff),
             ("Maximum deliveries", Self.limit(settings.deliveriesMax)),
             ("Maximum ack pending", Self.limit(settings.ackPendingMax)),
+            ("Dead-letter topic", settings.deadLetterTopic),
         ]
     }
 
@@ -63,6 +64,7 @@ struct ConsumerDetails {
             ("Pending", Units.count(info.pending)),
             ("Ack pending", Units.count(info.ackPending)),
             ("Redelivered", Units.count(info.redelivered)),
+            ("Dead letters", deadLetters),
             ("Waiting pulls", settings.isPush ? nil : Units.count(info.waiting)),
             ("Pinned worker", info.pin.map { "\($0.id), since \(Self.time($0.since))" }),
             ("Subscribed", settings.isPush ? (info.isPushBound ? "yes" : "no") : nil),
@@ -80,6 +82,16 @@ struct ConsumerDetails {
         case .pinnedClient:
             "pinned, \(group), timeout \(Self.duration(settings.priority.timeout) ?? "none")"
         }
+    }
+
+    private var deadLetters: String? {
+        guard settings.deadLetterTopic != nil else { return nil }
+        let (status, counts) = (info.deadLetters, info.deadLetters.counts)
+        let text = "\(Units.count(counts.copied)) copied, \(Units.count(status.waiting)) waiting"
+        let lost = counts.lost > 0 ? ", \(Units.count(counts.lost)) deleted before their copy" : ""
+        // While the consumer is blocked, its status has the problem.
+        let isNew = !status.problem.isEmpty && info.condition != .deadLettersBlocked
+        return text + lost + (isNew ? ". \(status.problem)" : "")
     }
 
     private var start: String {

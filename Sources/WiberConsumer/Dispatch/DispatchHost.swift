@@ -23,6 +23,8 @@ public protocol DispatchHost: AnyObject {
     ///
     /// `readsAhead` says that the following messages will be needed too.
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool
+    /// Returns whether a message is a dead letter that was sent back to another consumer.
+    func isForAnotherConsumer(_ message: Message) -> Bool
 
     /// Returns a hash of the key by which a message is ordered, or `nil` if it has none.
     func key(of message: Message) -> UInt64?
@@ -32,7 +34,12 @@ public protocol DispatchHost: AnyObject {
     /// Returns the size of a delivery's subject, ack subject, headers and payload, in bytes.
     func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int
     /// Delivers a message, and returns its ``size(of:_:notes:)``.
-    func send(_ message: Message, _ delivery: Delivery, notes: DeliveryNotes, to subject: [UInt8]) -> Int
+    func send(
+        _ message: Message,
+        _ delivery: Delivery,
+        notes: DeliveryNotes,
+        to subject: [UInt8]
+    ) -> Int
     /// Sends a status message.
     func send(_ status: ConsumerStatus, to subject: [UInt8])
     /// Publishes an advisory or a metric.

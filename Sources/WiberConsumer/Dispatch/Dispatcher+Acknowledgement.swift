@@ -27,6 +27,8 @@ extension Dispatcher {
         else { return false }
         let position = tracker.progress.open.position(of: delivery.sequence)
         if let position, tracker.progress.open[position].deliveries == 0 { return false }
+        // A dead message is never delivered again, and only its copy makes it done.
+        if let position, tracker.progress.open[position].stage == .dead { return true }
         switch verdict {
         case .ack, .next:
             lastAck = now
@@ -35,6 +37,7 @@ extension Dispatcher {
         case .terminate(let reason):
             lastAck = now
             if position != nil { host.report(.terminated(delivery, reason: reason)) }
+            if let position, markDead(at: position, .terminated(reason)) { break }
             finish(delivery.sequence, at: position)
         case .nak(let delay):
             guard let position else { break }
@@ -103,7 +106,7 @@ extension Dispatcher {
     private mutating func makeDue(at position: Int, _ host: any DispatchHost) {
         let open = tracker.progress.open[position]
         guard !isLastDelivery(open) else {
-            tracker.exhaust(at: position)
+            if !markDead(at: position, .exhausted) { tracker.exhaust(at: position) }
             return host.report(.exhausted(open.sequence, deliveries: UInt64(open.deliveries)))
         }
         guard open.stage != .due else { return }
@@ -228,7 +231,7 @@ extension Dispatcher {
         var next = tracker.progress.open.position(from: .zero)
         while let position = next {
             let open = tracker.progress.open[position]
-            if open.deliveries > 0 { body(&self, position, open) }
+            if open.deliveries > 0, open.stage != .dead { body(&self, position, open) }
             next = tracker.progress.open.position(after: position)
         }
     }

@@ -50,7 +50,9 @@ extension Dispatcher {
         let pauseEnd = pauseEnd(host)
         stop = pauseEnd == nil ? deliver(host) : .paused
         if stop == .ackPendingFull, repeatInherited(at: now) { stop = deliver(host) }
-        if !pulls.isEmpty, stop == .caughtUp || stop == .standingBy || stop == .paused && !hasMessages(host) {
+        if !pulls.isEmpty,
+            stop == .caughtUp || stop == .standingBy || stop == .paused && !hasMessages(host)
+        {
             pulls.endNoWait(host)
         }
         deadline = min(ackDeadline, pulls.deadline, push?.deadline ?? priority.deadline)
@@ -83,10 +85,13 @@ extension Dispatcher {
 
     /// Returns the time at which the consumer has been without a client for too long.
     ///
-    /// A pull consumer is active while a request waits, or an acknowledgement is not overdue.
+    /// A pull consumer is active while a request waits, or an acknowledgement is not overdue. Any
+    /// consumer stays until its dead letters are copied.
     private mutating func inactivityDeadline(_ host: any DispatchHost) -> Instant {
         let threshold = definition.configuration.inactiveThreshold
-        guard threshold > 0, push?.isBound != true else { return .distantFuture }
+        guard threshold > 0, push?.isBound != true, tracker.progress.deadCount == 0 else {
+            return .distantFuture
+        }
         if lastActive.adding(limit: threshold) <= host.now, push == nil {
             tracker.progress.open.visitAll { message in
                 guard message.deliveries > 0, message.stage != .due else { return }
@@ -259,6 +264,9 @@ extension Dispatcher {
         _ run: inout Run,
         _ host: any DispatchHost
     ) {
+        if message.body.id != nil, host.isForAnotherConsumer(message) {
+            return skip(message, at: position, &run)
+        }
         let open = position.map { tracker.progress.open[$0] }
         let count = UInt64(open?.deliveries ?? 0) + 1
         var notes = DeliveryNotes(isLate: open?.isLate ?? false)
@@ -294,6 +302,19 @@ extension Dispatcher {
             pulls.didDeliver(size: size, at: run.now, host)
         } else {
             push?.didDeliver(size: size, number: delivery.consumerSequence, at: run.now, host)
+        }
+    }
+
+    /// Makes a message done without a delivery.
+    private mutating func skip(_ message: Message, at position: Int?, _ run: inout Run) {
+        run.budget -= 64
+        if let position {
+            tracker.finish(at: position)
+            if keys != nil { noteClosedKeys() }
+        } else {
+            take(message.sequence, keeping: nil, &run)
+            let length = UInt32(clamping: message.length)
+            tracker.finished?.append(FinishedMessage(sequence: message.sequence, length: length))
         }
     }
 

@@ -27,6 +27,8 @@ extension Dispatcher {
         if configuration.deliveriesMax != 1 { info.redelivered += tracker.progress.exhausted.count }
         info.waiting = UInt64(pulls.count)
         info.pending = pendingCount(host)
+        info.deadLetters.waiting = UInt64(tracker.progress.deadCount)
+        info.deadLetters.counts = tracker.progress.deadLetterCounts
         info.isPushBound = push?.isBound ?? false
         info.pin = priority.pin
         info.condition = condition(info, host)

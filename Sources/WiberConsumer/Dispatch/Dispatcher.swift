@@ -108,6 +108,7 @@ public struct Dispatcher {
         }
         restartScan(host)
         inheritDeliveries(mayHaveLostAcks: origin == .failover, host)
+        releaseDeadLetters()
         guard origin == .copy || origin == .failover && configuration.isVolatile else { return }
         push?.announcesItself = true
         if Mutant.copyWithoutJump.isOn { return }
@@ -153,6 +154,7 @@ public struct Dispatcher {
         }
         if new.priority != old.priority { unpin(host) }
         if new.ackWait != old.ackWait || new.backoff != old.backoff { capAckDeadlines(host.now) }
+        releaseDeadLetters()
     }
 
     /// Moves the waiting pull requests of a consumer that was reset to its replacement.

@@ -26,11 +26,16 @@ struct ProgressTracker {
     private var closed: [Sequence]?
     /// The messages that have become done, or `nil` unless the topic's retention needs to know.
     var finished: [FinishedMessage]?
+    /// The dead messages that the dispatcher's owner does not know yet.
+    private var newDeaths: [Sequence]
+    private var loggedCounts: DeadLetterCounts
 
     init(_ progress: ConsumerProgress, ordersByKey: Bool) {
         self.progress = progress
         closed = ordersByKey ? [] : nil
         logged = progress.marks
+        newDeaths = progress.open.deadSequences
+        loggedCounts = progress.deadLetterCounts
     }
 
     var memoryBytes: Int {
@@ -88,6 +93,20 @@ struct ProgressTracker {
         if sequence >= logged.cursor { newlyExhausted.append(sequence) }
     }
 
+    /// Stops delivering an open message, which stays open until it has a copy.
+    mutating func markDead(at position: Int, _ cause: DeathCause) {
+        update(at: position, .now) { $0.notBefore = .zero }
+        progress.open.markDead(at: position, cause)
+        newDeaths.append(progress.open[position].sequence)
+    }
+
+    mutating func takeNewDeaths() -> [Sequence] {
+        defer { newDeaths = [] }
+        return newDeaths
+    }
+
+    mutating func countCopiedDeadLetter() { progress.deadLetterCounts.copied &+= 1 }
+
     /// Makes the open and exhausted messages in `start..<end` done.
     ///
     /// - Returns: Whether there were any.
@@ -112,9 +131,13 @@ struct ProgressTracker {
 
     /// Drops the open and exhausted messages in `start..<end`, without listing them as finished.
     ///
+    /// A dead message among them counts as lost.
+    ///
     /// - Returns: Whether there were any.
     mutating func forget(from start: Sequence, to end: Sequence) -> Bool {
         let (count, first) = (progress.open.count, progress.open.first?.sequence)
+        let deadCount = progress.deadCount
+        defer { progress.deadLetterCounts.lost &+= UInt64(deadCount - progress.deadCount) }
         progress.open.remove(from: start, to: end) { message in
             closed?.append(message.sequence)
             if message.sequence < logged.cursor, !message.isChanged {
@@ -182,7 +205,7 @@ struct ProgressTracker {
         let oldCount = runs.count
         progress.open.visitAll(from: logged.cursor) { message in
             // An old run and a new one must stay apart, for the cursor of a partial record.
-            let run = ProgressRun(message)
+            let run = ProgressRun(message, in: progress.open)
             if runs.count == oldCount { runs.append(run) } else { runs.appendMerging(run) }
         }
         if !newlyExhausted.isEmpty {
@@ -202,6 +225,10 @@ struct ProgressTracker {
             partial.scanFrom = .zero
             return partial
         }
+        if loggedCounts != progress.deadLetterCounts {
+            loggedCounts = progress.deadLetterCounts
+            writer.append(.deadLetterCounts(id: id, loggedCounts))
+        }
         logged = progress.marks
         urgency = .none
     }
@@ -215,7 +242,7 @@ struct ProgressTracker {
             let exhausted = progress.exhausted.first(from: sequence)
             if let next, progress.open[next].sequence == sequence {
                 progress.open.update(at: next) { $0.isChanged = false }
-                runs.appendMerging(ProgressRun(progress.open[next]))
+                runs.appendMerging(ProgressRun(progress.open[next], in: progress.open))
             } else if exhausted == sequence {
                 runs.appendMerging(ProgressRun(.exhausted, first: sequence, end: sequence.next))
             } else {

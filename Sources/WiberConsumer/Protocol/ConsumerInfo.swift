@@ -20,6 +20,8 @@ public struct ConsumerPosition: Equatable, Sendable {
 public enum ConsumerCondition: Equatable, Sendable {
     /// The consumer is paused until this time.
     case paused(until: Timestamp)
+    /// The dead-letter topic does not store the copies of dead messages.
+    case deadLettersBlocked
     /// The leader is still reading the topic to find the messages that match the filters.
     case scanning
     /// No client subscribes to the deliver subject of a push consumer.
@@ -74,6 +76,8 @@ public struct ConsumerInfo: Equatable, Sendable {
     public var isPushBound = false
     /// The pinned client, if there is one.
     public var pin: ConsumerPin?
+    /// The state of the dead letters.
+    public var deadLetters = DeadLetterStatus()
     /// The reason why the consumer is or is not delivering.
     public var condition = ConsumerCondition.caughtUp(nextRedelivery: nil)
 
@@ -81,5 +85,12 @@ public struct ConsumerInfo: Equatable, Sendable {
     public init(configuration: ConsumerConfiguration, created: Timestamp) {
         self.configuration = configuration
         self.created = created
+    }
+
+    /// Records why the dead-letter topic stores no copies, which matters once a message waits.
+    public mutating func setDeadLetterProblem(_ problem: String) {
+        deadLetters.problem = problem
+        if case .paused = condition { return }
+        if deadLetters.waiting > 0 { condition = .deadLettersBlocked }
     }
 }

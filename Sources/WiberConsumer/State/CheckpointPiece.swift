@@ -28,6 +28,8 @@ public struct CheckpointPiece: Sendable {
             switch try ConsumerRecord.decode(&reader) {
             case .define(let definition): try add(definition)
             case .delete(let id): throw .invalid(field: "record", value: id)
+            case .deadLetterCounts(let id, _):
+                guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }
             case .progress(let id, let marks, let runs):
                 // A piece may continue the last consumer of the previous piece.
                 guard id == self.id ?? id, marks.cursor > .zero else {
@@ -67,7 +69,8 @@ public struct CheckpointPiece: Sendable {
             memoryBytes += Int(run.length) / 4
         } else {
             ends.open = run.end
-            memoryBytes += Int(run.length) * MemoryLayout<OpenMessage>.stride
+            let each = MemoryLayout<OpenMessage>.stride + (run.cause?.memoryBytes ?? 0)
+            memoryBytes += Int(run.length) * each
         }
     }
 }

@@ -35,6 +35,8 @@ struct ProgressRun: Equatable, Sendable {
         case open = 2
         /// The messages are open, and late for event-time order.
         case late = 3
+        /// The messages are open, and wait for their copies in the dead-letter topic.
+        case dead = 4
     }
 
     /// The maximum number of messages in a run that is not ``Kind/done``.
@@ -47,6 +49,8 @@ struct ProgressRun: Equatable, Sendable {
     var firstDelivery: UInt64 = 0
     var deliveries: UInt32 = 0
     var notBefore = Timestamp.zero
+    /// The cause of a run that is ``Kind/dead``.
+    var cause: DeathCause?
 
     init(_ kind: Kind, first: Sequence, end: Sequence) {
         self.kind = kind
@@ -54,7 +58,7 @@ struct ProgressRun: Equatable, Sendable {
         self.end = end
     }
 
-    init(_ message: OpenMessage) {
+    init(_ message: OpenMessage, in open: borrowing OpenMessages) {
         self.init(
             message.isLate ? .late : .open,
             first: message.sequence,
@@ -63,6 +67,9 @@ struct ProgressRun: Equatable, Sendable {
         firstDelivery = message.firstDelivery
         deliveries = message.deliveries
         notBefore = message.notBefore
+        guard message.stage == .dead else { return }
+        (kind, cause) = (.dead, open.cause(ofDeath: message.sequence))
+        if Mutant.deadLoggedAsDone.isOn { self = Self(.done, first: first, end: end) }
     }
 
     var length: UInt64 { end.rawValue - first.rawValue }
@@ -70,7 +77,7 @@ struct ProgressRun: Equatable, Sendable {
     /// Extends the run by the one that follows it, if the two make the same statement.
     mutating func merge(_ next: ProgressRun) -> Bool {
         guard next.first == end, next.kind == kind, length + next.length <= Self.lengthMax,
-            next.deliveries == deliveries, next.notBefore == notBefore,
+            next.deliveries == deliveries, next.notBefore == notBefore, next.cause == cause,
             next.firstDelivery == (firstDelivery == 0 ? 0 : firstDelivery &+ length)
         else { return false }
         end = next.end
@@ -92,6 +99,8 @@ public struct ConsumerProgress: Sendable {
     var open = OpenMessages()
     /// The messages whose last permitted delivery was not acknowledged.
     var exhausted = SequenceBitmap()
+    /// The numbers of dead messages that were copied or lost.
+    public internal(set) var deadLetterCounts = DeadLetterCounts()
 
     init(start: Sequence) { marks = ProgressMarks(start: start) }
 
@@ -101,6 +110,20 @@ public struct ConsumerProgress: Sendable {
     public var ackFloor: ConsumerPosition { marks.ackFloor }
     /// The number of messages that are delivered and not acknowledged.
     public var ackPendingCount: Int { open.deliveredCount }
+
+    /// The number of messages that wait for their copy in the dead-letter topic.
+    public var deadCount: Int { open.deadCount }
+    /// The messages that wait for their copy, in order.
+    public var deadSequences: [Sequence] { open.deadSequences }
+    /// An upper estimate of the space that the causes of dead messages take in the log, in bytes.
+    public var deathBytes: Int { open.deathBytes }
+
+    /// Returns the facts about a dead message, or `nil` if the message is not dead.
+    public func deadLetter(_ sequence: Sequence) -> DeadLetter? {
+        guard let cause = open.cause(ofDeath: sequence), let position = open.position(of: sequence)
+        else { return nil }
+        return DeadLetter(cause: cause, deliveries: UInt64(open[position].deliveries))
+    }
 
     /// Whether a message will never be delivered again.
     public func isFinished(_ sequence: Sequence) -> Bool {
@@ -129,7 +152,7 @@ public struct ConsumerProgress: Sendable {
         case .exhausted:
             open.remove(from: run.first, to: run.end) { _ in }
             for value in run.first.rawValue..<run.end.rawValue { exhausted.insert(Sequence(value)) }
-        case .open, .late:
+        case .open, .late, .dead:
             exhausted.remove(from: run.first, to: run.end)
             for offset in 0..<run.length {
                 var message = OpenMessage(sequence: Sequence(run.first.rawValue + offset))
@@ -138,6 +161,9 @@ public struct ConsumerProgress: Sendable {
                 message.notBefore = run.notBefore
                 message.isLate = run.kind == .late
                 open.insert(message)
+                if let cause = run.cause, let position = open.position(of: message.sequence) {
+                    open.markDead(at: position, cause)
+                }
             }
         }
     }
@@ -145,7 +171,7 @@ public struct ConsumerProgress: Sendable {
     /// The runs that describe all open and exhausted messages.
     var allRuns: [ProgressRun] {
         var runs: [ProgressRun] = []
-        open.visitAll { runs.appendMerging(ProgressRun($0)) }
+        open.visitAll { runs.appendMerging(ProgressRun($0, in: open)) }
         exhausted.forEachRun { first, end in
             for start in stride(
                 from: first.rawValue,

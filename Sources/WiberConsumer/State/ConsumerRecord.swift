@@ -9,17 +9,21 @@ import WiberBase
 ///               settings as a blob
 ///     delete    2, id u64
 ///     progress  3, id u64, the eight numbers of `ProgressMarks` as u64, count u32, runs
+///     counts    8, id u64, copied dead letters u64, lost dead letters u64
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
 ///                                   otherwise: length u16, deliveries u32, firstDelivery u64,
 ///                                              notBefore u64
+///               and then for `dead`: 0 if exhausted, or 1 and the client's text as a blob
 enum ConsumerRecord: Equatable {
     /// Creates or updates the consumer with this ID, and replaces any other of the same name.
     case define(ConsumerDefinition)
     case delete(id: UInt64)
     /// Moves a consumer on. It is skipped if the ID is unknown.
     case progress(id: UInt64, ProgressMarks, [ProgressRun])
+    /// States a consumer's counts of dead letters. It is skipped if the ID is unknown.
+    case deadLetterCounts(id: UInt64, DeadLetterCounts)
 
     /// The maximum number of runs in one record.
     static let runsMax = 4_096
@@ -50,6 +54,9 @@ enum ConsumerRecord: Equatable {
             }
             bytes.appendInteger(UInt32(runs.count))
             for run in runs { Self.encode(run, into: &bytes) }
+        case .deadLetterCounts(let id, let counts):
+            bytes.append(8)
+            for number in [id, counts.copied, counts.lost] { bytes.appendInteger(number) }
         }
     }
 
@@ -62,6 +69,10 @@ enum ConsumerRecord: Equatable {
         bytes.appendInteger(run.deliveries)
         bytes.appendInteger(run.firstDelivery)
         bytes.appendInteger(run.notBefore.rawValue)
+        guard run.kind == .dead else { return }
+        guard case .terminated(let text) = run.cause else { return bytes.append(0) }
+        bytes.append(1)
+        bytes.appendBlob(Array(text.utf8))
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> ConsumerRecord {
@@ -94,6 +105,10 @@ enum ConsumerRecord: Equatable {
             var runs: [ProgressRun] = []
             for _ in 0..<count { runs.append(try run(&reader)) }
             return .progress(id: id, marks, runs)
+        case 8:
+            var counts = DeadLetterCounts()
+            (counts.copied, counts.lost) = (try reader.integer(), try reader.integer())
+            return .deadLetterCounts(id: id, counts)
         default: throw .invalid(field: "record", value: UInt64(tag))
         }
     }
@@ -112,11 +127,24 @@ enum ConsumerRecord: Equatable {
         guard first < end, kind == .done || run.length <= ProgressRun.lengthMax else {
             throw .invalid(field: "run", value: end.rawValue)
         }
-        guard kind == .open || kind == .late else { return run }
+        guard kind != .done, kind != .exhausted else { return run }
         run.deliveries = try reader.integer()
         run.firstDelivery = try reader.integer()
         run.notBefore = try reader.identifier()
+        guard kind == .dead else { return run }
+        guard run.deliveries > 0 else { throw .invalid(field: "deliveries", value: 0) }
+        run.cause = try cause(&reader)
         return run
+    }
+
+    private static func cause(_ reader: inout ByteReader) throws(CodecError) -> DeathCause {
+        let tag = try reader.integer(UInt8.self)
+        guard tag != 0 else { return .exhausted }
+        let length = Int(try reader.integer(UInt32.self))
+        guard tag == 1, length <= DeathCause.textLengthMax else {
+            throw .invalid(field: "cause", value: UInt64(tag))
+        }
+        return .terminated(String(decoding: try reader.slice(length), as: UTF8.self))
     }
 
     private static func position(_ reader: inout ByteReader) throws(CodecError) -> ConsumerPosition
@@ -159,9 +187,8 @@ public struct RecordWriter {
         _ runs: [ProgressRun],
         partial: (ProgressRun) -> ProgressMarks
     ) {
-        let most = min(ConsumerRecord.runsMax, max(1, pieceBytes / 32))
         var rest = runs[...]
-        while rest.count > most {
+        while case let most = recordLength(of: rest), rest.count > most {
             let part = Array(rest.prefix(most))
             rest.removeFirst(most)
             append(.progress(id: id, partial(part[most - 1]), part))
@@ -169,9 +196,22 @@ public struct RecordWriter {
         append(.progress(id: id, marks, Array(rest)))
     }
 
+    /// Returns how many of the first runs fit into one record.
+    private func recordLength(of runs: ArraySlice<ProgressRun>) -> Int {
+        var (count, bytes) = (0, 0)
+        for run in runs.prefix(ConsumerRecord.runsMax) {
+            bytes += 32 + (run.cause?.textLength ?? 0)
+            guard bytes <= pieceBytes else { break }
+            count += 1
+        }
+        return max(1, count)
+    }
+
     /// States everything about a consumer again.
     mutating func restate(_ definition: ConsumerDefinition, _ progress: ConsumerProgress) {
         append(.define(definition))
         append(id: definition.id, progress.marks, progress.allRuns) { _ in progress.marks }
+        guard progress.deadLetterCounts != DeadLetterCounts() else { return }
+        append(.deadLetterCounts(id: definition.id, progress.deadLetterCounts))
     }
 }

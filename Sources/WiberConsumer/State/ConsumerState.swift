@@ -48,7 +48,7 @@ public struct ConsumerState: Sendable {
     public var memoryBytes: Int {
         consumers.values.reduce(0) { sum, consumer in
             sum + consumer.progress.open.count * MemoryLayout<OpenMessage>.stride
-                + Int(consumer.progress.exhausted.count) / 4
+                + Int(consumer.progress.exhausted.count) / 4 + consumer.progress.deathBytes
         }
     }
 
@@ -88,6 +88,8 @@ public struct ConsumerState: Sendable {
             guard let index = consumers.index(forKey: id) else { return }
             consumers.values[index].progress.marks = marks
             for run in runs { consumers.values[index].progress.apply(run) }
+        case .deadLetterCounts(let id, let counts):
+            consumers[id]?.progress.deadLetterCounts = counts
         }
     }
 

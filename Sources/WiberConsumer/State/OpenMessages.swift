@@ -2,7 +2,7 @@ import WiberBase
 
 /// A message that a consumer has taken from the topic, and that is not done yet.
 struct OpenMessage: Sendable {
-    /// The leader's view of the message, which the log does not record.
+    /// The leader's view of the message, of which the log records only ``dead``.
     enum Stage: Sendable {
         /// The message waits for its first delivery, or for an acknowledgement.
         case waiting
@@ -10,6 +10,8 @@ struct OpenMessage: Sendable {
         case inherited
         /// The message must be delivered again.
         case due
+        /// The message waits for its copy in the dead-letter topic.
+        case dead
         /// The entry is a tombstone.
         case done
     }
@@ -45,14 +47,23 @@ struct OpenMessages: Sendable {
     private(set) var heldCount = 0
     /// The number of messages that were delivered more than once.
     private(set) var redeliveredCount = 0
+    /// The causes of the dead messages.
+    private var deaths: [Sequence: DeathCause] = [:]
+    /// The approximate memory that ``deaths`` needs, in bytes.
+    private(set) var deathBytes = 0
 
     var isEmpty: Bool { count == 0 }
     /// The number of messages that wait for an acknowledgement.
     var deliveredCount: Int { count - heldCount }
-    var memoryBytes: Int { entries.capacity * MemoryLayout<OpenMessage>.stride }
+    var memoryBytes: Int { entries.capacity * MemoryLayout<OpenMessage>.stride + deathBytes }
     var first: OpenMessage? { head < entries.count ? entries[head] : nil }
 
+    var deadCount: Int { deaths.count }
+    var deadSequences: [Sequence] { deaths.keys.sorted() }
+
     subscript(position: Int) -> OpenMessage { entries[position] }
+
+    func cause(ofDeath sequence: Sequence) -> DeathCause? { deaths[sequence] }
 
     /// The position of an open message.
     func position(of sequence: Sequence) -> Int? {
@@ -82,7 +93,7 @@ struct OpenMessages: Sendable {
             if message.sequence < entries[head].sequence { compact() }
             let index = lowerBound(message.sequence)
             if entries[index].sequence == message.sequence {
-                if entries[index].stage != .done { tally(entries[index], -1) }
+                if entries[index].stage != .done { forget(entries[index]) }
                 entries[index] = message
             } else {
                 entries.insert(message, at: index)
@@ -98,8 +109,16 @@ struct OpenMessages: Sendable {
         tally(entries[position], 1)
     }
 
+    /// Makes a message dead, which it stays until it is removed or replaced.
+    mutating func markDead(at position: Int, _ cause: DeathCause) {
+        guard entries[position].stage != .dead else { return }
+        (entries[position].stage, entries[position].deadline) = (.dead, .distantFuture)
+        deaths[entries[position].sequence] = cause
+        deathBytes += cause.memoryBytes
+    }
+
     mutating func remove(at position: Int) {
-        tally(entries[position], -1)
+        forget(entries[position])
         entries[position].stage = .done
         dropTombstones()
     }
@@ -111,10 +130,17 @@ struct OpenMessages: Sendable {
             guard entries[index].sequence < end else { break }
             guard entries[index].stage != .done else { continue }
             visit(entries[index])
-            tally(entries[index], -1)
+            forget(entries[index])
             entries[index].stage = .done
         }
         dropTombstones()
+    }
+
+    private mutating func forget(_ message: OpenMessage) {
+        tally(message, -1)
+        guard message.stage == .dead else { return }
+        deathBytes -= deaths.removeValue(forKey: message.sequence)?.memoryBytes ?? 0
+        if deaths.isEmpty { deaths = [:] }
     }
 
     private mutating func tally(_ message: OpenMessage, _ step: Int) {

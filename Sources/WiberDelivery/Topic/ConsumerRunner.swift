@@ -19,6 +19,8 @@ package final class ConsumerRunner: Job {
     package private(set) var isVolatile: Bool
 
     private var dispatcher: Dispatcher
+    /// Exists from the time at which the consumer first has a dead-letter topic.
+    private var courier: DeadLetterCourier?
     /// The memory for the settings, which changes only with an update.
     private var fixedBytes = 0
     /// The bytes that are charged to the node's budget.
@@ -44,6 +46,7 @@ package final class ConsumerRunner: Job {
         dispatcher = Dispatcher(stored, origin: origin, host)
         super.init()
         host.job = self
+        startCourier(lostCount: stored.progress.deadLetterCounts.lost)
         measure(configuration)
     }
 
@@ -58,7 +61,13 @@ package final class ConsumerRunner: Job {
     var urgency: LogUrgency { dispatcher.urgency }
 
     /// Returns the consumer's settings and state, which may not be committed yet.
-    package func info() -> ConsumerInfo { dispatcher.info(host) }
+    package func info() -> ConsumerInfo {
+        var info = dispatcher.info(host)
+        if info.configuration.deadLetterTopic != nil, let problem = courier?.problem {
+            info.setDeadLetterProblem(problem)
+        }
+        return info
+    }
 
     // MARK: Clients
 
@@ -112,6 +121,7 @@ package final class ConsumerRunner: Job {
         dispatcher.run(host)
         host.endRun()
         topic.reaper?.collect(from: self)
+        courier?.add(dispatcher.takeNewDeaths())
         switch dispatcher.stop {
         case .inactive: return topic.remove(self)
         case .yielded: scheduler.yield(self)
@@ -166,6 +176,8 @@ package final class ConsumerRunner: Job {
 
     func update(_ configuration: ConsumerConfiguration) {
         dispatcher.update(configuration, host)
+        topic.reaper?.collect(from: self)
+        startCourier(lostCount: progress.deadLetterCounts.lost)
         host.sendsHeadersOnly = configuration.sendsHeadersOnly
         measure(configuration)
         context.scheduler.wake(self)
@@ -196,7 +208,9 @@ package final class ConsumerRunner: Job {
     }
 
     /// An upper estimate of the size of ``writeCheckpoint(to:)``, in bytes.
-    var checkpointBytes: Int { fixedBytes / 8 + 32 * dispatcher.progress.ackPendingCount }
+    var checkpointBytes: Int {
+        fixedBytes / 8 + 32 * progress.ackPendingCount + progress.deathBytes
+    }
 
     /// Ends the consumer on this node.
     ///
@@ -204,8 +218,22 @@ package final class ConsumerRunner: Job {
     func close(isDeleted: Bool) {
         if isDeleted { dispatcher.close(host) }
         context.scheduler.cancel(self)
+        if let courier { context.scheduler.cancel(courier) }
         context.memoryBytes -= chargedBytes
         chargedBytes = 0
+    }
+
+    // MARK: Dead letters
+
+    func didCopyDeadLetter(_ sequence: Sequence) {
+        dispatcher.didCopyDeadLetter(sequence)
+        topic.reaper?.collect(from: self)
+        context.scheduler.wake(self)
+    }
+
+    private func startCourier(lostCount: UInt64) {
+        guard courier == nil, definition.configuration.deadLetterTopic != nil else { return }
+        courier = DeadLetterCourier(self, in: topic, lostCount: lostCount)
     }
 
     // MARK: Memory

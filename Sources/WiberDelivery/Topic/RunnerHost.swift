@@ -13,6 +13,7 @@ final class RunnerHost: DispatchHost {
     private let groups: GroupTable
     private let slot: Int
     private let name: String
+    private let isVolatile: Bool
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int
     private let keySource: KeySource?
@@ -32,6 +33,7 @@ final class RunnerHost: DispatchHost {
         shard = context.shard
         groups = context.lower.replicas.groups
         name = configuration.name
+        isVolatile = configuration.isVolatile
         ownSubject = groups[slot].ownSubject
         sendsHeadersOnly = configuration.sendsHeadersOnly
         ackSubject = AckSubject.prefix(stream: groups[slot].configuration.name, consumer: name)
@@ -103,6 +105,14 @@ final class RunnerHost: DispatchHost {
         }
     }
 
+    /// A volatile consumer shows the log as it is, and a work queue has one consumer per subject.
+    func isForAnotherConsumer(_ message: Message) -> Bool {
+        guard message.body.internalID != nil, !isVolatile else { return false }
+        let topic = groups[slot].configuration
+        return topic.stream.retentionPolicy != .workQueue
+            && DeadLetterID.isRedrive(message.body, in: topic.name, forOtherThan: name)
+    }
+
     // MARK: The clients
 
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
@@ -113,7 +123,12 @@ final class RunnerHost: DispatchHost {
         withOutgoing(message, delivery, notes: notes) { _ in }
     }
 
-    func send(_ message: Message, _ delivery: Delivery, notes: DeliveryNotes, to subject: [UInt8]) -> Int {
+    func send(
+        _ message: Message,
+        _ delivery: Delivery,
+        notes: DeliveryNotes,
+        to subject: [UInt8]
+    ) -> Int {
         let size = withOutgoing(message, delivery, notes: notes) { outgoing in
             subject.withUnsafeBytes { context.output.outlet?.send(outgoing, to: $0) }
         }

@@ -62,6 +62,9 @@ package final class TopicConsumers {
 
     package var count: Int { consumers.count }
 
+    /// The number of messages that wait for a dead-letter topic.
+    var deadCount: Int { consumers.values.reduce(0) { $0 + $1.progress.deadCount } }
+
     /// All consumers, sorted by name.
     package var sorted: [ConsumerRunner] {
         consumers.values.sorted { $0.nameBytes.lexicographicallyPrecedes($1.nameBytes) }

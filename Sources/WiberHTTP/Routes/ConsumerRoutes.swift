@@ -10,7 +10,7 @@ import WiberNode
 import WiberShard
 import WiberWire
 
-/// The routes that list, create, pause and delete consumers, through the JetStream API.
+/// The routes that list, create, pause, redrive and delete consumers, through the JetStream API.
 struct ConsumerRoutes: Sendable {
     private static let example = #"{"name":"billing","filter_subject":"orders.paid"}"#
 
@@ -61,6 +61,12 @@ struct ConsumerRoutes: Sendable {
             let (topic, consumer) = try Self.names(context)
             _ = try AdminRoutes.decode(Resume.self, try await AdminRoutes.body(of: request), "{}")
             return .pause(topic: topic, consumer: consumer, until: nil)
+        }
+        route(router, .post, "/api/topics/:name/consumers/:consumer/redrive") { request, context in
+            let (topic, consumer) = try Self.names(context)
+            let body = try await AdminRoutes.body(of: request)
+            let call = try AdminRoutes.decode(RedriveCall.self, body, RedriveCall.example)
+            return .json(try await call.perform(topic: topic, consumer: consumer, api))
         }
     }
 

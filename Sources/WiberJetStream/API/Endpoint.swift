@@ -2,7 +2,7 @@
 public enum Endpoint: Sendable, CaseIterable {
     case accountInfo
     case streamCreate, streamUpdate, streamDelete, streamNames, streamList, streamPeerRemove
-    case streamInfo, streamPurge, streamStepDown, messageGet, messageDelete
+    case streamInfo, streamPurge, streamStepDown, messageGet, messageDelete, streamRedrive
     case consumerCreate, consumerDurableCreate, consumerDelete, consumerInfo, consumerNames
     case consumerList, consumerPause, consumerReset, consumerStepDown
     case pull, acknowledge, flowControl
@@ -67,6 +67,7 @@ public enum Endpoint: Sendable, CaseIterable {
             Row("STREAM.LEADER.STEPDOWN", .stream, .leader, "stream_leader_stepdown")
         case .messageGet: Row("STREAM.MSG.GET", .stream, .leader, "stream_msg_get")
         case .messageDelete: Row("STREAM.MSG.DELETE", .stream, .leader, "stream_msg_delete")
+        case .streamRedrive: Row("STREAM.REDRIVE", .stream, .leader, "stream_redrive")
         case .consumerCreate: Row("CONSUMER.CREATE", .streamAndMore, .leader, "consumer_create")
         case .consumerDurableCreate:
             Row("CONSUMER.DURABLE.CREATE", .consumer, .leader, "consumer_create")

@@ -14,6 +14,7 @@ extension ConsumerCondition {
     public var word: String {
         switch self {
         case .paused: "paused"
+        case .deadLettersBlocked: "dead_letters_blocked"
         case .scanning: "scanning"
         case .noSubscriber: "no_subscriber"
         case .ackPendingFull: "ack_pending_full"
@@ -41,6 +42,11 @@ extension ConsumerInfo {
         case .paused(let until):
             return "The consumer is paused until \(until.apiText), with \(backlog)."
                 + " Resume it to deliver earlier."
+        case .deadLettersBlocked:
+            let most = configuration.ackPendingMax
+            let effect = most > 0 && ackPending >= most ? ", and delivery has stopped" : ""
+            return "\(Self.messages(deadLetters.waiting, "waits", "wait")) for the dead-letter"
+                + " topic\(effect). \(deadLetters.problem)"
         case .scanning:
             return "The leader is reading the stream to find the messages that match the filters,"
                 + " and has found \(pending) so far. No action is needed."
@@ -60,7 +66,8 @@ extension ConsumerInfo {
             return "\(Self.messages(held, "is", "are")) held until the event-time window of"
                 + " \(window) has passed. No action is needed."
         case .keysBusy(let held):
-            return "\(Self.messages(held, "is", "are")) held until earlier messages with the same key"
+            return
+                "\(Self.messages(held, "is", "are")) held until earlier messages with the same key"
                 + " are acknowledged. If this lasts, look for a message that keeps failing."
         case .standingBy where pin != nil:
             return "The consumer has \(backlog), but the pinned client is not asking for messages."

@@ -87,6 +87,7 @@ private struct ConsumerInfoFields {
     var explanation = ""
     var held: UInt64 = 0
     var nextRedelivery: UInt64?
+    var deadLetters: DeadLetterStatus?
 
     static let table = FieldTable(ConsumerInfoFields(), standard + extensions)
 
@@ -113,7 +114,17 @@ private struct ConsumerInfoFields {
         Field("wiber_explanation", \.explanation, .text),
         Field("wiber_held", \.held, .unsigned),
         Field("wiber_next_redelivery", \.nextRedelivery, .optional(.unsigned)),
+        Field("wiber_dead_letters", \.deadLetters, .optional(.object(deadLetterTable))),
     ]
+
+    private static let deadLetterTable = FieldTable(
+        DeadLetterStatus(),
+        [
+            Field("waiting", \.waiting, .unsigned, .always),
+            Field("copied", \.counts.copied, .unsigned, .always),
+            Field("lost", \.counts.lost, .unsigned, .always), Field("problem", \.problem, .text),
+        ]
+    )
 
     init() {}
 
@@ -124,7 +135,8 @@ private struct ConsumerInfoFields {
         settings = ConsumerFields(info.configuration)
         settings.plain.metadata = ServerMetadata.added(
             to: OrderMetadata.metadata(of: info.configuration),
-            requiredLevel: info.configuration.pauseUntil == nil && info.configuration.priority.policy == .none ? 0 : 1
+            requiredLevel: info.configuration.pauseUntil == nil
+                && info.configuration.priority.policy == .none ? 0 : 1
         )
         if let pin = info.pin {
             groups = [Group(name: pin.group, pinID: "\(pin.id)", pinnedSince: pin.since)]
@@ -141,6 +153,7 @@ private struct ConsumerInfoFields {
     mutating func explain(_ info: ConsumerInfo) {
         condition = info.condition.word
         explanation = info.explanation
+        if info.configuration.deadLetterTopic != nil { deadLetters = info.deadLetters }
         if case .reordering(let count) = info.condition { held = count }
         if case .keysBusy(let count) = info.condition { held = count }
         if case .caughtUp(let delay) = info.condition { nextRedelivery = delay }
@@ -156,11 +169,13 @@ private struct ConsumerInfoFields {
         if let group = groups.first, let id = UInt64(group.pinID) {
             info.pin = ConsumerPin(id: id, group: group.name, since: group.pinnedSince)
         }
+        info.deadLetters = deadLetters ?? DeadLetterStatus()
         let conditions: [ConsumerCondition] = [
             .paused(until: info.configuration.pauseUntil ?? now), .scanning, .noSubscriber,
-            .ackPendingFull, .memoryFull, .reordering(held: held), .keysBusy(held: held), .standingBy,
+            .ackPendingFull, .memoryFull, .reordering(held: held), .keysBusy(held: held),
+            .standingBy,
             .caughtUp(nextRedelivery: nextRedelivery), .noPullRequest, .flowControlStalled,
-            .congested, .throttled, .delivering,
+            .congested, .throttled, .delivering, .deadLettersBlocked,
         ]
         if let known = conditions.first(where: { $0.word == condition }) { info.condition = known }
         return info

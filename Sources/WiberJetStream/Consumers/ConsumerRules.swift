@@ -32,6 +32,7 @@ struct ConsumerRules {
         try ConsumerFilters.check(settings)
         try rules.checkStart()
         try rules.checkRest()
+        try DeadLetterMetadata.check(settings, topic: topic.name)
         settings.reorderWindow = try OrderMetadata.window(of: settings)
         try KeySource.check(settings)
         try PriorityRules.check(settings)

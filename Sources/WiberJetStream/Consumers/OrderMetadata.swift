@@ -9,16 +9,20 @@ enum OrderMetadata {
     static let windowKey = "wiber.order.window"
     static let eventTime = "event-time"
     static let windowDefault = Instant.Span.milliseconds(250)
+    private static let knownKeys = [
+        ConsumerConfiguration.deadLetterKey, KeySource.metadataKey, orderKey, windowKey,
+    ]
 
     /// Returns the reorder window in nanoseconds, or 0 for log order.
     static func window(of settings: ConsumerConfiguration) throws(APIError) -> UInt64 {
         let unknown = settings.metadata.keys.filter {
-            $0.utf8.starts(with: "wiber.".utf8) && $0 != orderKey && $0 != windowKey && $0 != KeySource.metadataKey
+            $0.utf8.starts(with: "wiber.".utf8) && !knownKeys.contains($0)
         }
         if let key = unknown.min() {
             let shown = String(decoding: key.utf8.prefix(64), as: UTF8.self)
             throw refusal(
-                "Unknown metadata key '\(shown)': Wiber's keys are \(KeySource.metadataKey), \(orderKey) and \(windowKey)."
+                "Unknown metadata key '\(shown)': Wiber's keys are"
+                    + " \(knownKeys.joined(separator: ", "))."
             )
         }
         guard let order = settings.metadata[orderKey] else {

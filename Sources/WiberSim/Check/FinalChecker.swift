@@ -112,7 +112,7 @@ extension World {
         guard chunk.header.kind == .messages else { return }
         checkErased(of: chunk, view, machine)
         chunk.forEachMessage { message in
-            let text = history.topics[view.name]?.texts[message.sequence.rawValue]
+            let text = checker.text(of: message.sequence, in: view.name, self)
             checker.require(
                 text?.isSame(as: message.body.payload) ?? false,
                 "replicas are equal",

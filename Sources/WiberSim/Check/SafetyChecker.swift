@@ -284,6 +284,8 @@ final class SafetyChecker {
             if let topic = placements.expired { expired(topic, world) }
         } else if ended.contains(view.id) {
             return  // This replica has not learned of the deletion yet.
+        } else if view.name == DeadLetterChecker.topic {
+            return consumers.deadLetters.committed(chunk, world)
         } else if world.history.restores[view.name] != nil {
             let problem = world.history.restored(view.name, chunk)
             return require(problem == nil, "restore", problem ?? "")

@@ -219,7 +219,9 @@ final class ConsumerWorker {
         _ verdict: String,
         _ world: World
     ) {
-        plan.noteAcknowledged(delivery.sequence.rawValue)
+        if verdict != "+TERM" || plan.configuration.deadLetterTopic == nil {
+            plan.noteAcknowledged(delivery.sequence.rawValue)
+        }
         let (subject, payload) = (plan.ackSubject(of: delivery), Array(verdict.utf8))
         guard random.chance(perMille: 200) else { return session.publish(subject, payload, world) }
         let checker = RequestChecker(plan, world)

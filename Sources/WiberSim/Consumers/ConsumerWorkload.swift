@@ -25,6 +25,7 @@ final class ConsumerWorkload {
         }
         for worker in workers { worker.live(world) }
         for reader in readers { reader.live(world) }
+        DeadLetterOperator(seed: random.next()).live(world)
         watch(world)
     }
 

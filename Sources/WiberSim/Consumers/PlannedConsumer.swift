@@ -15,7 +15,8 @@ final class PlannedConsumer {
     private(set) var subjects: (certain: SubjectSet, possible: SubjectSet)
     /// Whether any client has asked to delete the consumer.
     var mayBeDeleted = false
-    /// The messages for which a client has sent an ack or a term that may count.
+    /// The messages for which a client has sent an ack or a term that may count, and those with a
+    /// committed dead letter.
     private var acknowledged: Set<UInt64> = []
     private var highestAcknowledged: UInt64 = 0
 
@@ -46,6 +47,9 @@ final class PlannedConsumer {
         }
         if topic == "keys", settings.ackPolicy == .explicit, random.chance(perMille: 400) {
             settings.metadata[KeySource.metadataKey] = "subject:2"
+        }
+        if settings.ackPolicy == .explicit, random.chance(perMille: 400) {
+            settings.deadLetterTopic = DeadLetterChecker.topic
         }
         if random.chance(perMille: 450) {
             settings.deliverPolicy =

@@ -11,6 +11,7 @@ final class StreamAPI {
     private let inspector: StreamInspector
     private let getter: MessageGetter
     private let deleter: MessageDeleter
+    private let redriver: Redriver
     private let stepDowns: LeaderStepDown
     let direct: DirectGets
 
@@ -25,6 +26,7 @@ final class StreamAPI {
         getter = MessageGetter(lower, responder, scans)
         direct = DirectGets(lower, responder, scans)
         deleter = MessageDeleter(lower, responder, scans, queue)
+        redriver = Redriver(lower, responder, queue)
         stepDowns = LeaderStepDown(lower, responder, queue)
     }
 
@@ -54,6 +56,7 @@ final class StreamAPI {
                 )
             case .streamPurge: try deleter.purge(request, StreamPurgeRequest.decode(payload), slot)
             case .messageGet: try getter.get(request, MessageGetRequest.decode(payload), slot)
+            case .streamRedrive: try redriver.begin(request, RedriveRequest(payload: payload), slot)
             case .messageDelete:
                 try deleter.delete(
                     request,

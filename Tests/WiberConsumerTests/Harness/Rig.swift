@@ -58,13 +58,22 @@ final class FakeHost: DispatchHost {
         return subject == "-" ? nil : subject?.utf8.first.map(UInt64.init)
     }
 
+    func isForAnotherConsumer(_ message: Message) -> Bool { false }
+
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
         reaches[String(decoding: subject, as: UTF8.self)] ?? .open
     }
 
-    func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int { messageSize }
+    func size(of message: Message, _ delivery: Delivery, notes: DeliveryNotes) -> Int {
+        messageSize
+    }
 
-    func send(_ message: Message, _ delivery: Delivery, notes: DeliveryNotes, to subject: [UInt8]) -> Int {
+    func send(
+        _ message: Message,
+        _ delivery: Delivery,
+        notes: DeliveryNotes,
+        to subject: [UInt8]
+    ) -> Int {
         deliveries.append((String(decoding: subject, as: UTF8.self), delivery, notes.isLate))
         pin = notes.pin
         return messageSize

@@ -105,7 +105,8 @@ struct ConsumerRequestTests {
         #expect(settings.metadata.count == 2)
         for config in [
             #""metadata":{\#(order)},"ack_policy":"all""#, #""metadata":{"wiber.order":"time"}"#,
-            #""metadata":{\#(order),"wiber.order.window":"2h"}"#, #""metadata":{"wiber.dlq":"a"}"#,
+            #""metadata":{\#(order),"wiber.order.window":"2h"}"#,
+            #""metadata":{"wiber.dlq":"a.b"}"#,
             #""metadata":{\#(order),"wiber.order.window":"5"}"#,
             #""metadata":{"wiber.order.window":"1s"}"#,
         ] {

@@ -17,7 +17,7 @@ struct Worker {
 
     /// The ack subjects of the messages that were delivered.
     var ackSubjects: [String] {
-        client.messages.compactMap {
+        client.deliveries.compactMap {
             $0.split(separator: " ").first { $0.hasPrefix("$JS.ACK") }.map(String.init)
         }
     }

@@ -44,6 +44,8 @@ final class TestClient {
     private(set) var replies: [String] = []
     /// MSG lines.
     private(set) var messages: [String] = []
+    /// MSG and HMSG lines.
+    private(set) var deliveries: [String] = []
     /// INFO lines.
     private(set) var notices: [String] = []
     /// The requests that were sent.
@@ -72,6 +74,7 @@ final class TestClient {
                 notices.append(text)
                 continue
             }
+            if text.hasPrefix("MSG ") || text.hasPrefix("HMSG ") { deliveries.append(text) }
             if text.hasPrefix("MSG ") { messages.append(text) } else { replies.append(text) }
         }
     }

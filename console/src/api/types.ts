@@ -134,6 +134,15 @@ export interface Consumer {
   paused?: boolean;
   wiber_condition: string;
   wiber_explanation: string;
+  wiber_dead_letters?: { waiting: number; copied: number; lost: number; problem?: string };
+}
+
+export interface RedriveResult {
+  redriven: number;
+  skipped: number;
+  /** Present if letters remain, which another request with both sequences sends back. */
+  next_seq?: number;
+  before_seq?: number;
 }
 
 export interface ConsumerList {

@@ -3,7 +3,7 @@ import { usePoll } from "../api/poll";
 import { Consumer, ConsumerConfig } from "../api/types";
 import { capitalize, formatCount, formatMs, formatTime, missing } from "../components/format";
 import { Fact, Facts, PageHeader, Panel } from "../components/Layout";
-import { Badge, Empty, Loaded } from "../components/Status";
+import { Badge, Empty, Loaded, Notice } from "../components/Status";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { consumerCondition } from "./conditions";
@@ -52,6 +52,7 @@ function Details({ consumer }: { consumer: Consumer }) {
         ["Delivered through", delivered.stream_seq ? formatCount(delivered.stream_seq) : missing],
         ["Acknowledged through", floor.stream_seq ? formatCount(floor.stream_seq) : missing],
       ]} />
+      <DeadLetters consumer={consumer} />
       <Panel title="Details">
         <div className="flush-section settings-columns">
           <div><h3>Delivery</h3><Facts layout="rows" facts={deliveryFacts(config)} /></div>
@@ -67,6 +68,25 @@ function Details({ consumer }: { consumer: Consumer }) {
         </div>
       </Panel>
     </div>
+  );
+}
+
+function DeadLetters({ consumer }: { consumer: Consumer }) {
+  const { wiber_dead_letters: status, wiber_condition: condition } = consumer;
+  const topic = consumer.config.metadata?.["wiber.dlq"];
+  if (!status || !topic) return null;
+  return (
+    <Panel title="Dead letters">
+      <div className="flush-section">
+        {status.problem && condition !== "dead_letters_blocked" && <Notice tone="warn">{status.problem}</Notice>}
+        <Facts layout="rows" facts={[
+          ["Topic", <a href={href("topics", topic)}>{topic}</a>],
+          ["Copied", formatCount(status.copied)],
+          ["Waiting for their copy", formatCount(status.waiting)],
+          ["Deleted before their copy", formatCount(status.lost)],
+        ]} />
+      </div>
+    </Panel>
   );
 }
 

@@ -16,6 +16,7 @@ const conditions: Record<string, Condition | undefined> = {
   ack_pending_full: { tone: "warn", label: "Waiting for acks" },
   flow_control_stalled: { tone: "warn", label: "Stalled" },
   congested: { tone: "warn", label: "Congested" },
+  dead_letters_blocked: { tone: "bad", label: "Dead letters blocked" },
   memory_full: { tone: "bad", label: "Out of memory" },
 };
 

@@ -19,6 +19,7 @@ final class ConsumerChecker {
         var consumers: [String: LoggedConsumer] = [:]
     }
 
+    let deadLetters = DeadLetterChecker()
     /// The topics of the scenario `consumers`, by name.
     private var topics: [String: Topic] = [:]
     /// The descriptions of the requests that were refused, and of those that are committed.
@@ -101,7 +102,10 @@ final class ConsumerChecker {
                 "\(plan.name) of \(plan.topic) is gone, but no client has deleted it"
             )
         }
-        if topic.consumers[plan.name]?.stored.definition.id != stored.definition.id {
+        let old = topic.consumers[plan.name]?.stored
+        let before = old?.definition.id == stored.definition.id ? old?.progress : nil
+        deadLetters.advance(plan, from: before, to: stored.progress, topic.messages, world)
+        if before == nil {
             topic.consumers[plan.name] = LoggedConsumer(stored, plan, topic.messages)
         }
         topic.consumers[plan.name]?.advance(to: stored, topic.messages, world.checker)

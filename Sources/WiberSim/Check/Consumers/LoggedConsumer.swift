@@ -94,7 +94,8 @@ final class LoggedConsumer {
             guard progress.isFinished(Sequence(sequence)) else { return false }
             checker.require(
                 progress.isExhausted(Sequence(sequence))
-                    ? plan.configuration.deliveriesMax > 0 : plan.mayBeDone(sequence),
+                    ? plan.configuration.deliveriesMax > 0
+                        && plan.configuration.deadLetterTopic == nil : plan.mayBeDone(sequence),
                 "consumer acknowledgements",
                 "\(name) has finished message \(sequence), which no client has acknowledged"
             )

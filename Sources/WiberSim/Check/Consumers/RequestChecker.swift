@@ -60,7 +60,8 @@ final class RequestChecker {
         guard let start, isSameConsumer(world), !hasDeposedLeader else { return }
         world.statistics.confirmedAcks += 1
         world.checker.require(
-            start.consumer.stored.progress.isFinished(sequence),
+            start.consumer.stored.progress.isFinished(sequence)
+                || start.consumer.stored.progress.deadLetter(sequence) != nil,
             "confirmed progress",
             "\(name) confirmed the ack of \(sequence), which is not committed"
         )
@@ -72,7 +73,8 @@ final class RequestChecker {
         let sequence = delivery.sequence.rawValue
         let messages = world.checker.consumers.messages(of: plan.topic)
         world.checker.require(
-            !start.progress.isFinished(delivery.sequence),
+            !start.progress.isFinished(delivery.sequence)
+                && start.progress.deadLetter(delivery.sequence) == nil,
             "confirmed progress",
             "\(name) delivered \(sequence), which was finished before the request"
         )
@@ -125,7 +127,8 @@ final class RequestChecker {
     ///
     /// - Returns: `nil` in event-time or key order, where earlier messages may be pending too.
     private func pendingBounds(after last: Sequence, _ world: World) -> ClosedRange<UInt64>? {
-        guard let start, plan.configuration.reorderWindow == 0, plan.configuration.keySource == nil else { return nil }
+        guard let start, plan.configuration.reorderWindow == 0, plan.configuration.keySource == nil
+        else { return nil }
         let messages = world.checker.consumers.messages(of: plan.topic)
         var (least, most) = (UInt64(0), UInt64(0))
         for sequence in messages.existing(last.rawValue + 1..<UInt64.max) {

@@ -1,0 +1,85 @@
+import ArgumentParser
+import WiberAdminClient
+import WiberJetStream
+
+extension ConsumerCommand {
+    struct SendBack: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "redrive",
+            abstract: "Send a consumer's dead letters back to it.",
+            discussion: """
+                Each dead letter is appended to the consumer's topic again, and is then deleted \
+                from the dead-letter topic. Other consumers that keep their position skip the new \
+                message. It is safe to interrupt the command, and to run it again.
+
+                Examples:
+                  wiber consumer redrive orders billing
+                  wiber consumer redrive orders billing --count 10
+                  wiber consumer redrive orders billing --subject 'orders.eu.>'
+                  wiber consumer redrive orders billing --seq 42
+                """
+        )
+        @OptionGroup var names: ConsumerNames
+        @Option(help: ArgumentHelp("Send back only the oldest n. (default: all)", valueName: "n"))
+        var count: UInt64?
+        @Option(
+            name: .customLong("seq"),
+            help: ArgumentHelp(
+                "Send back only the letter with this sequence in the dead-letter topic.",
+                valueName: "sequence"
+            )
+        )
+        var sequence: UInt64?
+        @Option(
+            help: "Send back only letters with this subject. Wildcards are allowed.",
+            transform: ReadOptions.filter
+        )
+        var subject: SubjectFilter?
+        @OptionGroup var client: ClientOptions
+
+        func validate() throws {
+            guard count != 0, sequence != 0 else {
+                throw ValidationError("--count and --seq must be at least 1.")
+            }
+        }
+
+        func run() throws {
+            try client.guarded {
+                let redrive = try perform(ConsumerClient(servers: client.server))
+                let total = redrive.total
+                switch client.output {
+                case .json:
+                    Terminal.printJSON(["redriven": total.redriven, "skipped": total.skipped])
+                case .text: Terminal.say(Terminal.safe(summary(total, source: redrive.source)))
+                }
+            }
+        }
+
+        private func perform(_ server: ConsumerClient) throws -> Redrive {
+            let consumer = try server.info(topic: names.topic, consumer: names.consumer)
+            let selection = Redrive.Selection(
+                count: count,
+                sequence: sequence,
+                subject: subject?.description
+            )
+            do {
+                var redrive = try Redrive(consumer, selection)
+                while let request = redrive.request { try redrive.advance(server.send(request)) }
+                return redrive
+            } catch let failure as Redrive.Failure {
+                throw ClientError.refused(failure.text)
+            }
+        }
+
+        private func summary(_ total: RedriveResponse, source: String) -> String {
+            let sent = Units.count(total.redriven, "dead letter")
+            let matching = sequence != nil || subject != nil ? " matching" : ""
+            guard total.redriven > 0 || total.skipped > 0 else {
+                return "Topic \(source) has no\(matching) dead letters of \(names)."
+            }
+            let text = "Sent \(sent) from \(source) back to \(names)."
+            guard total.skipped > 0 else { return text }
+            return text + " Left \(Units.count(total.skipped)) that its filters no longer match."
+        }
+    }
+}

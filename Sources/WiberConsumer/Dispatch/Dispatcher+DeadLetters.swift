@@ -1,0 +1,39 @@
+public import WiberBase
+
+/// Dead letters (decision 37).
+///
+/// A dead message stays open, and is never delivered again. The dispatcher's owner copies it to the
+/// dead-letter topic once the death is committed, and then reports the copy.
+extension Dispatcher {
+    /// Returns the messages that have died since the last call, or that were inherited as dead.
+    public mutating func takeNewDeaths() -> [Sequence] { tracker.takeNewDeaths() }
+
+    /// Makes a dead message done, because the dead-letter topic has committed its copy.
+    public mutating func didCopyDeadLetter(_ sequence: Sequence) {
+        guard let position = tracker.progress.open.position(of: sequence),
+            tracker.progress.open[position].stage == .dead
+        else { return }
+        tracker.countCopiedDeadLetter()
+        tracker.finish(at: position)
+    }
+
+    /// Makes an open message dead, or returns `false` if the consumer has no dead-letter topic.
+    mutating func markDead(at position: Int, _ cause: DeathCause) -> Bool {
+        guard definition.configuration.deadLetterTopic != nil else { return false }
+        tracker.markDead(at: position, cause)
+        return true
+    }
+
+    /// Gives up on the dead messages if the consumer no longer has a dead-letter topic.
+    mutating func releaseDeadLetters() {
+        guard progress.deadCount > 0, configuration.deadLetterTopic == nil else { return }
+        for sequence in progress.open.deadSequences {
+            guard let position = tracker.progress.open.position(of: sequence) else { continue }
+            if tracker.progress.open.cause(ofDeath: sequence) == .exhausted {
+                tracker.exhaust(at: position)
+            } else {
+                tracker.finish(at: position)
+            }
+        }
+    }
+}

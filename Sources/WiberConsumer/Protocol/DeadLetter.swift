@@ -1,0 +1,67 @@
+/// The reason why a consumer has given up on a message.
+public enum DeathCause: Equatable, Sendable {
+    /// The last permitted delivery was not acknowledged.
+    case exhausted
+    /// A client has terminated the message with this text, which may be empty.
+    case terminated(String)
+
+    /// The maximum length of a client's text in the log, in bytes.
+    static let textLengthMax = 4_096
+
+    /// The size of the client's text, in bytes.
+    var textLength: Int {
+        if case .terminated(let text) = self { text.utf8.count } else { 0 }
+    }
+
+    /// The approximate memory that the cause of one message needs, in bytes.
+    var memoryBytes: Int { 64 + textLength }
+}
+
+/// A message that waits until the consumer's dead-letter topic has stored a copy of it.
+public struct DeadLetter: Equatable, Sendable {
+    /// The reason why the consumer has given up.
+    public var cause: DeathCause
+    /// The number of deliveries.
+    public var deliveries: UInt64
+
+    /// Creates a dead letter.
+    public init(cause: DeathCause, deliveries: UInt64) {
+        self.cause = cause
+        self.deliveries = deliveries
+    }
+}
+
+/// What has become of a consumer's dead messages since it was created or reset.
+public struct DeadLetterCounts: Equatable, Sendable {
+    /// The number of messages whose copy the dead-letter topic has confirmed.
+    public var copied: UInt64 = 0
+    /// The number of messages that their topic deleted before a copy was confirmed.
+    public var lost: UInt64 = 0
+
+    /// Creates counts of zero.
+    public init() {}
+}
+
+/// The state of a consumer's dead letters, as its leader reports it.
+public struct DeadLetterStatus: Equatable, Sendable {
+    /// The number of dead messages without a confirmed copy, which count as ack pending.
+    public var waiting: UInt64 = 0
+    /// The messages that no longer wait.
+    public var counts = DeadLetterCounts()
+    /// Why the dead-letter topic stores no copies, and what to do; empty if all is well.
+    public var problem = ""
+
+    /// Creates the state of a consumer without dead letters.
+    public init() {}
+}
+
+extension ConsumerConfiguration {
+    /// The metadata key that names the dead-letter topic.
+    public static let deadLetterKey = "wiber.dlq"
+
+    /// The topic that gets a copy of each terminated or exhausted message, if there is one.
+    public var deadLetterTopic: String? {
+        get { metadata[Self.deadLetterKey] }
+        set { metadata[Self.deadLetterKey] = newValue }
+    }
+}

@@ -1,0 +1,91 @@
+public import WiberBase
+public import WiberConsumer
+import WiberWire
+
+/// The headers of a dead letter, and those of the message that a redrive makes of it.
+public enum DeadLetterHeaders {
+    private static let prefix = "Wiber-Dead-"
+    /// Marks a header of the original that a redrive restores.
+    private static let originalPrefix = "Wiber-Dead-Original-"
+    private static let eventTimeName = "Wiber-Event-Time:"
+    private static let countName = "Wiber-Redrive-Count:"
+
+    /// The starts of the headers that instruct a topic, and so apply only to the first publish.
+    private static let instructions = [
+        "Nats-Expected-", "Nats-Rollup:", "Nats-TTL:", "Nats-Marker-Reason:", "Nats-Stream-Source:",
+        "Wiber-After:", "Wiber-Lamport:",
+    ]
+
+    /// Returns the header block for the copy of a dead message.
+    public static func letter(
+        _ letter: DeadLetter,
+        of message: Message,
+        subject: UnsafeRawBufferPointer,
+        topic: String,
+        consumer: String
+    ) -> [UInt8] {
+        var lines = lines(of: message.body.headers).map { line in
+            line.has("Nats-Msg-Id:") || line.has(prefix) ? originalPrefix.utf8 + line : line
+        }
+        // The text protocol sets an event time without a header.
+        if let time = message.body.eventTime, !lines.contains(where: { $0.has(eventTimeName) }) {
+            lines.append(Array("\(eventTimeName) \(time.rawValue)".utf8))
+        }
+        func add(_ name: String, _ value: some Collection<UInt8>) {
+            // A line break in a client's text would start a header of its choice.
+            lines.append("\(prefix)\(name): ".utf8 + value.map { $0 < 0x20 ? 0x20 : $0 })
+        }
+        add("Reason", (letter.cause == .exhausted ? "max_deliver" : "terminated").utf8)
+        if case .terminated(let text) = letter.cause, !text.isEmpty { add("Detail", text.utf8) }
+        add("Deliveries", "\(letter.deliveries)".utf8)
+        add("Topic", topic.utf8)
+        add("Consumer", consumer.utf8)
+        add("Sequence", "\(message.sequence)".utf8)
+        add("Subject", subject)
+        add("Time", message.time.apiText.utf8)
+        return block(lines)
+    }
+
+    /// Returns whether a message is a dead letter of this consumer.
+    public static func isLetter(_ body: MessageBody, topic: String, consumer: String) -> Bool {
+        guard let headers = body.headers else { return false }
+        return NATSHeaders.value(of: "Wiber-Dead-Topic", in: headers)?.elementsEqual(topic.utf8)
+            == true
+            && NATSHeaders.value(of: "Wiber-Dead-Consumer", in: headers)?
+                .elementsEqual(consumer.utf8) == true
+    }
+
+    /// Returns the header block with which a dead letter goes back to its topic.
+    public static func redriven(_ letter: MessageBody) -> [UInt8] {
+        let earlier = letter.headers.flatMap {
+            NATSHeaders.value(of: "Wiber-Redrive-Count", in: $0)
+        }
+        let count = earlier.flatMap { UInt32(String(decoding: $0, as: UTF8.self)) } ?? 0
+        let kept = lines(of: letter.headers).compactMap { line -> [UInt8]? in
+            guard line.has(originalPrefix) else {
+                return line.has(prefix) || line.has(countName) ? nil : line
+            }
+            let original = Array(line.dropFirst(originalPrefix.utf8.count))
+            return original.has("Nats-Msg-Id:") || original.has(prefix) ? original : nil
+        }
+        return block(kept + [Array("\(countName) \(UInt64(count) + 1)".utf8)])
+    }
+
+    /// Returns the lines after the version, without the instructions.
+    private static func lines(of headers: UnsafeRawBufferPointer?) -> [[UInt8]] {
+        guard let headers else { return [] }
+        return headers.split(separator: UInt8(ascii: "\n")).dropFirst()
+            .map { Array($0.last == UInt8(ascii: "\r") ? $0.dropLast() : $0) }
+            .filter { line in !line.isEmpty && !instructions.contains(where: line.has) }
+    }
+
+    private static func block(_ lines: [[UInt8]]) -> [UInt8] {
+        var block = Array("NATS/1.0\r\n".utf8)
+        for line in lines { block += line + "\r\n".utf8 }
+        return block + "\r\n".utf8
+    }
+}
+
+extension [UInt8] {
+    fileprivate func has(_ prefix: String) -> Bool { starts(with: prefix.utf8) }
+}

@@ -23,6 +23,8 @@ package final class LogScheduler {
     package private(set) var logJobSince = Instant.zero
     /// The time to write and sync one batch of the write-ahead log.
     package private(set) var syncLatency = LatencyHistogram()
+    /// The closed segments whose subject summaries are due, each with one of its entries.
+    private var summaries = RingBuffer<(group: GroupID, index: LogIndex)>()
     private var counters = Counters()
 
     private struct Counters {
@@ -63,7 +65,7 @@ package final class LogScheduler {
             logJobSince = shard.now
             shard.emit(.runLog(job))
         }
-        if !hasFlushJob, let job = store.nextFlush() {
+        if !hasFlushJob, let job = store.nextFlush(summarizing: takeSummary()) {
             hasFlushJob = true
             shard.emit(.runFlush(job))
         }
@@ -105,6 +107,24 @@ package final class LogScheduler {
     /// After a start, one WAL file may hold more than the budget and then never fill up.
     package func flushIfOverBudget() {
         if store.isOverBudget, !hasFlushJob { store.flushAll() }
+    }
+
+    // MARK: Subject summaries
+
+    /// Whether a segment waits for its subject summary.
+    package var isSummarizing: Bool { !summaries.isEmpty }
+
+    /// Has the summary of the closed segment that contains `index` checked, and written if needed.
+    package func summarize(_ group: GroupID, at index: LogIndex) {
+        summaries.append((group, index))
+    }
+
+    /// Takes the next segment, which is looked up only now because it may have been replaced.
+    private func takeSummary() -> ReadPlan? {
+        guard let (group, index) = summaries.popFirst(), !store.isRemoved(group),
+            store.closedSegment(group, holding: index) != nil
+        else { return nil }
+        return store.plan(group, from: index, byteBudget: 0)
     }
 
     // MARK: Sealing

@@ -27,9 +27,6 @@ final class PublishAdmission {
     private let idle: IdleExpiry
     unowned var interest: (any InterestOracle)?
 
-    /// The time that a batch may wait for the subject index, which is less than for a leader.
-    private static let indexWaitMax = Instant.Span.seconds(1)
-
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
     private var counters = Counters()
@@ -90,8 +87,12 @@ final class PublishAdmission {
 
     /// Returns whether a publish needs the subject index, which is still loading.
     func awaitsIndex(_ slot: Int, _ body: MessageBody) -> Bool {
+        // A publish fits a full topic if it replaces a message, and only the index knows that.
+        let group = groups[slot]
         let needsIndex =
-            groups[slot].configuration.stream.discardsNewPerSubject
+            group.configuration.retention.maxPerSubject != nil
+            && (group.configuration.stream.discardsNewPerSubject
+                || !group.configuration.quota.isUnlimited)
             || body.headers.map(PublishHeaders.needsIndex) ?? false
         guard needsIndex, groups.withTopic(slot, { $0.awaitsIndex() }) else { return false }
         shard.requestSweep(by: shard.now + .milliseconds(5))
@@ -100,11 +101,11 @@ final class PublishAdmission {
 
     /// Returns whether a batch should wait for the subject index.
     ///
-    /// The wait is limited, because it holds up all publishes to the topic. After it, only the
-    /// publishes that need the index are refused.
+    /// The wait holds up all publishes to the topic, and must end before a forwarding node gives up.
+    /// After it, only the publishes that need the index are refused.
     func awaitsIndex(_ slot: Int, _ batch: PublishBatch) -> Bool {
         guard !groups.withTopic(slot, { $0.isIndexComplete }),
-            shard.now.since(batch.since) < Self.indexWaitMax
+            shard.now.since(batch.since).nanoseconds < shard.limits.answerWait.nanoseconds / 2
         else { return false }
         var isWaiting = false
         batch.visitBodies { encoded in
@@ -192,6 +193,21 @@ final class PublishAdmission {
         guard !shard.clock.refusesPublishes(as: shard.selfID) else {
             return .refused(.clockUntrusted)
         }
+        var body = publish
+        if group.configuration.stream.deleteMarkerTimeToLive > 0, let headers = body.headers,
+            let raised = DeleteMarker.raisingTimeToLive(in: headers, group.configuration)
+        {
+            return raised.withUnsafeBytes { raised in
+                body.headers = raised
+                return store(body, length: body.encodedLength, slot)
+            }
+        }
+        return store(body, length: length, slot)
+    }
+
+    /// Applies the headers of a publish, and adds it to the open chunk if its conditions hold.
+    private func store(_ publish: MessageBody, length: Int, _ slot: Int) -> Decision {
+        let group = groups[slot]
         var body = publish
         let conditions: PublishConditions
         do throws(PublishHeaders.Refusal) {

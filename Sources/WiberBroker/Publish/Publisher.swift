@@ -274,7 +274,11 @@ package final class Publisher {
     // MARK: - Refusing publishes
 
     /// Refuses the publishes that have waited too long for a leader.
+    ///
+    /// A leader that admits publishes holds them only for the subject index, which has its own limit.
     package func expireQueued(_ slot: Int) {
+        guard hasQueued(slot), states[slot].outstandingForwards > 0 || !admission.mayAdmit(slot)
+        else { return }
         while let batch = states[slot].outbox.first,
             shard.now.since(batch.since) > peers.leaderWait
         {

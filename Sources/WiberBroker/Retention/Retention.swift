@@ -27,6 +27,7 @@ package final class Retention {
     private let consumerLog: ConsumerLog
     private let backups: Backups
     private let archiver: Archiver
+    private let markers: MarkerWriter
 
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
@@ -69,6 +70,7 @@ package final class Retention {
         self.consumerLog = consumerLog
         self.backups = backups
         self.archiver = archiver
+        markers = MarkerWriter(lower, commits)
     }
 
     // MARK: - Expiring messages
@@ -81,6 +83,7 @@ package final class Retention {
         else { return }
         let expired = clocks.expireMessages(slot)
         counters.messagesExpired += UInt64(expired)
+        if groups[slot].configuration.writesDeleteMarkers { markers.advance(slot) }
         guard
             groups[slot].topic.mayTrim || groups[slot].topic.idCount > 0
                 || groups[slot].topic.removalQueueCount > 0
@@ -203,7 +206,8 @@ package final class Retention {
             case .chunk(let chunk):
                 budget -= chunk.bytes.count
                 groups[slot].topic.feedHead(chunk)
-            case .plan(let plan):
+            case .plan(var plan):
+                plan.bodiesFrom = LogIndex(.max)
                 readHead(plan, slot)
             case .gap, .end: return
             }
@@ -279,6 +283,7 @@ package final class Retention {
 
     /// Forgets the progress of a retired replica.
     func didRetire(_ slot: Int) {
+        markers.didRetire(slot)
         states[slot].replicatedTo = .zero
         states[slot].isReadingHead = false
     }
@@ -290,6 +295,11 @@ package final class Retention {
                 "wiber_messages_expired_total",
                 "Messages whose TTL this node expired as leader.",
                 counters.messagesExpired
+            ),
+            .counter(
+                "wiber_delete_markers_total",
+                "Delete markers that this node wrote as leader.",
+                markers.writtenCount
             ),
         ]
     }

@@ -7,10 +7,14 @@ import WiberTopic
 
 /// Builds the subject index of topics from their logs, and finishes interrupted rollups.
 ///
-/// Only topics that need the index or have TTLs are read. A rollup may delete more messages than
+/// Only topics that need the index or have TTLs are read. Their closed segments get summaries, so
+/// that the next start need not read the bodies (decision 35).
+///
+/// A rollup may delete more messages than
 /// one chunk can list. If its leader fails before all are listed, the next leader finishes it.
 package final class SubjectIndexer {
     private let log: LogScheduler
+    private let disk: DiskHealth
     private let diskReads: DiskReads
     private let groups: GroupTable
     private let commits: CommitQueue
@@ -34,10 +38,15 @@ package final class SubjectIndexer {
         var indexRead: (token: UInt64, from: Sequence)?
         /// Whether a disk read for unfinished rollups is in progress.
         var isReadingRollups = false
+        /// The first index of the last segment whose summary could not be read.
+        var unsummarized = LogIndex.zero
+        /// The first index of the last segment whose summary has been checked since the start.
+        var summarized = LogIndex.zero
     }
 
     init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
         log = lower.storage.log
+        disk = lower.storage.disk
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         self.commits = commits
@@ -51,7 +60,7 @@ package final class SubjectIndexer {
         for step in groups.indices {
             let slot = (firstSweptSlot + step) % groups.count
             guard groups[slot].topic.readsMessages, groups[slot].raft != nil else { continue }
-            if groups[slot].topic.lacksMessages { buildIndex(slot) }
+            if groups[slot].topic.lacksMessages { buildIndex(slot) } else { summarize(slot) }
             guard remaining > 0 else { continue }
             let isLeader = groups[slot].isLeader
             let limit = min(remaining, Self.subjectsPerSweep.perTopic)
@@ -79,6 +88,9 @@ package final class SubjectIndexer {
                 budget -= chunk.bytes.count
                 addToIndex(chunk, slot)
             case .plan(let plan):
+                if let segment = plan.closedSegmentStart, segment != states[slot].unsummarized {
+                    return readSummary(plan, of: segment, from: next, slot)
+                }
                 let id = groups[slot].id
                 let token = diskReads.start(plan) { [unowned self] in handle($0, of: id) }
                 states[slot].indexRead = (token, next)
@@ -107,22 +119,60 @@ package final class SubjectIndexer {
         }
     }
 
-    /// Adds the chunks from a disk read, unless the read was abandoned or the index was restarted.
+    /// Adds the chunks from a disk read.
     func finishIndexRead(_ group: GroupID, _ token: UInt64, _ chunks: [Chunk]) {
-        guard let slot = groups.slotOfGroup[group], let read = states[slot].indexRead,
-            read.token == token
-        else { return }
-        states[slot].indexRead = nil
-        // Skip the messages that expired during the read.
-        guard let next = groups[slot].topic.indexNeeds(), next >= read.from else { return }
+        guard let slot = endIndexRead(group, token) else { return }
         for chunk in chunks { addToIndex(chunk, slot) }
         buildIndex(slot)
+    }
+
+    /// Returns the slot of a finished read, unless it was abandoned or the index was restarted.
+    private func endIndexRead(_ group: GroupID, _ token: UInt64) -> Int? {
+        guard let slot = groups.slotOfGroup[group], let read = states[slot].indexRead,
+            read.token == token
+        else { return nil }
+        states[slot].indexRead = nil
+        // Skip the messages that expired during the read.
+        guard let next = groups[slot].topic.indexNeeds(), next >= read.from else { return nil }
+        return slot
     }
 
     /// Adds the next chunk, and skips any gap in the sequences before it.
     private func addToIndex(_ chunk: Chunk, _ slot: Int) {
         groups[slot].topic.skipIndex(to: chunk.header.baseSequence)
         groups[slot].topic.feedIndex(chunk)
+    }
+
+    // MARK: - Summaries
+
+    /// Schedules the summary of the next closed segment, unless the disk has other work.
+    private func summarize(_ slot: Int) {
+        let (id, after) = (groups[slot].id, states[slot].summarized)
+        guard !log.isSummarizing,
+            let segment = log.withStore({ $0.closedSegment(id, after: after) }), !log.isBusy,
+            disk.fullDisk == nil
+        else { return }
+        states[slot].summarized = segment.indices.lowerBound
+        if groups[slot].topic.liveCount(from: segment.baseSequence, to: segment.nextSequence) > 0 {
+            log.summarize(id, at: segment.indices.lowerBound)
+        }
+    }
+
+    /// Reads the summary page that lists `next`, and falls back to the bodies if there is none.
+    private func readSummary(_ plan: ReadPlan, of segment: LogIndex, from next: Sequence, _ slot: Int) {
+        let id = groups[slot].id
+        let token = diskReads.start(plan.forSummary) { [unowned self] event in
+            guard case .done(let pages, let token) = event else { return handle(event, of: id) }
+            guard let slot = endIndexRead(id, token) else { return }
+            let group = groups[slot]
+            let end = pages.first.flatMap { page in
+                try? SummaryPage.forEachMessage(in: page) { group.topic.feedIndex($0) }
+            }
+            if end == nil { states[slot].unsummarized = segment }
+            group.topic.finishFeeding(before: end ?? .zero)
+            buildIndex(slot)
+        }
+        states[slot].indexRead = (token, next)
     }
 
     // MARK: - Finishing rollups
@@ -170,5 +220,6 @@ package final class SubjectIndexer {
     func didRetire(_ slot: Int) {
         states[slot].indexRead = nil
         states[slot].isReadingRollups = false
+        states[slot].summarized = .zero
     }
 }

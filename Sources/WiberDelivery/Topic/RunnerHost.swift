@@ -175,7 +175,7 @@ final class RunnerHost: DispatchHost {
                     headers: message.body.headers,
                     payload: message.body.payload
                 )
-                guard !notes.isEmpty || sendsHeadersOnly else {
+                guard !notes.isEmpty || sendsHeadersOnly || message.body.hasFieldsWithoutHeaders else {
                     body(outgoing)
                     return outgoing.size
                 }
@@ -196,6 +196,15 @@ final class RunnerHost: DispatchHost {
             headers.removeLast()
         }
         if headers.isEmpty { headers.appendLiteral("NATS/1.0") }
+        if body.headers == nil, let id = body.id, body.internalID == nil {
+            headers.appendLiteral("\r\nNats-Msg-Id: ")
+            // A carriage return would end the header for some clients.
+            headers += id.filter { $0 != UInt8(ascii: "\r") }
+        }
+        if body.headers == nil, let time = body.eventTime {
+            headers.appendLiteral("\r\nWiber-Event-Time: ")
+            time.appendRFC3339(to: &headers)
+        }
         if notes.isLate { headers.appendLiteral("\r\nWiber-Late: true") }
         if let pin = notes.pin {
             headers.appendLiteral("\r\nNats-Pin-Id: ")
@@ -207,6 +216,13 @@ final class RunnerHost: DispatchHost {
         }
         headers.appendLiteral("\r\n\r\n")
         return headers
+    }
+}
+
+extension MessageBody {
+    /// Whether the text protocol has set a field that NATS clients expect in a header.
+    fileprivate var hasFieldsWithoutHeaders: Bool {
+        headers == nil && (id != nil && internalID == nil || eventTime != nil)
     }
 }
 

@@ -39,6 +39,7 @@ extension StreamConfiguration {
         consumerLimits.inactiveThreshold = stream.consumerInactiveThreshold
         consumerLimits.ackPendingMax = stream.consumerAckPendingMax
         allowsTimeToLive = topic.allowsTimeToLive
+        deleteMarkerTimeToLive = Int64(clamping: stream.deleteMarkerTimeToLive)
         metadata = ServerMetadata.added(
             to: WiberMetadata.added(to: stream.metadata, from: topic),
             requiredLevel: topic.allowsTimeToLive ? 1 : 0
@@ -92,6 +93,9 @@ extension StreamConfiguration {
         var stream = self
         if subjects.isEmpty { stream.subjects = [name] }
         if replicas == 0 { stream.replicas = Int64(defaultReplicas) }
+        if deleteMarkerTimeToLive > 0, !isPedantic {
+            (stream.allowsTimeToLive, stream.allowsRollup, stream.deniesPurge) = (true, true, false)
+        }
         guard duplicateWindow == 0 else { return stream }
         stream.duplicateWindow = Self.defaultWindow
         if (1..<Self.defaultWindow).contains(limits.age) {
@@ -124,6 +128,7 @@ extension StreamConfiguration {
         topic.allowsRollup = allowsRollup
         topic.allowsTimeToLive = allowsTimeToLive
         topic.stream.retentionPolicy = retentionPolicy
+        topic.stream.deleteMarkerTimeToLive = UInt64(deleteMarkerTimeToLive)
         topic.stream.isMemory = isMemory
         topic.stream.sendsNoAcks = sendsNoAcks
         topic.stream.firstSequence = firstSequence

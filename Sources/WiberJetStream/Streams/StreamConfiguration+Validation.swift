@@ -28,7 +28,7 @@ extension StreamConfiguration {
     func validate(old: Self?) throws(APIError) {
         guard replicas >= 0 else { throw .negativeReplicas }
         let rules =
-            sizeRules + (hasDurations(of: old) ? [] : durationRules) + [
+            sizeRules + markerRules + (hasDurations(of: old) ? [] : durationRules) + [
                 (replicas > 5 && replicas != old?.replicas, "maximum replicas is 5"),
                 (deniesPurge && allowsRollup, "roll-ups require the purge permission"),
                 (
@@ -66,6 +66,19 @@ extension StreamConfiguration {
             (window < 0, "duplicates window can not be negative"),
             (age != 0 && window > age, "duplicates window can not be larger then max age"),
             (window < Self.durationMin, "duplicates window needs to be >= 100ms"),
+        ]
+    }
+
+    private var markerRules: [Rule] {
+        guard deleteMarkerTimeToLive != 0 else { return [] }
+        return [
+            (deleteMarkerTimeToLive < 0, "subject delete marker TTL must not be negative"),
+            (
+                deleteMarkerTimeToLive < 1_000_000_000,
+                "subject delete marker TTL must be at least 1 second"
+            ),
+            (!allowsTimeToLive, "subject delete marker cannot be set if message TTLs are disabled"),
+            (!allowsRollup, "subject delete marker cannot be set if roll-ups are disabled"),
         ]
     }
 

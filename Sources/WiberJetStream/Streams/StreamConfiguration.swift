@@ -46,6 +46,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     var allowsRollup = false
     var consumerLimits = ConsumerLimits()
     var allowsTimeToLive = false
+    var deleteMarkerTimeToLive: Int64 = 0
     var metadata: [String: String] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
@@ -114,7 +115,7 @@ public struct StreamConfiguration: Equatable, Sendable {
             \.allowsTimeToLive,
             .invalidStream("message TTL status can not be disabled")
         ),
-        .unsupported("subject_delete_marker_ttl", "delete markers"),
+        Field("subject_delete_marker_ttl", \.deleteMarkerTimeToLive, .signed),
         .unsupported("allow_msg_counter", "counters"),
         .unsupported("allow_atomic", "atomic batches"),
         .unsupported("allow_msg_schedules", "message schedules"),

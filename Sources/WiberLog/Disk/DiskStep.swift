@@ -12,6 +12,7 @@ enum DiskStep: Sendable {
     case syncIfThere(path: String)
     case syncDirectory(path: String)
     case makeDirectory(path: String)
+    /// Deletes a file, and the summary of a segment with it.
     case remove(path: String)
     case rename(path: String, to: String)
     /// Renames a damaged file, if it exists, so that it is no longer part of the log.
@@ -23,9 +24,10 @@ enum DiskStep: Sendable {
     case syncAll
     case quarantine(path: String, offset: Int, count: Int)
     case quarantineBytes(path: String, offset: Int, [UInt8])
-    /// Writes zeros over a range, without extending the file.
+    /// Writes zeros over a range, without extending the file, and over the summary of a segment.
     case overwrite(path: String, range: Range<Int>)
     case truncate(path: String, size: Int)
+    case summarize(SubjectSummary)
 
     /// The parent directory of `path`, where `""` is the data directory.
     static func directory(of path: String) -> String {
@@ -51,13 +53,19 @@ enum DiskStep: Sendable {
             if try disk.size(path) != nil { try disk.sync(path) }
         case .syncDirectory(let path): try disk.syncDirectory(path)
         case .makeDirectory(let path): try disk.makeDirectory(path)
-        case .remove(let path): try disk.removeIfThere(path)
+        case .remove(let path):
+            if let summary = try SubjectSummary.existing(for: path, on: disk) {
+                try disk.removeIfThere(summary)
+            }
+            try disk.removeIfThere(path)
+        case .summarize(let summary): try summary.write(on: disk)
         case .truncate(let path, let size): try disk.truncate(path, to: size)
         case .rename(let path, let other):
             // After a full disk the whole job runs again, so the rename may already be done.
             if try disk.size(path) == nil, try disk.size(other) != nil { return }
             try disk.rename(path, to: other)
         case .setAside(let path):
+            try Self.eraseSummary(of: path, on: disk)
             if try disk.size(path) != nil { try disk.rename(path, to: path + SegmentName.damaged) }
         case .clear(let path):
             let names = try disk.list(path).filter(SegmentName.isOurs)
@@ -65,12 +73,21 @@ enum DiskStep: Sendable {
             if !names.isEmpty { try disk.syncDirectory(path) }
         case .removeDirectory(let path): try disk.removeDirectory(path)
         case .syncAll: try disk.syncAll()
-        case .overwrite(let path, let range): try disk.overwrite(path, range)
+        case .overwrite(let path, let range):
+            try Self.eraseSummary(of: path, on: disk)
+            try disk.overwrite(path, range)
         case .quarantine(let path, let offset, let count):
             try Quarantine.keep(path, at: offset, count: count, on: disk)
         case .quarantineBytes(let path, let offset, let bytes):
             try Quarantine.keep(bytes, from: path, at: offset, on: disk)
         }
+    }
+
+    private static func eraseSummary(of path: String, on disk: any Disk) throws(DiskError) {
+        guard let summary = try SubjectSummary.existing(for: path, on: disk) else { return }
+        try disk.overwrite(summary, 0..<Int.max)
+        try disk.sync(summary)
+        try disk.remove(summary)
     }
 
     /// Writes a batch with one call, or in pieces if it is large, to bound memory use.

@@ -26,6 +26,8 @@ public struct ReadPlan: Sendable {
     var frame: SegmentFrame?
     /// Whether the read feeds a compaction, which can ignore a damaged block table.
     var isForCompaction = false
+    /// Whether the read takes a page of the segment's subject summary.
+    var readsSummary = false
     /// The first entry whose bodies the caller needs.
     ///
     /// Earlier entries without message IDs may be returned as if erased. Their bodies are then
@@ -42,6 +44,7 @@ public struct ReadPlan: Sendable {
     /// - Throws: ``LogError`` if the segment is damaged or has been trimmed meanwhile. Repairable
     ///   damage includes its repair action.
     public func run(on disk: any Disk) throws(LogError) -> [Chunk] {
+        guard !readsSummary else { return summaryPage(on: disk) }
         let path = isUnlisted ? try unlistedFile(on: disk) : path
         var reader = try SegmentReader.open(path, on: disk)
         if !isForCompaction { try reader.checkForm(of: group, header) }

@@ -51,8 +51,10 @@ struct SegmentName: Equatable, Sendable {
         return base + (generation == 0 ? ".seg" : ".\(generation)\(form).seg")
     }
 
-    /// Whether a file is a segment, including an unfinished or replaced one.
-    static func isOurs(_ name: String) -> Bool { SegmentName(name) != nil || isLeftOver(name) }
+    /// Whether a file is a segment, including an unfinished or replaced one, or a summary.
+    static func isOurs(_ name: String) -> Bool {
+        SegmentName(name) != nil || isLeftOver(name) || SubjectSummary.segment(of: name) != nil
+    }
 
     /// Whether a file is an unfinished or replaced segment.
     static func isLeftOver(_ name: String) -> Bool {

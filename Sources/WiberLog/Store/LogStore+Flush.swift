@@ -14,8 +14,10 @@ extension LogStore {
     }
 
     /// Takes the pending background work, unless there is none or a flush is in flight.
-    public mutating func nextFlush() -> FlushJob? {
-        guard flushInFlight == nil, hasFlushWork else { return nil }
+    ///
+    /// The job also writes the subject summary of the closed segment that `summarizing` reads.
+    public mutating func nextFlush(summarizing: ReadPlan? = nil) -> FlushJob? {
+        guard flushInFlight == nil, hasFlushWork || summarizing != nil else { return nil }
         // Delete files first, because the writes may need their space.
         let removed = self.removals
         self.removals = []
@@ -29,6 +31,7 @@ extension LogStore {
         if isSync { addSyncs(&parts) }
         if due.isEmpty { isSyncRequested = false }
         let prepared = prepareFile(&parts)
+        if let summary = summarizing?.summary { parts.steps.append(.summarize(summary)) }
         let overwrite = takeOverwrite()
         parts.steps += overwrite?.steps ?? []
         let repairs = takeRepairs()
@@ -201,11 +204,8 @@ extension LogStore {
 
     private mutating func addSyncs(_ parts: inout Parts) {
         if Mutant.segmentsNotSynced.isOn { return }
-        if dirtyFiles.count > Self.syncedFilesMax {
-            parts.steps.append(.syncAll)
-        } else {
-            parts.steps += dirtyFiles.sorted().map(DiskStep.sync)
-        }
+        let areMany = dirtyFiles.count > Self.syncedFilesMax
+        parts.steps += areMany ? [.syncAll] : dirtyFiles.sorted().map(DiskStep.sync)
         parts.steps += dirtyDirectories.sorted().map(DiskStep.syncDirectory)
         dirtyFiles = []
         dirtyDirectories = []

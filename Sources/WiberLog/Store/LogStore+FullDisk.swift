@@ -93,7 +93,7 @@ extension DiskStep {
             .rename(let path, _), .setAside(let path), .clear(let path), .removeDirectory(let path),
             .quarantine(let path, _, _), .overwrite(let path, _), .truncate(let path, _):
             path == directory || path.hasPrefix(directory + "/")
-        case .syncAll, .quarantineBytes: false
+        case .syncAll, .quarantineBytes, .summarize: false
         }
     }
 }

@@ -2,7 +2,7 @@
 ///
 /// A file counts from when its creation is planned until it is deleted, so the figure is an upper
 /// bound. It excludes the files of damaged groups and the files that a previous process was about
-/// to delete. It also excludes quarantine, `logs/` and the small metadata files.
+/// to delete. It also excludes quarantine, subject summaries, `logs/` and the small metadata files.
 extension LogStore {
     /// Fills in the file sizes.
     func measure(_ statistics: inout LogStatistics) {

@@ -336,6 +336,9 @@ final class Compactor {
             ]
         )
         segmentRepair.didCompact(task.segment.path)
+        if let slot = groups.slotOfGroup[task.group], groups[slot].topic.readsMessages {
+            log.summarize(task.group, at: base)
+        }
     }
 
     // MARK: Metrics

@@ -75,6 +75,13 @@ struct Deadlines {
         )
     }
 
+    /// Appends a message of the log unless it is tracked already, and skips any gap before it.
+    mutating func feed(_ message: Message) {
+        guard next <= message.sequence else { return }
+        next = message.sequence
+        append(next, message.time, message.body.timeToLive, UInt32(clamping: message.length))
+    }
+
     /// Advances to `sequence`, past messages that have no TTL.
     mutating func skip(to sequence: Sequence) { next = max(next, sequence) }
 

@@ -33,7 +33,7 @@ extension TopicState {
     ) -> Int {
         guard wantsDeadlines, !limitsWait, deadlines != nil else { return 0 }
         var count = 0
-        while removals.queueCount < Self.removalQueueMax,
+        while removals.queueCount + markers.queueCount < Self.removalQueueMax,
             let entry = deadlines?.popDue(before: time, agingTime: agingTime)
         {
             if isRemoved(entry.sequence) { continue }
@@ -45,7 +45,8 @@ extension TopicState {
             }
             deadlines?.decide(entry)
             guard isLive(entry.sequence) else { continue }
-            removals.add(MessageIndex.Row(sequence: entry.sequence, length: entry.length))
+            let row = MessageIndex.Row(sequence: entry.sequence, length: entry.length)
+            if configuration.writesDeleteMarkers { markers.hold(row) } else { removals.add(row) }
             count += 1
         }
         if count > 0 { subjects.index?.goneFromWithin() }
@@ -62,16 +63,8 @@ extension TopicState {
             deadlines?.skip(to: chunk.header.nextSequence)
             return
         }
-        chunk.forEachMessage { message in
-            if message.sequence >= next {
-                deadlines?.skip(to: message.sequence)  // Skip erased messages.
-                deadlines?.append(
-                    message.sequence,
-                    message.time,
-                    message.body.timeToLive,
-                    UInt32(clamping: message.length)
-                )
-            }
+        chunk.forEachMessage(from: next) { message in
+            deadlines?.feed(message)
             return true
         }
         deadlines?.skip(to: chunk.header.nextSequence)
@@ -88,6 +81,7 @@ extension TopicState {
 
     /// Forgets the open chunk's TTLs, and abandons the uncommitted expiries.
     mutating func discardDeadlines() {
+        markers = MarkerChecks()
         guard let next = deadlines?.next else { return }
         if next > tail.nextSequence {
             deadlines?.truncate(from: tail.nextSequence)

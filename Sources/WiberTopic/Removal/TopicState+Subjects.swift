@@ -3,8 +3,8 @@ import WiberSubject
 
 /// The subject index, which serves per-subject limits and requests by subject.
 ///
-/// The index is built from the log on demand, while the topic is in use. Until it is complete,
-/// per-subject limits are not enforced and requests by subject are refused.
+/// The index is built from the log while the topic is in use. Until it is complete, per-subject
+/// limits are not enforced and requests by subject wait.
 extension TopicState {
     /// The maximum number of queued removals, which only those caused by a publish may exceed.
     public static let removalQueueMax = 1 << 16
@@ -56,7 +56,10 @@ extension TopicState {
             wantsIndex ? index?.next ?? .zero : committed.nextSequence,
             wantsDeadlines ? deadlines?.next ?? .zero : committed.nextSequence
         )
-        return next < committed.nextSequence ? next : nil
+        guard next < committed.nextSequence else { return nil }
+        let kept = min(firstKept(from: next), committed.nextSequence)
+        skipIndex(to: kept)
+        return kept < committed.nextSequence ? kept : nil
     }
 
     /// Creates a complete index for an empty topic, which has nothing to read.
@@ -82,6 +85,22 @@ extension TopicState {
     public mutating func feedIndex(_ chunk: Chunk) {
         feedDeadlines(chunk)
         if subjects.feed(chunk) { noteIndexMemory() }
+    }
+
+    /// Adds one committed message, of which only the subject, the size and the TTL are used.
+    ///
+    /// - Precondition: All earlier messages that still exist have been added.
+    public mutating func feedIndex(_ message: Message) {
+        guard message.sequence < openNext, !isRemoved(message.sequence) else { return }
+        deadlines?.feed(message)
+        subjects.feed(message)
+    }
+
+    /// Ends a series of single messages, which has covered all sequences before `end`.
+    public mutating func finishFeeding(before end: Sequence) {
+        skipIndex(to: end)
+        noteIndexMemory()
+        noteDeadlineMemory()
     }
 
     /// Queues the removal of up to `most` of the oldest messages that exceed a subject's limit.

@@ -52,6 +52,7 @@ struct TopicSubjects {
     mutating func configure(_ configuration: TopicConfiguration) {
         isRequired = configuration.retention.maxPerSubject != nil
         isExpected = configuration.allowsRollup || configuration.stream.allowsDirectGet
+            || configuration.stream.deleteMarkerTimeToLive > 0
         isRestoring = configuration.isRestoring
         wasOverBudget = false
         if !isWanted { drop() }
@@ -126,14 +127,20 @@ struct TopicSubjects {
             chunk.header.baseSequence <= next, next < chunk.header.nextSequence
         else { return false }
         chunk.forEachMessage(from: next) { message in
-            index?.skip(to: message.sequence)  // Skip erased messages.
-            let length = UInt32(clamping: message.length)
-            let row = MessageIndex.Row(sequence: message.sequence, length: length)
-            add(message.body.subject, row, isNew: false)
+            feed(message)
             return true
         }
         index?.skip(to: chunk.header.nextSequence)
         return true
+    }
+
+    /// Indexes a message of the log unless it is indexed already, and skips any gap before it.
+    mutating func feed(_ message: Message) {
+        guard let next = index?.next, next <= message.sequence else { return }
+        index?.skip(to: message.sequence)
+        let length = UInt32(clamping: message.length)
+        let row = MessageIndex.Row(sequence: message.sequence, length: length)
+        add(message.body.subject, row, isNew: false)
     }
 
     /// The number of a message's subject, or `nil` if the subject is not indexed.

@@ -29,6 +29,16 @@ struct HeadCursor {
     /// The next sequence to load, which is at least the topic's first sequence, `start`.
     func end(from start: Sequence) -> Sequence { rows.isEmpty ? start : max(start, next) }
 
+    /// The first row from `sequence` on, if it is loaded.
+    func first(from sequence: Sequence) -> Row? {
+        var (low, high) = (0, rows.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if rows[middle].sequence < sequence { low = middle + 1 } else { high = middle }
+        }
+        return low < rows.count ? rows[low] : nil
+    }
+
     /// Adds a chunk's rows from `start` on, if they continue the existing rows.
     mutating func feed(_ chunk: Chunk, from start: Sequence) {
         next = end(from: start)

@@ -137,8 +137,8 @@ extension TopicState {
             bodies: header.liveBytes
         )
         if let most = retention.maxBytes, bytes > most { return true }
-        guard let age = retention.maxAge, expiry.rawValue > age else { return false }
-        return row.time.rawValue < expiry.rawValue - age
+        return row.time < retention.expiredBefore(at: expiry)
+            && (!configuration.writesDeleteMarkers || row.sequence < markers.agedBefore)
     }
 
     /// Whether an entry is needed only to advance log time, so that IDs expire.

@@ -71,6 +71,10 @@ public struct PublishConditions: Equatable, Sendable {
     public var lastID: [UInt8]?
     /// The earlier messages to delete, if any.
     public var rollup: Rollup?
+    /// Whether the message is a delete marker, which no quota or memory budget refuses.
+    ///
+    /// A marker takes the place of an expired message, so the number of messages does not grow.
+    public var isDeleteMarker = false
 
     /// Creates the conditions of an unconditional publish.
     public init() {}

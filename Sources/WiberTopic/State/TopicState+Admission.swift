@@ -39,12 +39,13 @@ extension TopicState {
         }
         if let refusal = Self.refusal(of: body) { return .refused(refusal) }
         if let other = check(conditions, body) { return other }
-        if let refusal = refusalForMemory(body) { return .refused(refusal) }
+        let isLimited = !conditions.isDeleteMarker
+        if isLimited, let refusal = refusalForMemory(body) { return .refused(refusal) }
         let sequence = openNext
         beginIndexIfEmpty()
         let isIndexed = subjects.index?.next == sequence
         let isTimed = deadlines?.next == sequence
-        if let refusal = overQuota(body, conditions.rollup, isIndexed: isIndexed) {
+        if isLimited, let refusal = overQuota(body, conditions.rollup, isIndexed: isIndexed) {
             return .refused(refusal)
         }
         let length = builder.append(body, time: time)

@@ -53,6 +53,8 @@ public struct TopicState {
     /// The bytes charged to ``deadlineBudget``.
     var deadlineBytes = 0
     let deadlineBudget: DeadlineBudget
+    /// The expired messages that may still need a delete marker.
+    var markers = MarkerChecks()
     /// The ID of the last message in the log.
     ///
     /// `openID` also covers the open chunk.
@@ -83,8 +85,10 @@ public struct TopicState {
     public mutating func configure(_ new: TopicConfiguration) {
         guard new.dedupKey == configuration.dedupKey else { return }
         configuration = new
+        if !new.writesDeleteMarkers { markers.releaseAll(into: &removals) }
         if !mayTrim { head.reset() }
         subjects.configure(new)
+        subjects.index?.goneFromWithin()
         if !wantsDeadlines { dropDeadlines() }
         deadlines?.release()
         sweepSubjectsAgain()

@@ -9,7 +9,7 @@ extension NodeHarness {
     /// The segment files of a topic on one node, oldest first.
     func segments(_ topic: String, _ nodeIndex: Int) -> [String] {
         machines[nodeIndex].disk.paths.filter {
-            $0.hasPrefix("topics/") && $0.contains("-\(topic)/")
+            $0.hasPrefix("topics/") && $0.contains("-\(topic)/") && !$0.hasSuffix(".sum")
         }
     }
 

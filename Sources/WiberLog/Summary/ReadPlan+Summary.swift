@@ -1,0 +1,23 @@
+public import WiberBase
+
+/// Reads from the subject summary of a closed segment, instead of the segment itself.
+extension ReadPlan {
+    var summary: SubjectSummary? { trailer.map { SubjectSummary(segment: path, trailer: $0) } }
+
+    /// The first index of the planned segment if it is closed, and may thus have a summary.
+    public var closedSegmentStart: LogIndex? { trailer?.baseIndex }
+
+    /// A plan that reads the ``SummaryPage`` for this plan's sequence, and never fails.
+    ///
+    /// Its result is empty if there is no such page.
+    public var forSummary: ReadPlan {
+        var plan = self
+        plan.readsSummary = true
+        return plan
+    }
+
+    func summaryPage(on disk: any Disk) -> [Chunk] {
+        guard case .sequence(let sequence) = start else { return [] }
+        return summary?.page(of: sequence, on: disk).map { [$0] } ?? []
+    }
+}

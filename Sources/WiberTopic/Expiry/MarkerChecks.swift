@@ -1,0 +1,86 @@
+public import WiberBase
+import WiberSubject
+
+/// Holds back expired messages until the leader has decided whether they leave a delete marker.
+///
+/// The decision needs the message's subject and headers, which may have to be read from disk. A
+/// marker is admitted before its message is released. No log therefore has the deletion without the
+/// marker, and a later leader finds the marker and writes no second one (decision 35).
+struct MarkerChecks {
+    /// The sequence before which `max_age` may delete messages.
+    private(set) var agedBefore = Sequence.zero
+    /// The messages whose TTL has expired.
+    private var queue = RingBuffer<MessageIndex.Row>()
+
+    var queueCount: Int { queue.count }
+
+    /// Holds back a message whose TTL has expired.
+    mutating func hold(_ row: MessageIndex.Row) { queue.append(row) }
+
+    /// Lets the held messages expire without markers.
+    mutating func releaseAll(into removals: inout Removals) {
+        while let row = queue.popFirst() { removals.add(row) }
+    }
+
+    /// Returns the next message of `topic` that has expired by the time `expiry`.
+    static func next(in topic: inout TopicState, expiry: Timestamp) -> Sequence? {
+        guard topic.configuration.writesDeleteMarkers, !topic.limitsWait else { return nil }
+        while let row = topic.markers.queue.first {
+            if topic.isLive(row.sequence) { return row.sequence }
+            topic.markers.queue.popFirst()
+        }
+        let oldest = topic.configuration.retention.expiredBefore(at: expiry)
+        while let row = topic.head.first(from: topic.markers.agedBefore), row.time < oldest,
+            row.sequence < topic.floor
+        {
+            if topic.isLive(row.sequence) { return row.sequence }
+            topic.markers.agedBefore = row.sequence.next
+        }
+        return nil
+    }
+
+    /// Lets the message that ``next(in:expiry:)`` has just returned expire.
+    static func release(_ sequence: Sequence, in topic: inout TopicState) {
+        if let row = topic.markers.queue.popFirst() {
+            topic.remove(row.sequence, length: row.length)
+        } else {
+            topic.markers.agedBefore = sequence.next
+        }
+    }
+
+    /// Returns whether a subject has no other message that is not about to be deleted.
+    func isLast(_ message: Message, in topic: TopicState) -> Bool {
+        guard let number = topic.number(of: message.body) else { return false }
+        guard topic.newestSequence(of: message.body) == message.sequence else { return false }
+        let older = topic.index?.rows(number, from: agedBefore, before: message.sequence) ?? []
+        return !older.reversed().contains { topic.isLive($0.sequence) }
+    }
+}
+
+/// Delete markers, on the leader.
+extension TopicState {
+    /// The next message that has expired by the time `expiry`, and waits for ``expire(_:)``.
+    public mutating func nextExpired(at expiry: Timestamp) -> Sequence? {
+        MarkerChecks.next(in: &self, expiry: expiry)
+    }
+
+    /// Whether the expiry of a message leaves its subject without messages.
+    public func isLastOfSubject(_ message: Message) -> Bool {
+        isIndexComplete && markers.isLast(message, in: self)
+    }
+
+    /// Lets the message that ``nextExpired(at:)`` has just returned expire.
+    public mutating func expire(_ sequence: Sequence) { MarkerChecks.release(sequence, in: &self) }
+}
+
+extension TopicConfiguration {
+    /// Whether the expiry of a subject's last message leaves a delete marker.
+    public var writesDeleteMarkers: Bool { stream.deleteMarkerTimeToLive > 0 && !stream.isSealed }
+}
+
+extension TopicConfiguration.Retention {
+    /// The timestamp before which messages exceed the age limit at the time `expiry`.
+    func expiredBefore(at expiry: Timestamp) -> Timestamp {
+        Timestamp(expiry.rawValue - min(expiry.rawValue, maxAge ?? .max))
+    }
+}

@@ -144,7 +144,7 @@ final class DeadLetterCourier: Job {
                 return .success(slot)
             }
         } else {
-            text = "Topic \(name) does not exist. Create it with `wiber topic add \(name)`."
+            text = "Topic '\(name)' does not exist. Create it with `wiber topic add \(name)`."
         }
         return .failure(Obstacle(text: text))
     }

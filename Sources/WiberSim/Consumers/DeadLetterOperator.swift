@@ -16,7 +16,7 @@ final class DeadLetterOperator {
 
     /// Schedules the next action, until the topic takes all copies for good.
     func live(_ world: World) {
-        guard openCount < 2 else { return }
+        guard openCount < 2 else { return session.disconnect(world) }
         let pauseMax: UInt64 = world.areFaultsOver ? 500_000_000 : 4_000_000_000
         world.after(random.draw(200_000_000...pauseMax)) { [self] world in
             if session.isOpen { configure(world) } else { session.connect(world) }

@@ -17,7 +17,7 @@ extension EndToEnd {
             _ = try succeed("consumer add S C --max-deliver 2 --ack-wait 1h")
             #expect(try node.run("consumer redrive S C").errors.contains("no dead-letter topic"))
             let edited = try succeed("consumer edit S C --dead-letters D")
-            #expect(edited.errors.contains("Topic D does not exist"), "\(edited)")
+            #expect(edited.errors.contains("Topic 'D' does not exist"), "\(edited)")
 
             let script = try PythonScript("dead_letters.py", on: cluster)
             func wait(for word: String) throws {

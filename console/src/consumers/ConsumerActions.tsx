@@ -78,8 +78,8 @@ function RedriveDialog({ consumer, onClose }: DialogProps) {
       title={`Redrive ${consumer.name}`} submitLabel="Redrive" canSubmit={canSubmit} onSubmit={redrive} onClose={onClose}
     >
       <p className="wide">
-        This appends the consumer’s dead letters to {consumer.stream_name} again, and then deletes them from {source}.
-        Other durable consumers skip the new messages.
+        This appends the consumer’s dead letters to <code>{consumer.stream_name}</code> again, and then deletes them
+        from <code>{source}</code>. Other durable consumers skip the new messages.
       </p>
       <Field label="Maximum number" hint="The oldest go first.">
         <TextInput placeholder="All" value={count} onChange={(text) => setCount(text.trim())} />

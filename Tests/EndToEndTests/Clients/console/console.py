@@ -225,6 +225,26 @@ class Steps:
         self.visit("consumers/orders/mail")
         expect(page.get_by_text("The topic orders has no consumer mail")).to_be_visible()
 
+    def test_dead_letters_are_counted_and_sent_back(self):
+        page, cluster = self.page, self.cluster
+        wiber(cluster, "topic", "add", "jobs")
+        wiber(cluster, "consumer", "add", "jobs", "work", "--dead-letters", "failed")
+        for subject in ["jobs.a", "jobs.b", "jobs.b"]:
+            wiber(cluster, "pub", subject, "payload")
+        wiber(cluster, "consumer", "next", "jobs", "work", "--term", "--count", "3")
+        self.visit("consumers/jobs/work")
+        expect(page.get_by_text("Dead letters blocked", exact=True)).to_be_visible()
+        expect(page.locator("main")).to_contain_text("Topic 'failed' does not exist")
+        expect(figure(page, "Waiting for their copy")).to_have_text("3")
+        wiber(cluster, "topic", "add", "failed")
+        expect(figure(page, "Copied")).to_have_text("3")
+        submit(fill_dialog(page, "Redrive", {"Subject": "jobs.b"}), "Redrive")
+        expect(page.get_by_text("Sent 2 dead letters back to work.")).to_be_visible()
+        expect(figure(page, "Pending")).to_have_text("2")
+        self.visit("consumers")
+        for topic in ["jobs", "failed"]:
+            wiber(cluster, "topic", "rm", topic, "--yes")
+
     def test_keys_are_filtered_and_paged(self):
         page = self.page
         self.visit("buckets")

@@ -76,7 +76,12 @@ let package = Package(
         pure("WiberLog", ["WiberBase"]),
         pure("WiberSubject", ["WiberBase"]),
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
-        pure("WiberMeta", ["WiberBase"]),
+        pure(
+            "WiberMeta",
+            [
+                "WiberBase", "WiberSubject",
+            ]
+        ),
         pure("WiberWire", ["WiberBase", "WiberTime"]),
         pure(
             "WiberConsumer",
@@ -146,8 +151,8 @@ let package = Package(
             "WiberDelivery",
             [
                 "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberJetStream",
-                "WiberLog", "WiberRaft", "WiberReplica", "WiberShard", "WiberStorage",
-                "WiberSubject", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberLog", "WiberMeta", "WiberRaft", "WiberReplica", "WiberShard",
+                "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         pure(

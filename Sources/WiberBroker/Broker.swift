@@ -32,6 +32,8 @@ package final class Broker {
     package let purger: Purger
     package let messages: MessageReader
     package let admin: AdminService
+    package let copies: CopyWriter
+    package var republisher: Republisher { admission.republisher }
 
     /// Creates the components on top of the lower layers.
     package init(
@@ -69,6 +71,7 @@ package final class Broker {
         restorer = Restorer(lower, commits, consumerLog, purger)
         messages = MessageReader(lower, archive)
         admin = AdminService(lower, backups, messages)
+        copies = CopyWriter(lower, commits, consumerLog, idle, admission)
         backups.onEnd = { [unowned retention] slot in retention.trimFiles(slot) }
     }
 
@@ -84,6 +87,7 @@ package final class Broker {
         publisher.flush(slot)
         backups.endTurn(of: slot)
         restorer.advance(slot)
+        consumerLog.checkpointPositions(slot)
         commits.answerWaiters(slot)  // A duplicate of a committed message needs no new commit.
     }
 
@@ -106,6 +110,7 @@ package final class Broker {
         failAccepted(slot)
         publisher.returnForwards(slot)
         consumerLog.stopLeading(slot)
+        republisher.stopLeading(slot)
     }
 
     /// Abandons the disk reads for a retired replica.

@@ -14,6 +14,8 @@ package final class TopicReports {
     private let groups: GroupTable
     private let leadership: Leadership
 
+    /// Returns the progress of the mirror or the sources of the topic in a slot that this node leads.
+    package var describeOrigins: (Int) -> [OriginStatus] = { _ in [] }
     /// The state of each group, by slot.
     private var states: ContiguousArray<State> = []
 
@@ -167,6 +169,7 @@ package final class TopicReports {
         )
         report.firstTime = firstTime(slot) ?? .zero
         report.consumers = states[slot].consumerCount
+        report.origins = describeOrigins(slot)
         return report
     }
 }

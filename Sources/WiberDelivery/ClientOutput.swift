@@ -43,6 +43,8 @@ package final class ClientOutput {
 
     /// Publishes a message of this node, which a topic may capture.
     package func publish(_ payload: [UInt8], to subject: [UInt8]) {
-        outlet?.publish(payload, to: subject)
+        payload.withUnsafeBytes { payload in
+            subject.withUnsafeBytes { outlet?.publish(NATSPublish(subject: $0, payload: payload)) }
+        }
     }
 }

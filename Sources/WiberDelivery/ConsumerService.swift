@@ -16,7 +16,7 @@ package import WiberWire
 /// them when it stops leading. On the other replicas, the service keeps the copies of volatile
 /// consumers.
 package final class ConsumerService: InterestOracle {
-    private let context: DeliveryContext
+    let context: DeliveryContext
     private let groups: GroupTable
     private let consumerLog: ConsumerLog
     private let scheduler: Scheduler
@@ -87,7 +87,11 @@ package final class ConsumerService: InterestOracle {
     /// Follows a change of a topic's settings.
     package func didUpdate(_ slot: Int) { topics[slot]?.followPolicy() }
 
-    package func isWanted(_ sequence: Sequence, subject: UnsafeRawBufferPointer?, _ slot: Int) -> Bool {
+    package func isWanted(
+        _ sequence: Sequence,
+        subject: UnsafeRawBufferPointer?,
+        _ slot: Int
+    ) -> Bool {
         topics[slot]?.reaper?.isWanted(sequence, subject: subject) ?? true
     }
 

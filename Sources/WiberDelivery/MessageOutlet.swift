@@ -11,7 +11,7 @@ package protocol MessageOutlet: AnyObject {
     /// Sends a message to the subscribers of `target`. They see the message's own subject.
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer)
     /// Publishes a message of this node, which a topic may capture.
-    func publish(_ payload: [UInt8], to subject: [UInt8])
+    func publish(_ message: NATSPublish)
     /// Returns the subjects that gained or lost a subscriber since the last call.
     ///
     /// The result is `nil` if any subject may be affected.

@@ -19,6 +19,7 @@ struct NodeDependencies {
     let cluster: Cluster
     let broker: Broker
     let consumers: ConsumerService
+    let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
 }

@@ -73,6 +73,8 @@ extension Mutant {
         case .eraseForgottenAtStart: "no file contains an erased message"
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment:
             "invariant: Consumer state"
+        case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:
+            "invariant: Copies"
         case .deliveredBeforeCommit: "invariant: Committed deliveries"
         case .cursorAheadOfRuns, .ackMovesCursor: "invariant: Consumer acknowledgements"
         case .ackConfirmedAtOnce, .infoFromMemory: "invariant: Confirmed progress"

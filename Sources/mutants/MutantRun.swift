@@ -119,6 +119,8 @@ extension Mutant {
             .nodes(.nodes)
         case .levelRaisedEarly: .nodes(.upgrades)
         case .unformedVotes, .termsShared, .otherStoreAccepted: .nodes(.wipes)
+        case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:
+            .nodes(.copies)
         case .checkpointEndsAtOnce, .stateTrimmed, .replayFromLastSegment, .cursorAheadOfRuns,
             .deliveredBeforeCommit, .ackMovesCursor, .ackConfirmedAtOnce, .infoFromMemory,
             .deletedStillPending, .deletedStillOpen, .pendingZeroEarly, .pullsForgotten,

@@ -80,8 +80,9 @@ package struct RestoreRun {
             guard let target else { return }
             if block.last.rawValue > restored { try post("import", bytes, target) }
             observer(progress)
-        case .consumers:
-            if let target, !changes.omitsConsumers { try post("import", bytes, target) }
+        case .consumers(let block):
+            guard let target, !changes.omitsConsumers || block.hasPositions else { return }
+            try post("import", bytes, target)
         case .end(var end, var entry):
             guard let target else { return }
             if changes.omitsConsumers { (end.consumers, entry.consumers) = (0, 0) }

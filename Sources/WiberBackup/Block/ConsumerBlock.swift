@@ -11,6 +11,8 @@ public import WiberBase
 public struct ConsumerBlock: Equatable, Sendable {
     /// The maximum size of the records, which must fit into one log entry.
     public static let recordsMax = 768 << 10
+    /// The first byte of a position record.
+    private static let positionTag: UInt8 = 16
 
     /// The sequence of the last message, which must be restored before this block.
     public let last: Sequence
@@ -25,6 +27,9 @@ public struct ConsumerBlock: Equatable, Sendable {
         self.nextSequence = nextSequence
         self.records = records
     }
+
+    /// Whether the records are the positions of a mirror or of sources, which have their own block.
+    public var hasPositions: Bool { records.first == Self.positionTag }
 
     /// The encoded payload, without the block's header.
     public var payload: [UInt8] {

@@ -62,7 +62,7 @@ public struct BackupCheck: Sendable {
             guard consumers.last == current.last,
                 consumers.nextSequence == current.topic.nextSequence
             else { throw .misplaced(.consumers) }
-            current.hasConsumers = true
+            if !consumers.hasPositions { current.hasConsumers = true }
             open = current
             return .consumers(consumers)
         case .end:

@@ -287,6 +287,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     case keyReleasedBeforeCommit
     /// A new leader does not read the keys of the deliveries that it inherits.
     case keysForgottenOnFailover
+    /// The position of a source counts even if the chunk after it was lost.
+    case positionWithoutChunk
+    /// A source stores messages without logging its position.
+    case positionNotLogged
+    /// A checkpoint leaves out the positions of sources.
+    case positionsNotRestated
+    /// Entries without messages advance a mirror's log time.
+    case mirrorMovesTime
 
     #if Mutants
     /// The active mutant, which is set once at startup.

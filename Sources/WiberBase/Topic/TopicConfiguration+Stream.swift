@@ -21,7 +21,8 @@ extension TopicConfiguration {
     /// The reason why the retention policy conflicts with another setting, if it does.
     public var retentionRefusal: String? {
         guard stream.retentionPolicy != .limits, keepFrom != nil || isArchived else { return nil }
-        return "A topic with \(stream.retentionPolicy.name) retention deletes acknowledged messages,"
+        return
+            "A topic with \(stream.retentionPolicy.name) retention deletes acknowledged messages,"
             + " so it cannot have \(isArchived ? "an archive" : "keep_from"). Use limits retention."
     }
 
@@ -65,6 +66,8 @@ extension TopicConfiguration {
         public var allowsDirectGet = false
         /// The lifetime of the marker for a subject that has expired, in nanoseconds; 0 for none.
         public var deleteMarkerTimeToLive: UInt64 = 0
+        /// The subject transform, republishing, and the mirror or the sources.
+        public var copying = Copying()
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

@@ -37,6 +37,8 @@ package final class ConsumerLog {
 
     /// The maximum number of entries in memory that one step of a replay visits.
     private static let entriesPerStep = 4_096
+    /// The growth of the log that justifies stating a position again, in bytes.
+    private static let growthPerPosition = 512
 
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
@@ -50,6 +52,10 @@ package final class ConsumerLog {
         var checkpointStart = LogIndex.zero
         /// The number of this leader's state entries that are not applied yet.
         var unapplied: UInt64 = 0
+        /// The positions of the mirror or the sources, once this leader has appended one.
+        var appendedPositions: CopyPositions?
+        /// The last state entry of this leader that has more than a position.
+        var lastConsumerEntry = LogIndex.zero
     }
 
     private enum Phase {
@@ -69,6 +75,7 @@ package final class ConsumerLog {
 
         mutating func apply(_ chunk: Chunk) throws(CodecError) {
             growth &+= UInt64(chunk.header.length)
+            consumers.positions.follow(chunk.id)
             guard chunk.header.kind == .state else { return }
             let entry = try StateEntry.apply(chunk, to: &consumers)
             if entry.stateFrom != lastEntry.stateFrom { growth = 0 }
@@ -229,6 +236,61 @@ package final class ConsumerLog {
     /// - Precondition: ``mayAppend(_:)``.
     @discardableResult
     package func append(_ piece: StatePiece, _ slot: Int) -> LogIndex {
+        var piece = piece
+        let positions = appendedPositions(slot)
+        if positions.count > 0, piece.leavesNone {
+            // The positions are all that is left, so this entry is a complete checkpoint.
+            (piece.leavesNone, piece.startsCheckpoint, piece.endsCheckpoint) = (false, true, true)
+        }
+        var restated = piece.startsCheckpoint ? positions.restated : []
+        if Mutant.positionsNotRestated.isOn { restated = [] }
+        piece.records += restated
+        states[slot].lastConsumerEntry = groups[slot].lastEntry.index.next
+        return propose(piece, slot)
+    }
+
+    /// Returns the positions of the mirror or the sources at the end of the leader's log.
+    package func appendedPositions(_ slot: Int) -> CopyPositions {
+        states[slot].appendedPositions ?? states[slot].replayed.consumers.positions
+    }
+
+    /// Appends the position of a mirror or a source, which counts together with the open chunk.
+    ///
+    /// - Precondition: ``mayAppend(_:)``, and the caller seals the open chunk next.
+    func append(_ position: CopyPosition, for key: UInt64, _ slot: Int) {
+        var positions = appendedPositions(slot)
+        var records: [UInt8] = []
+        if positions[key] == nil, positions.count == CopyPositions.countMax {
+            let used = Set(groups[slot].configuration.stream.copying.origins.map(\.key))
+            for unused in positions.keys.filter({ !used.contains($0) }).prefix(1) {
+                positions[unused] = nil
+                records += CopyPositions.record(CopyPosition(), for: unused, awaitsChunk: false)
+            }
+        }
+        positions[key] = position
+        states[slot].appendedPositions = positions
+        let awaitsChunk = !groups.withTopic(slot) { $0.isBuilderEmpty }
+        records += CopyPositions.record(position, for: key, awaitsChunk: awaitsChunk)
+        _ = propose(StatePiece(records: records), slot)
+    }
+
+    /// Writes a checkpoint if one is due in a topic that has positions and no logged consumers.
+    ///
+    /// In other topics, the checkpoints of the consumers include the positions.
+    func checkpointPositions(_ slot: Int) {
+        let state = states[slot]
+        guard state.replayed.consumers.positions.count > 0, state.replayed.consumers.count == 0,
+            state.replayed.growth >= log.withStore({ $0.segmentSize }),
+            state.replayed.growth >= Self.growthPerPosition
+                * state.replayed.consumers.positions.count,
+            state.lastConsumerEntry <= groups[slot].applied, mayAppend(slot)
+        else { return }
+        var piece = StatePiece(records: [])
+        piece.leavesNone = true
+        append(piece, slot)
+    }
+
+    private func propose(_ piece: StatePiece, _ slot: Int) -> LogIndex {
         let (group, state) = (groups[slot], states[slot])
         let id = EntryID(index: group.lastEntry.index.next, term: group.raft?.currentTerm ?? .zero)
         var entry = StateEntry(stateFrom: state.appendedFrom ?? state.replayed.lastEntry.stateFrom)
@@ -255,7 +317,11 @@ package final class ConsumerLog {
     // MARK: - Lifecycle
 
     /// Forgets the entries that this node appended as the leader.
-    func stopLeading(_ slot: Int) { (states[slot].appendedFrom, states[slot].unapplied) = (nil, 0) }
+    func stopLeading(_ slot: Int) {
+        let state = states[slot]
+        (state.appendedFrom, state.unapplied) = (nil, 0)
+        (state.appendedPositions, state.lastConsumerEntry) = (nil, .zero)
+    }
 
     /// Discards the state of a retired replica, or of a slot that now holds another group.
     func reset(_ slot: Int) { states.store(State(), at: slot) }

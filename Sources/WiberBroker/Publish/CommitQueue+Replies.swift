@@ -85,6 +85,10 @@ extension CommitQueue {
                 "The subject belongs to topic \(name), which does not match"
                 + " Nats-Expected-Stream. The message was not stored."
             return .failed(.wrongTopic, text, count: count)
+        case .mirror:
+            let text =
+                "Topic \(name) is a mirror, and accepts no messages. Publish to its origin."
+            return .failed(.copy, text, count: count)
         case .restoring:
             let text =
                 "Topic \(name) is being restored from a backup. The message was not stored."

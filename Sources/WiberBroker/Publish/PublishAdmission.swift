@@ -5,6 +5,7 @@ import WiberRaft
 import WiberReplica
 import WiberShard
 import WiberStorage
+import WiberSubject
 import WiberTopic
 import WiberTransport
 import WiberWire
@@ -26,6 +27,8 @@ final class PublishAdmission {
     private let commits: CommitQueue
     private let idle: IdleExpiry
     unowned var interest: (any InterestOracle)?
+    let mapper: SubjectMapper
+    let republisher: Republisher
 
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
@@ -72,6 +75,8 @@ final class PublishAdmission {
         topicSync = lower.cluster.topicSync
         self.commits = commits
         self.idle = idle
+        mapper = SubjectMapper(groups)
+        republisher = Republisher(groups)
     }
 
     // MARK: - Admitting publishes
@@ -93,6 +98,7 @@ final class PublishAdmission {
             group.configuration.retention.maxPerSubject != nil
             && (group.configuration.stream.discardsNewPerSubject
                 || !group.configuration.quota.isUnlimited)
+            || group.configuration.stream.copying.republish != nil
             || body.headers.map(PublishHeaders.needsIndex) ?? false
         guard needsIndex, groups.withTopic(slot, { $0.awaitsIndex() }) else { return false }
         shard.requestSweep(by: shard.now + .milliseconds(5))
@@ -181,9 +187,23 @@ final class PublishAdmission {
         return groups[slot].configuration.deleteAfterIdle == nil || idle.hasClaim(slot)
     }
 
-    /// Checks a publish of `length` encoded bytes, and adds it to the open chunk if it passes.
+    /// Applies the topic's transform to a publish of `length` encoded bytes, and decides on it.
     private func decide(_ slot: Int, _ publish: MessageBody, length: Int) -> Decision {
+        guard let subject = mapper.subject(of: publish, slot) else {
+            return decide(slot, mapped: publish, length: length)
+        }
+        guard subject.count <= SubjectTransform.lengthMax else { return .refused(.tooLarge) }
+        return subject.withUnsafeBytes { subject in
+            var body = publish
+            body.subject = subject
+            return decide(slot, mapped: body, length: body.encodedLength)
+        }
+    }
+
+    /// Checks a publish of `length` encoded bytes, and adds it to the open chunk if it passes.
+    private func decide(_ slot: Int, mapped publish: MessageBody, length: Int) -> Decision {
         let group = groups[slot]
+        guard !group.configuration.isMirror else { return .refused(.mirror) }
         guard !group.configuration.isRestoring else { return .refused(.restoring) }
         guard !group.configuration.stream.isSealed else { return .refused(.sealed) }
         let sizeMax = group.configuration.stream.messageSizeMax
@@ -221,27 +241,12 @@ final class PublishAdmission {
         } catch {
             return .refused(error.outcome, detail: error.detail)
         }
-        let digest = groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
         let now = clocks.messageTime(slot)
         let lengthMax = length + MessageBody.growthMax
         if !groups.withTopic(slot, { $0.fits(length: lengthMax, wall: now) }) { commits.seal(slot) }
         if conditions.lastID != nil, !group.topic.knowsLastID { findLastID(slot) }
-        let admission = group.topic.admit(
-            body,
-            digest: digest,
-            wall: now,
-            conditions: conditions
-        )
-        switch admission {
-        case .accepted(let sequence, let timestamp):
-            shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
-            clocks.updatedClock(slot)
-            if group.configuration.stream.retentionPolicy == .interest,
-                interest?.isWanted(sequence, subject: body.subject, slot) == false
-            {
-                group.topic.remove(sequence, length: UInt32(clamping: body.encodedLength))
-            }
-            return .accepted(sequence)
+        switch append(body, conditions, at: now, slot) {
+        case .accepted(let sequence, _): return .accepted(sequence)
         case .duplicate(let first, let index): return .duplicate(of: first, at: index)
         case .conflict(let last):
             return .conflict(BatchState.Outcome(first: last, count: 1, kind: .conflict))
@@ -256,6 +261,29 @@ final class PublishAdmission {
             }
             return .refused(reason.outcome)
         }
+    }
+
+    /// Adds a message that fits to the open chunk, unless the topic's state rules it out.
+    func append(
+        _ body: MessageBody,
+        _ conditions: PublishConditions,
+        at time: Timestamp,
+        _ slot: Int
+    ) -> Admission {
+        let group = groups[slot]
+        let digest = groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
+        let previous = republisher.previousSequence(of: body, slot)
+        let admission = group.topic.admit(body, digest: digest, wall: time, conditions: conditions)
+        guard case .accepted(let sequence, let timestamp) = admission else { return admission }
+        shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
+        clocks.updatedClock(slot)
+        if group.configuration.stream.retentionPolicy == .interest,
+            interest?.isWanted(sequence, subject: body.subject, slot) == false
+        {
+            group.topic.remove(sequence, length: UInt32(clamping: body.encodedLength))
+        }
+        if let previous { republisher.didAdmit(sequence, previous: previous, slot) }
+        return admission
     }
 
     /// Parses the `Nats-` headers of a publish, and checks them against the topic's configuration.
@@ -325,7 +353,11 @@ final class PublishAdmission {
     // MARK: - Lifecycle and metrics
 
     /// Clears the state of a slot that now holds another group, or none.
-    func reset(_ slot: Int) { states.store(State(), at: slot) }
+    func reset(_ slot: Int) {
+        states.store(State(), at: slot)
+        mapper.reset(slot)
+        republisher.stopLeading(slot)
+    }
 
     /// Abandons the search for the last ID of a retired replica.
     func didRetire(_ slot: Int) { states[slot].isReadingLastID = false }
@@ -341,6 +373,11 @@ final class PublishAdmission {
                 "wiber_publishes_refused_total",
                 "Publishes that this node rejected as leader for their content or conditions.",
                 counters.refusedPublishes
+            ),
+            .counter(
+                "wiber_republished_total",
+                "Committed messages that this node has republished.",
+                republisher.publishCount
             ),
             .counter(
                 "wiber_refused_quota_total",

@@ -71,6 +71,12 @@ package struct PublishHeaders {
                 "atomic publish is disabled: Wiber does not support the Nats-Batch-Id header."
             )
         }
+        if NATSHeaders.value(of: "Nats-Stream-Source", in: headers) != nil {
+            return (
+                .copy,
+                "message stream source header is not allowed: remove Nats-Stream-Source."
+            )
+        }
         if NATSHeaders.value(of: "Nats-Incr", in: headers) != nil {
             return (
                 .counter,

@@ -12,11 +12,39 @@ struct TopicDetails {
     }
 
     func print() {
-        DetailSection.print([
-            DetailSection.lines("Configuration", configuration),
-            DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
-            ["Replicas"] + replicas.lines,
-        ])
+        DetailSection.print(
+            [
+                DetailSection.lines("Configuration", configuration),
+                DetailSection.lines("Limits", limits), DetailSection.lines("State", state),
+                ["Replicas"] + replicas.lines,
+            ] + origins
+        )
+    }
+
+    /// One section for the mirror, or for each source.
+    private var origins: [[String]] {
+        (fields["origins"] as? [[String: Any]] ?? []).map { entry in
+            let origin = TopicDetails(entry)
+            let rules = (entry["rules"] as? [[String: Any]] ?? []).compactMap(Self.rule)
+            let kind = origin.text("kind") == "mirror" ? "Mirror of" : "Source"
+            let rows: [Row] = [
+                ("Subjects", rules.isEmpty ? "all" : rules.joined(separator: ", ")),
+                ("Read up to", origin.count("sequence")), ("Lag", origin.count("lag")),
+                (
+                    "Last contact",
+                    origin.text("last_contact").map { "\($0.prefix(19))Z" } ?? "never"
+                ),
+                ("Error", origin.text("error")),
+            ]
+            return DetailSection.lines("\(kind) \(origin.text("name") ?? "")", rows)
+        }
+    }
+
+    /// Describes a filter or a transform, or returns `nil` if it keeps all subjects as they are.
+    private static func rule(_ fields: [String: Any]) -> String? {
+        let (source, destination) = (fields["source"] as? String, fields["destination"] as? String)
+        guard let destination, !destination.isEmpty else { return source == "" ? nil : source }
+        return "\(source.flatMap { $0.isEmpty ? nil : $0 } ?? ">") as \(destination)"
     }
 
     private var configuration: [Row] {
@@ -24,6 +52,8 @@ struct TopicDetails {
             ("Name", topic.name),
             ("Description", text("description")),
             ("Subjects", list("subjects") ?? "none"),
+            ("Subject transform", (fields["transform"] as? [String: Any]).flatMap(Self.rule)),
+            ("Republish", (fields["republish"] as? [String: Any]).flatMap(Self.rule)),
             ("Required tags", list("placement", "tags")),
             ("Spread by", text("placement", "spread")),
             ("Deduplication", deduplication),
@@ -79,7 +109,9 @@ struct TopicDetails {
     }
 
     private var deduplication: String {
-        guard let key = text("dedup", "by"), key != "none" else { return "off" }
+        guard let key = text("dedup", "by"), key != "none",
+            value(["dedup", "window_ms"]) as? UInt64 != 0
+        else { return "off" }
         let window = duration("dedup", "window_ms") ?? "0s"
         return "by \(key == "id" ? "message ID" : key), within \(window)"
     }

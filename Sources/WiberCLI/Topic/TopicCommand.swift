@@ -39,6 +39,8 @@ struct TopicCommand: ParsableCommand {
                   wiber topic add settings --max-per-subject 1 --rollup
                   wiber topic add sessions --message-ttl --default-ttl 1h
                   wiber topic add jobs --replicas 1 --dedup content --dedup-window 1h
+                  wiber topic add orders-copy --mirror orders
+                  wiber topic add all-orders --source orders-eu --source orders-us
                   wiber topic add fast --tag ssd --spread zone --quota-bytes 100GiB
                 """,
             aliases: ["create", "new"]
@@ -49,11 +51,12 @@ struct TopicCommand: ParsableCommand {
         var replicas: Int?
         @Option(help: "Detect duplicate messages by: id, content or none. (default: id)")
         var dedup: String?
+        @OptionGroup var origins: OriginOptions
         @OptionGroup var limits: TopicLimits
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            var body = limits.body
+            var body = limits.body.merging(origins.body) { $1 }
             body["name"] = topic.text
             if let replicas { body["replicas"] = replicas }
             if let dedup {
@@ -61,7 +64,7 @@ struct TopicCommand: ParsableCommand {
                     .merging(["by": dedup]) { $1 }
             }
             try client.post("/api/topics", body) { line in
-                "Created topic \(topic)." + limits.captureNote(for: topic, line)
+                "Created topic \(topic)." + (origins.note ?? limits.captureNote(for: topic, line))
             }
         }
     }

@@ -3,7 +3,9 @@ import WiberShard
 import Yams
 
 extension ConfigurationParser {
-    private static let limits = ["policy", "max_age", "max_bytes", "max_messages", "max_per_subject"]
+    private static let limits = [
+        "policy", "max_age", "max_bytes", "max_messages", "max_per_subject",
+    ]
 
     mutating func parseTopics(_ node: Node?, nodes: Int) -> [TopicConfiguration] {
         guard let list = reader.list(node, "topics") else { return [] }
@@ -34,11 +36,12 @@ extension ConfigurationParser {
 
     /// Checks every field of a topic, whose name is empty if it is missing or invalid.
     mutating func parseTopic(_ node: Node, nodes: Int) -> TopicConfiguration? {
-        let known = [
-            "name", "description", "subjects", "replicas", "retention", "dedup",
-            "delete_after_idle", "rollup", "message_ttl", "default_ttl", "keep_from",
-            "placement", "quota", "compression", "archive",
-        ]
+        let known =
+            [
+                "name", "description", "subjects", "replicas", "retention", "dedup",
+                "delete_after_idle", "rollup", "message_ttl", "default_ttl", "keep_from",
+                "placement", "quota", "compression", "archive",
+            ] + Self.originKeys
         guard let fields = reader.fields(node, "a topic", known: known) else { return nil }
         let name = parseName(fields["name"], of: node)
         var topic = TopicConfiguration(name: name ?? "", replicas: nodes >= 3 ? 3 : 1)
@@ -46,6 +49,7 @@ extension ConfigurationParser {
         topic.description = reader.text(fields["description"], "description", limit: 1_024) ?? ""
         topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
         if fields["replicas"] == nil { topic.replicaGoal = .clusterDefault }
+        parseOrigins(fields, &topic)
         parseSubjects(fields["subjects"], &topic)
         // Listed subjects were just checked. The default ones are derived from the name.
         if let refusal = ReservedSubjects.refusal(ofAny: topic.subjects) {

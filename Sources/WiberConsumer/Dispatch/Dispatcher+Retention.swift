@@ -28,6 +28,25 @@ extension Dispatcher {
         (tracker.finished, messages) = (messages, finished)
     }
 
+    /// Makes up to `most` matching messages before `end` done, without delivering them.
+    ///
+    /// A mirror or a source reads its origin directly, and uses a filtered consumer only to
+    /// acknowledge what it has committed (decision 40).
+    public mutating func acknowledgeUnread(before end: Sequence, most: Int) {
+        tracker.finish(from: .zero, to: end)  // A client may have pulled from the consumer.
+        for _ in 0..<most {
+            guard let sequence = backlog?.candidates.first, sequence < end else { break }
+            tracker.take(sequence, keeping: nil)
+            backlog?.remove(from: .zero, to: sequence.next)
+            tracker.finished?.append(FinishedMessage(sequence: sequence, length: 0))
+            tracker.updateMarks(.soon) { marks in
+                marks.delivered.consumer &+= 1
+                marks.delivered.stream = max(marks.delivered.stream, sequence)
+            }
+        }
+        tracker.raiseFloor()
+    }
+
     /// Returns the end of a run of messages from `sequence` on that the consumer may still need.
     ///
     /// The result is `sequence` itself if the consumer does not need that message. An exhausted

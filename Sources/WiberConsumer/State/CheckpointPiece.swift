@@ -27,6 +27,8 @@ public struct CheckpointPiece: Sendable {
         while reader.remaining > 0 {
             switch try ConsumerRecord.decode(&reader) {
             case .define(let definition): try add(definition)
+            case .position(let key, _, let awaitsChunk):
+                if awaitsChunk { throw .invalid(field: "position", value: key) }
             case .delete(let id): throw .invalid(field: "record", value: id)
             case .deadLetterCounts(let id, _):
                 guard id == self.id ?? id else { throw .invalid(field: "counts", value: id) }

@@ -10,6 +10,7 @@ import WiberBase
 ///     delete    2, id u64
 ///     progress  3, id u64, the eight numbers of `ProgressMarks` as u64, count u32, runs
 ///     counts    8, id u64, copied dead letters u64, lost dead letters u64
+///     position  16, key u64, origin u64, next u64, lastTime u64, awaitsChunk u8
 ///
 ///     run       kind u8, first u64, then for `done`: end u64
 ///                                   for `exhausted`: length u16
@@ -24,6 +25,8 @@ enum ConsumerRecord: Equatable {
     case progress(id: UInt64, ProgressMarks, [ProgressRun])
     /// States a consumer's counts of dead letters. It is skipped if the ID is unknown.
     case deadLetterCounts(id: UInt64, DeadLetterCounts)
+    /// Moves a mirror or a source on; see ``CopyPositions``.
+    case position(key: UInt64, CopyPosition, awaitsChunk: Bool)
 
     /// The maximum number of runs in one record.
     static let runsMax = 4_096
@@ -40,6 +43,13 @@ enum ConsumerRecord: Equatable {
             bytes.appendInteger(definition.firstStart.rawValue)
             bytes.appendInteger(definition.latestBefore.rawValue)
             bytes.appendBlob(definition.configuration.encoded)
+        case .position(let key, let position, let awaitsChunk):
+            bytes.append(16)
+            bytes.appendInteger(key)
+            bytes.appendInteger(position.origin.rawValue)
+            bytes.appendInteger(position.next.rawValue)
+            bytes.appendInteger(position.lastTime.rawValue)
+            bytes.append(awaitsChunk ? 1 : 0)
         case .delete(let id):
             bytes.append(2)
             bytes.appendInteger(id)
@@ -109,6 +119,13 @@ enum ConsumerRecord: Equatable {
             var counts = DeadLetterCounts()
             (counts.copied, counts.lost) = (try reader.integer(), try reader.integer())
             return .deadLetterCounts(id: id, counts)
+        case 16:
+            let position = CopyPosition(
+                origin: try reader.identifier(),
+                next: try sequence(&reader),
+                lastTime: try reader.identifier()
+            )
+            return .position(key: id, position, awaitsChunk: try reader.integer(UInt8.self) != 0)
         default: throw .invalid(field: "record", value: UInt64(tag))
         }
     }

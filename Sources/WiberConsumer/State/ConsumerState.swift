@@ -20,6 +20,8 @@ public struct StoredConsumer: Sendable {
 public struct ConsumerState: Sendable {
     private var consumers: [UInt64: StoredConsumer] = [:]
     private var idOfName: [String: UInt64] = [:]
+    /// The positions of the topic's mirror or sources.
+    public var positions = CopyPositions()
 
     /// Creates a state without consumers.
     public init() {}
@@ -41,7 +43,7 @@ public struct ConsumerState: Sendable {
     public var checkpoint: [[UInt8]] {
         var writer = RecordWriter()
         for consumer in all { writer.restate(consumer.definition, consumer.progress) }
-        return writer.pieces
+        return writer.pieces + (positions.count == 0 ? [] : [positions.restated])
     }
 
     /// The approximate memory that the open and exhausted messages need, in bytes.
@@ -81,6 +83,8 @@ public struct ConsumerState: Sendable {
     private mutating func apply(_ record: ConsumerRecord) {
         switch record {
         case .define(let definition): define(definition)
+        case .position(let key, let position, let awaitsChunk):
+            positions.apply(position, for: key, awaitsChunk: awaitsChunk)
         case .delete(let id):
             guard let old = consumers.removeValue(forKey: id) else { return }
             idOfName[old.definition.configuration.name] = nil

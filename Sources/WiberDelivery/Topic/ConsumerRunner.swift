@@ -98,6 +98,14 @@ package final class ConsumerRunner: Job {
         }
     }
 
+    /// Acknowledges the messages that a mirror or a source has committed.
+    func acknowledgeUnread(before end: Sequence) {
+        guard topic.mayDeliver else { return }
+        dispatcher.acknowledgeUnread(before: end, most: 1 << 15)
+        topic.reaper?.collect(from: self)
+        context.scheduler.wake(self)
+    }
+
     /// Handles the reply to a flow control request.
     package func confirmFlow(_ number: UInt64) {
         dispatcher.confirmFlow(number)

@@ -113,6 +113,7 @@ package final class TopicListing {
         status.subjectCount = group.topic.subjectCount.map { UInt64($0) }
         status.subscribers = UInt64(subscriptions.subscribers(slot).count)
         status.consumers = UInt64(report?.consumers ?? 0)
+        status.origins = report?.origins ?? []
         status.publishRateThousandths = groups[slot].topic.publishRate(now: shard.now)
         return status
     }

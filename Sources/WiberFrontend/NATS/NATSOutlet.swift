@@ -53,19 +53,15 @@ final class NATSOutlet: MessageOutlet {
         router.route(message, by: target, from: nil)
     }
 
-    func publish(_ payload: [UInt8], to subject: [UInt8]) {
-        payload.withUnsafeBytes { payload in
-            subject.withUnsafeBytes { subject in
-                let routing = router.route(
-                    NATSPublish(subject: subject, payload: payload),
-                    from: nil
-                )
-                guard let slot = routing.topic.flatMap({ groups.slotOfGroup[$0] }) else { return }
-                var body = MessageBody(payload: payload)
-                if groups[slot].stores(subject) { body.subject = subject }
-                publisher.publishUntracked(body, slot)
-            }
-        }
+    func publish(_ message: NATSPublish) {
+        let routing = router.route(message, from: nil)
+        guard let slot = routing.topic.flatMap({ groups.slotOfGroup[$0] }) else { return }
+        var body = MessageBody(payload: message.payload)
+        if groups[slot].stores(message.subject) { body.subject = message.subject }
+        body.headers = message.headers
+        body.id = message.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
+        guard body.id?.count ?? 0 <= LineLimits.idLengthMax else { return }
+        publisher.publishUntracked(body, slot)
     }
 
     func takeInterestChanges() -> [[UInt8]]? { router.hub.watch.takeChanges() }

@@ -46,6 +46,9 @@ extension APIError {
     )
     /// `num_replicas` is negative.
     public static let negativeReplicas = APIError(400, 10_133, "replicas count cannot be negative")
+    /// An update changes a stream's mirror, or adds one.
+    public static let mirrorChanged =
+        APIError(400, 10_055, "stream mirror configuration can not be updated")
 
     /// The stream cannot be placed, for this reason.
     public static func noPeers(_ reason: String) -> APIError {

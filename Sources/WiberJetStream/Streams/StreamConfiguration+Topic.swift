@@ -32,6 +32,7 @@ extension StreamConfiguration {
         firstSequence = stream.firstSequence
         discardsNewPerSubject = stream.discardsNewPerSubject
         allowsDirectGet = stream.allowsDirectGet
+        copying = stream.copying
         isSealed = stream.isSealed
         deniesDelete = stream.deniesDelete
         deniesPurge = stream.deniesPurge
@@ -91,12 +92,12 @@ extension StreamConfiguration {
 
     private func withDefaults(replicas defaultReplicas: Int) throws(APIError) -> Self {
         var stream = self
-        if subjects.isEmpty { stream.subjects = [name] }
+        if subjects.isEmpty, !copying.hasOrigins { stream.subjects = [name] }
         if replicas == 0 { stream.replicas = Int64(defaultReplicas) }
         if deleteMarkerTimeToLive > 0, !isPedantic {
             (stream.allowsTimeToLive, stream.allowsRollup, stream.deniesPurge) = (true, true, false)
         }
-        guard duplicateWindow == 0 else { return stream }
+        guard duplicateWindow == 0, !copying.hasOrigins else { return stream }
         stream.duplicateWindow = Self.defaultWindow
         if (1..<Self.defaultWindow).contains(limits.age) {
             guard !isPedantic else {
@@ -129,6 +130,7 @@ extension StreamConfiguration {
         topic.allowsTimeToLive = allowsTimeToLive
         topic.stream.retentionPolicy = retentionPolicy
         topic.stream.deleteMarkerTimeToLive = UInt64(deleteMarkerTimeToLive)
+        topic.stream.copying = copying
         topic.stream.isMemory = isMemory
         topic.stream.sendsNoAcks = sendsNoAcks
         topic.stream.firstSequence = firstSequence

@@ -50,6 +50,10 @@ extension StreamConfiguration {
         if let broken = rules.first(where: \.isBroken) { throw .invalidStream(broken.text) }
         if let text = NodeTag.refusal(of: placement.tags) { throw .invalidStream(text) }
         if subjects != old?.subjects { try validateSubjects() }
+        try copying.validate(subjects: subjects)
+        guard copying.mirror == nil || firstSequence == 0 else {
+            throw APIError(400, 10_143, "stream mirrors can not have first sequence configured")
+        }
     }
 
     private typealias Rule = (isBroken: Bool, text: String)
@@ -65,7 +69,7 @@ extension StreamConfiguration {
             (age != 0 && age < Self.durationMin, "max age needs to be >= 100ms"),
             (window < 0, "duplicates window can not be negative"),
             (age != 0 && window > age, "duplicates window can not be larger then max age"),
-            (window < Self.durationMin, "duplicates window needs to be >= 100ms"),
+            (window != 0 && window < Self.durationMin, "duplicates window needs to be >= 100ms"),
         ]
     }
 
@@ -77,6 +81,7 @@ extension StreamConfiguration {
                 deleteMarkerTimeToLive < 1_000_000_000,
                 "subject delete marker TTL must be at least 1 second"
             ),
+            (copying.mirror != nil, "subject delete markers forbidden on mirrors"),
             (!allowsTimeToLive, "subject delete marker cannot be set if message TTLs are disabled"),
             (!allowsRollup, "subject delete marker cannot be set if roll-ups are disabled"),
         ]
@@ -97,7 +102,7 @@ extension StreamConfiguration {
                 "too many subjects, maximum allowed is \(Self.subjectsMax)"
             ),
             (
-                total > Self.textBytesMax,
+                total + copying.byteCount > Self.textBytesMax,
                 "stream subjects and metadata exceed maximum size of \(Self.textBytesMax) bytes"
             ),
         ]

@@ -47,6 +47,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     var consumerLimits = ConsumerLimits()
     var allowsTimeToLive = false
     var deleteMarkerTimeToLive: Int64 = 0
+    var copying = TopicConfiguration.Copying()
     var metadata: [String: String] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
@@ -91,8 +92,13 @@ public struct StreamConfiguration: Equatable, Sendable {
     ]
 
     private static let featureRows: [Field<Self>] = [
-        .unsupported("mirror", "mirrors"),
-        .unsupported("sources", "sources"),
+        Field(
+            "mirror",
+            \.copying.mirror,
+            .optional(.object(CopyingFields.origin)),
+            update: .restricted(.mirrorChanged) { _, new in new == nil }
+        ),
+        Field("sources", \.copying.sources, .list(.object(CopyingFields.origin))),
         Field("compression", \.isCompressed, .choice(["none": false, "s2": true]), .always),
         Field(
             "first_seq",
@@ -100,10 +106,14 @@ public struct StreamConfiguration: Equatable, Sendable {
             .unsigned,
             update: .fixed(forbidden("change first sequence"))
         ),
-        .unsupported("subject_transform", "subject transforms"),
-        .unsupported("republish", "republishing"),
+        Field(
+            "subject_transform",
+            \.copying.transform,
+            .optional(.object(CopyingFields.transform))
+        ),
+        Field("republish", \.copying.republish, .optional(.object(CopyingFields.republish))),
         Field("allow_direct", \.allowsDirectGet, .flag, .always),
-        .unsupported("mirror_direct", "mirrors (mirror_direct)", .always),
+        Field("mirror_direct", \.copying.isMirrorDirect, .flag, .always),
         Field("discard_new_per_subject", \.discardsNewPerSubject, .flag),
         latch("sealed", \.isSealed, forbidden("unseal a sealed stream")),
         latch("deny_delete", \.deniesDelete, forbidden("cancel deny message deletes")),

@@ -52,6 +52,8 @@ public struct StreamInfo: Sendable {
     public var leader: String?
     /// The other replicas.
     public var replicas: [Replica] = []
+    /// The progress of the stream's mirror or sources.
+    public var origins: [OriginStatus] = []
 
     /// Describes a stream that never had a message.
     public init(_ topic: TopicConfiguration, created: Timestamp) {
@@ -68,6 +70,7 @@ public struct StreamInfo: Sendable {
         json.object("state", writeState)
         if !domain.isEmpty { json.field("domain", domain) }
         if leader != nil || !replicas.isEmpty { json.object("cluster", writeCluster) }
+        CopyingFields.write(configuration.copying, origins, now: now, into: &json)
         json.field("ts", now.apiText)
     }
 

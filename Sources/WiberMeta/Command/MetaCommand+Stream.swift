@@ -30,6 +30,8 @@ extension MetaCommand {
     private static let metadataTag: UInt8 = 128
     /// The tag of the retention policy, whose value is one byte.
     private static let retentionTag: UInt8 = 129
+    /// The tag of the settings in `TopicConfiguration.Copying`.
+    private static let copyingTag: UInt8 = 130
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encode(_ stream: Stream, into bytes: inout [UInt8]) {
@@ -42,6 +44,9 @@ extension MetaCommand {
         }
         if stream.retentionPolicy != .limits {
             settings.append((retentionTag, [stream.retentionPolicy.rawValue]))
+        }
+        if stream.copying != TopicConfiguration.Copying() {
+            settings.append((copyingTag, stream.copying.encoded))
         }
         for (key, text) in stream.metadata.sorted(by: { $0.key < $1.key }) {
             var value: [UInt8] = []
@@ -72,6 +77,8 @@ extension MetaCommand {
                     throw .invalid(field: "retention", value: UInt64(number))
                 }
                 stream.retentionPolicy = policy
+            } else if tag == copyingTag {
+                stream.copying = try TopicConfiguration.Copying(&value)
             } else if let flag = flags.first(where: { $0.tag == tag }) {
                 stream[keyPath: flag.path] = true
             } else if let number = numbers.first(where: { $0.tag == tag }) {

@@ -41,7 +41,7 @@ extension MetaState {
             return refusal(ofLost: other.group) ?? refusal(of: topic, besides: other.configuration)
         }
         return topic.retentionRefusal ?? refusal(ofPlacing: topic.replicas, topic.placement)
-            ?? refusal(ofSubjects: topic.subjects, existing)
+            ?? refusal(ofSubjects: topic.subjects, existing) ?? refusal(ofCopying: topic)
     }
 
     private func refusal(ofLost group: GroupID) -> String? {
@@ -109,6 +109,7 @@ extension MetaState {
         }
         if let refusal = Self.refusal(ofProtected: before, changedTo: topic) { return refusal }
         if let refusal = Self.refusal(ofPolicy: before, changedTo: topic) { return refusal }
+        if let refusal = refusal(ofCopying: topic) { return refusal }
         if before.placement != topic.placement,
             let refusal = refusal(ofPlacing: topic.replicas, topic.placement)
         {

@@ -27,6 +27,7 @@ package final class ShardInspector {
     private let cluster: Cluster
     private let broker: Broker
     private let consumers: ConsumerService
+    private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
 
@@ -39,6 +40,7 @@ package final class ShardInspector {
         cluster = lower.cluster
         broker = lower.broker
         consumers = lower.consumers
+        copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
     }
@@ -90,7 +92,7 @@ package final class ShardInspector {
     package var queueOverLimit: String? {
         let queues =
             transport.clients.queueLimits + repair.queueLimits + cluster.queueLimits
-            + broker.queueLimits + jetStream.queueLimits
+            + broker.queueLimits + jetStream.queueLimits + copies.queueLimits
         let queue = queues.first { $0.count > $0.limit }
         return queue.map { "\($0.name): \($0.count) exceeds the limit of \($0.limit)" }
     }

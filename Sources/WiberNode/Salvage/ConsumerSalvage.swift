@@ -30,6 +30,7 @@ struct ConsumerSalvage {
             hasHole = lastIndex != nil
         }
         (lastIndex, hasState) = (header.index, header.hasState)
+        state.positions.follow(header.id)
         if header.kind == .state {
             do {
                 stateFrom = try StateEntry.apply(chunk, to: &state).stateFrom

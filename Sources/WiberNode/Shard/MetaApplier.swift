@@ -24,6 +24,7 @@ final class MetaApplier {
     private let cluster: Cluster
     private let broker: Broker
     private let consumers: ConsumerService
+    private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
 
@@ -35,6 +36,7 @@ final class MetaApplier {
         cluster = lower.cluster
         broker = lower.broker
         consumers = lower.consumers
+        copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
     }
@@ -115,6 +117,7 @@ final class MetaApplier {
         )
         replicas.groups.markActive(slot)
         consumers.didUpdate(slot)
+        copies.didUpdate(slot)
         if before.isRestoring, !record.configuration.isRestoring {
             // The restored messages may be old, so idle time counts from now.
             broker.idle.markUsed(slot)

@@ -21,6 +21,7 @@ extension ShardCore: ReplicaDelegate {
 
     package func didStepWithoutLeading(_ slot: Int) {
         broker.didStepWithoutLeading(slot)
+        copies.stopLeading(slot)
         consumers.stopLeading(slot)
     }
 
@@ -62,12 +63,14 @@ extension ShardCore: ReplicaDelegate {
         if slot == GroupTable.metaSlot { applier.apply(chunk) }
         broker.consumerLog.didApply(chunk, in: slot)
         consumers.didApply(chunk, in: slot)
+        copies.didApply(chunk, in: slot)
         if chunk.header.kind == .trim { broker.retention.applyTrim(slot, chunk) }
     }
 
     package func didCommit(in slot: Int) {
         broker.didCommit(in: slot)
         consumers.didCommit(in: slot)
+        copies.didCommit(in: slot)
         replicas.readIndex.answer(slot)
     }
 
@@ -109,6 +112,7 @@ extension ShardCore: ReplicaDelegate {
         repair.eraser.reset(slot)
         cluster.reset(slot)
         broker.reset(slot)
+        copies.stopLeading(slot)
         consumers.reset(slot)
         frontend.subscriptions.reset(slot)
     }
@@ -127,6 +131,7 @@ extension ShardCore: ReplicaDelegate {
 
     private func stopLeading(_ slot: Int) {
         broker.stopLeading(slot)
+        copies.stopLeading(slot)
         consumers.stopLeading(slot)
         jetStream.leader.stopLeading(slot)
     }

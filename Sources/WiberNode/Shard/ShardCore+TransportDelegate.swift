@@ -60,6 +60,8 @@ extension ShardCore: TransportDelegate {
         case .catchUpOffer(let offer): repair.fetcher.receive(offer, from: node)
         case .interest(let changes): frontend.router.receiveInterest(changes, from: node)
         case .consumerCopies(let copies): consumers.receive(copies)
+        case .originRequest(let request): copies.receive(request, from: node)
+        case .originReply(let reply): copies.receive(reply)
         case .gatewayResponse(let response): jetStream.gateway.receive(response)
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
         }
@@ -76,17 +78,20 @@ extension ShardCore: TransportDelegate {
     package func outgoingLinkEnded(_ node: NodeID) {
         broker.publisher.failForwards(to: node)
         jetStream.pulls.linkEnded(node)
+        copies.linkEnded(node)
     }
 
     package func incomingLinkEnded(_ node: NodeID) {
         broker.publisher.failForwards(to: node)
         jetStream.pulls.linkEnded(node)
+        copies.linkEnded(node)
         frontend.router.forgetInterest(of: node)
     }
 
     package func linksDropped(_ peerIndex: Int) {
         broker.publisher.failForwards(to: transport.peers[peerIndex].id)
         jetStream.pulls.linkEnded(transport.peers[peerIndex].id)
+        copies.linkEnded(transport.peers[peerIndex].id)
         frontend.router.forgetPeer(peerIndex)
     }
 

@@ -29,6 +29,7 @@ public final class ShardCore {
     let cluster: Cluster
     let broker: Broker
     let consumers: ConsumerService
+    let copies: CopyService
     let jetStream: JetStreamService
     let frontend: Frontend
     let applier: MetaApplier
@@ -74,6 +75,7 @@ public final class ShardCore {
         cluster = Cluster(shard, storage, transport, replicas)
         broker = Broker(shard, storage, transport, replicas, repair, cluster)
         consumers = ConsumerService(shard, storage, transport, replicas, cluster, broker)
+        copies = CopyService(consumers)
         jetStream = JetStreamService(
             shard,
             storage,
@@ -104,6 +106,7 @@ public final class ShardCore {
             cluster: cluster,
             broker: broker,
             consumers: consumers,
+            copies: copies,
             jetStream: jetStream,
             frontend: frontend
         )
@@ -243,6 +246,7 @@ public final class ShardCore {
         replicas.groups[slot].isDirty = false
         cluster.endTurn(of: slot)
         consumers.endTurn(of: slot)
+        copies.endTurn(of: slot)
         broker.endTurn(of: slot)
         jetStream.leader.endTurn(of: slot)
         frontend.subscriptions.deliver(slot)

@@ -23,6 +23,7 @@ final class Sweeper {
     private let cluster: Cluster
     private let broker: Broker
     private let consumers: ConsumerService
+    private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
     private let shutdown: Shutdown
@@ -36,6 +37,7 @@ final class Sweeper {
         cluster = lower.cluster
         broker = lower.broker
         consumers = lower.consumers
+        copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
         self.shutdown = shutdown
@@ -101,6 +103,7 @@ final class Sweeper {
         repair.scrubber.sweep()
         cluster.commands.sweep()
         cluster.barrier.sweep()
+        copies.sweep()
         broker.backups.sweep()
         broker.archive.expireReads()
         broker.archiver.sweep()
@@ -121,6 +124,7 @@ final class Sweeper {
         broker.retention.deleteExpiredFiles(slot)
         broker.consumerLog.load(slot)
         consumers.sweep(slot)
+        copies.sweep(slot)
         broker.purger.advance(slot)
         broker.indexer.sweepRollups(slot)
         broker.retention.sweep(slot)

@@ -26,6 +26,7 @@ final class NodeStatus {
     private let cluster: Cluster
     private let broker: Broker
     private let consumers: ConsumerService
+    private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
 
@@ -38,6 +39,7 @@ final class NodeStatus {
         cluster = lower.cluster
         broker = lower.broker
         consumers = lower.consumers
+        copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
     }
@@ -176,7 +178,8 @@ final class NodeStatus {
     /// All metrics of the shard.
     var metrics: [Metric] {
         let layers = [
-            frontend.metrics, jetStream.metrics, consumers.metrics, broker.metrics, cluster.metrics,
+            frontend.metrics, jetStream.metrics, consumers.metrics, copies.metrics, broker.metrics,
+            cluster.metrics,
             repair.metrics, replicas.metrics,
             transport.metrics, storage.metrics,
         ]

@@ -47,6 +47,7 @@ final class SafetyChecker {
     /// The committed messages of the topic with event times.
     var eventLog: [EventTimeModel.Row] = []
     let consumers = ConsumerChecker()
+    let copies = CopyChecker()
 
     /// Records a violation unless `condition` holds.
     ///
@@ -241,7 +242,9 @@ final class SafetyChecker {
                 require(position < known, "log", "entry \(index) of \(view.name) cannot be read")
                 continue
             }
-            if world.history.restores[view.name] == nil { causality.applied(chunk, on: machine) }
+            if world.history.restores[view.name] == nil, !CopyChecker.isCopy(view.name) {
+                causality.applied(chunk, on: machine)
+            }
             if position < known, let entry = groups[view.id]?.entries[position] {
                 require(
                     entry.checksum == chunk.header.checksum && entry.term == chunk.header.term,
@@ -286,6 +289,8 @@ final class SafetyChecker {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {
             return consumers.deadLetters.committed(chunk, world)
+        } else if copies.committed(chunk, in: view.name, world) {
+            return  // No client has published to this topic.
         } else if world.history.restores[view.name] != nil {
             let problem = world.history.restored(view.name, chunk)
             return require(problem == nil, "restore", problem ?? "")

@@ -78,6 +78,7 @@ package enum Simulation {
         consumers?.pause(world)
         world.checkConvergence()
         consumers?.finish(world)
+        world.checker.copies.finish(world)
         world.run(until: length)
         for core in world.machines.compactMap(\.core) { world.trace.noteFinalState(of: core) }
         world.statistics.validatedSteps = world.references.steps

@@ -49,6 +49,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     ///
     /// `./dev check` also runs this scenario.
     case consumers
+    /// Mirrors and sources copy topics, with the faults of ``consumers``.
+    case copies
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -123,7 +125,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .clockJump, .clockJump, .clockJump, .kill, .kill, .powerCut, .powerCutAll, .pause,
                 .isolate, .oneWay, .split, .partial, .stall, .reset, .transfer, .transfer,
             ]
-        case .consumers:
+        case .consumers, .copies:
             [
                 .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
@@ -140,10 +142,12 @@ package enum Scenario: String, CaseIterable, Sendable {
     }
 
     /// Whether topics move between a fixed set of nodes.
-    var hasMoves: Bool { self == .moves || self == .repairs || self == .consumers }
+    var hasMoves: Bool {
+        self == .moves || self == .repairs || self == .consumers || self == .copies
+    }
 
     /// Whether the topic `keys` exists, which has several subjects.
-    var hasKeys: Bool { [.removals, .operations, .clocks, .consumers].contains(self) }
+    var hasKeys: Bool { [.removals, .operations, .clocks, .consumers, .copies].contains(self) }
 
     /// Whether every second client uses the NATS protocol.
     var hasNATS: Bool { self == .operations || self == .clocks }
@@ -158,7 +162,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage, .restarts, .idleExpiry: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
-        case .leaders, .wipes, .absences, .consumers: 1_000_000_000
+        case .leaders, .wipes, .absences, .consumers, .copies: 1_000_000_000
         }
     }
 
@@ -181,7 +185,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .idleExpiry, .consumers: 4_000_000_000
+        case .idleExpiry, .consumers, .copies: 4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -253,7 +257,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.log.segmentSize = 4 << 10
             settings.workload.pause = 10_000_000...100_000_000
             settings.workload.padding = 400
-        case .consumers: settings.drawForConsumers(&random)
+        case .consumers, .copies: settings.drawForConsumers(&random)
         }
     }
 }

@@ -299,5 +299,6 @@ struct Settings {
         keys.quota.messages = keysQuota
         keys.compression = compresses ? .zstd : .none
         return [ids, same, short, keys]
+            + (scenario == .copies ? CopyChecker.topics(replicas: replicas) : [])
     }
 }

@@ -44,6 +44,7 @@ struct StreamDescriber {
             (info.firstTime, info.lastTime) = (report.firstTime, report.lastTime)
         }
         info.consumerCount = UInt64(report?.consumers ?? 0)
+        info.origins = report?.origins ?? []
         let nodes = group.members.map(\.node)
         // A create does not wait for the first election, which a sole replica cannot lose.
         let leader = group.leader ?? (nodes.count == 1 ? nodes.first(where: peers.isUp) : nil)

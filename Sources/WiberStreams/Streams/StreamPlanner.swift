@@ -54,9 +54,10 @@ struct StreamPlanner {
     }
 
     private func create(
-        _ topic: TopicConfiguration,
+        _ requested: TopicConfiguration,
         besides record: TopicRecord?
     ) throws(APIError) -> Step? {
+        let topic = try checkOrigins(of: requested)
         if let record {
             guard !record.isLost, !record.configuration.isRestoring else { throw .streamOffline }
             guard StreamConfiguration(record.configuration) == StreamConfiguration(topic) else {
@@ -76,7 +77,7 @@ struct StreamPlanner {
     ) throws(APIError) -> Step? {
         let old = record.configuration
         guard !record.isLost, !old.isRestoring else { throw .streamOffline }
-        var new = try settings.updated(old)
+        var new = try checkOrigins(of: settings.updated(old))
         let added = Set(new.subjects).subtracting(old.subjects).sorted()
         guard !meta.state.overlaps(added, except: record.group) else { throw .subjectsOverlap }
         let count = new.replicas
@@ -110,6 +111,23 @@ struct StreamPlanner {
         )
         guard target.count == holders.count, !target.contains(node) else { throw .peerRemapFailed }
         return Step(command: .move(record.group, to: target))
+    }
+
+    /// Checks a topic against its origins, and returns it with the `mirror_direct` that they imply.
+    private func checkOrigins(
+        of requested: TopicConfiguration
+    ) throws(APIError) -> TopicConfiguration {
+        var topic = requested
+        for name in requested.stream.copying.origins.map(\.name) {
+            guard let slot = groups.slotOfName[Array(name.utf8)] else { continue }
+            let origin = groups[slot].configuration
+            try topic.stream.copying.validate(sizeMax: topic.stream.messageSizeMax, origin: origin)
+            if topic.isMirror {
+                topic.stream.copying.isMirrorDirect = origin.stream.allowsDirectGet
+            }
+        }
+        guard !meta.state.formsCycle(topic) else { throw .invalidStream("detected cycle") }
+        return topic
     }
 
     private func checkPlacement(of topic: TopicConfiguration) throws(APIError) {

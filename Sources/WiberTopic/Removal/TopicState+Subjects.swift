@@ -177,7 +177,7 @@ extension TopicState {
     /// The sequence of a subject's newest message that is not being deleted, or 0 if it has none.
     ///
     /// - Precondition: ``isIndexComplete``.
-    func newestSequence(of body: MessageBody) -> Sequence {
+    public func newestSequence(of body: MessageBody) -> Sequence {
         subjects.newest(subjects.number(of: body)) { !isLive($0) }
     }
 

@@ -38,10 +38,10 @@ extension TopicState {
         else { throw .outOfOrder(first.sequence) }
         guard configuration.dedupKey == .none || budget.hasSpace else { throw .dedupMemoryFull }
         var header = header(group: group, entry: entry)
-        let gone = try gapRemovals(to: first.sequence, &header)
+        let gone = try tail.gapRemovals(to: first.sequence, besides: removals, &header)
         let (chunk, bytes) = try messages.firstChunk()
         guard gone.count <= min(Self.removalsBesideMessages, chunk.removalsMax) else {
-            return (gapChunk(header, gone), 0)
+            return (tail.gapChunk(header, gone), 0)
         }
         var open = chunk
         header.baseSequence = first.sequence
@@ -52,7 +52,7 @@ extension TopicState {
         return (open.seal(header, removals: gone), count)
     }
 
-    /// Builds the next chunk that skips the sequences before `next`.
+    /// Builds the next chunk that skips the sequences before `next`, in a restore or a mirror.
     ///
     /// - Returns: `nil` if the log has already reached `next`.
     /// - Throws: ``ImportError`` if the log is past `next`, or the gap is too large.
@@ -62,34 +62,37 @@ extension TopicState {
         group: GroupID,
         entry: EntryID
     ) throws(ImportError) -> Chunk? {
-        guard configuration.isRestoring, builder.isEmpty else { throw .notRestoring }
+        guard configuration.importsMessages, builder.isEmpty else { throw .notRestoring }
         guard next >= tail.nextSequence, next.rawValue < UInt64.max / 4 else {
             throw .outOfOrder(next)
         }
         guard next > tail.nextSequence else { return nil }
         var header = header(group: group, entry: entry)
         header.baseSequence = next
-        let gone = try gapRemovals(to: next, &header)
-        return gapChunk(header, gone)
+        let gone = try tail.gapRemovals(to: next, besides: removals, &header)
+        return tail.gapChunk(header, gone)
     }
+}
 
+extension Tail {
     /// The removals for the gap before `sequence`; an empty topic moves its head instead.
-    private func gapRemovals(
+    fileprivate func gapRemovals(
         to sequence: Sequence,
+        besides removals: Removals,
         _ header: inout ChunkHeader
     ) throws(ImportError) -> [Removal] {
-        guard tail.liveMessages > 0 else {
+        guard liveMessages > 0 else {
             header.firstSequence = sequence
             header.baseSequence = sequence
             return []
         }
-        let missing = sequence.rawValue - tail.nextSequence.rawValue
+        let missing = sequence.rawValue - nextSequence.rawValue
         let cost = Removals.cost(ofRow: missing) &+ UInt64(removals.byteCount)
-        guard missing == 0 || cost <= Self.importedRemovalBytesMax else {
+        guard missing == 0 || cost <= TopicState.importedRemovalBytesMax else {
             throw .tooMuchGone(before: sequence)
         }
         var gone: [Removal] = []
-        var next = tail.nextSequence
+        var next = nextSequence
         while next < sequence {
             let count = min(UInt64(Removal.countMax), sequence.rawValue - next.rawValue)
             gone.append(Removal(first: next, count: UInt32(count)))
@@ -99,11 +102,11 @@ extension TopicState {
     }
 
     /// Builds a chunk that has only removals.
-    private func gapChunk(_ before: ChunkHeader, _ gone: [Removal]) -> Chunk {
+    fileprivate func gapChunk(_ before: ChunkHeader, _ gone: [Removal]) -> Chunk {
         var header = before
         let rows = gone.prefix(ChunkHeader.removalsMax)
         header.kind = .trim
-        header.baseTime = tail.lastTime
+        header.baseTime = lastTime
         header.baseSequence = rows.last?.end ?? header.baseSequence
         header.removalCount = UInt16(rows.count)
         var bytes: [UInt8] = []

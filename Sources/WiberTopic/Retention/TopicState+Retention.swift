@@ -54,12 +54,12 @@ extension TopicState {
         let before = header.firstSequence
         let removals = takeRemovals(&header, most: ChunkHeader.removalsMax)
         trim(&header, next: tail.nextSequence, expiry: expiry)
-        guard header.firstSequence > before || !removals.isEmpty || areIDsDue(wall) else {
-            return nil
-        }
+        let time = configuration.isMirror ? tail.lastTime : max(wall, tail.lastTime.next)
+        guard header.firstSequence > before || !removals.isEmpty || areIDsDue(min(wall, time))
+        else { return nil }
         wasIDRefused = false
         header.kind = .trim
-        header.baseTime = max(wall, tail.lastTime.next)
+        header.baseTime = time
         header.removalCount = UInt16(removals.count)
         var bytes: [UInt8] = []
         for removal in removals { removal.encode(into: &bytes) }

@@ -169,7 +169,7 @@ extension TopicState {
 
     /// Builds a chunk without messages for the end of the log.
     ///
-    /// Its timestamp does not advance while messages are open or a restore runs, because those
+    /// Its timestamp does not advance while messages are open or are imported, because those
     /// messages follow it and already have their timestamps. A state entry passes `hasState`.
     public func control(
         _ kind: ChunkKind,
@@ -183,7 +183,8 @@ extension TopicState {
         header.kind = kind
         header.hasState = hasState ?? header.hasState
         if kind == .time { header.awaitsTimeEntry = false }
-        let mayMove = builder.isEmpty && !configuration.isRestoring
+        var mayMove = builder.isEmpty && !configuration.importsMessages
+        if Mutant.mirrorMovesTime.isOn { mayMove = builder.isEmpty && !configuration.isRestoring }
         header.baseTime = mayMove ? max(wall, tail.lastTime.next) : tail.lastTime
         return Chunk.control(header, bytes: bytes)
     }

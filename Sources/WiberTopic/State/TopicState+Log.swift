@@ -8,6 +8,14 @@ extension TopicState {
     /// `digester` is called only if the topic deduplicates.
     public mutating func appended(_ chunk: Chunk, digester: Digester) {
         rememberIDs(chunk, digester)
+        if chunk.header.baseSequence > tail.nextSequence {  // A mirror has left a gap.
+            if index?.next == tail.nextSequence {
+                subjects.index?.skip(to: chunk.header.baseSequence)
+            }
+            if deadlines?.next == tail.nextSequence {
+                deadlines?.skip(to: chunk.header.baseSequence)
+            }
+        }
         tail = Tail(
             after: chunk.header,
             lastTime: max(tail.lastTime, chunk.lastTime),

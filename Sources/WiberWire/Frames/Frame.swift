@@ -50,6 +50,10 @@ public enum Frame: Sendable, Equatable {
     case consumerCopies(ConsumerCopies)
     /// The response to a JetStream request of the receiver's HTTP API.
     case gatewayResponse(GatewayResponse)
+    /// Asks a topic's leader for messages, on behalf of a mirror or a source.
+    case originRequest(OriginRequest)
+    /// The messages for a mirror or a source.
+    case originReply(OriginReply)
     /// Asks for a ``commandReply(_:)`` once the receiver has applied the meta log up to an index.
     case appliedRequest(request: UInt64, index: LogIndex)
 }
@@ -175,6 +179,8 @@ public enum PublishOutcome: UInt8, Sendable, CaseIterable {
     case sealed = 10
     /// Not stored: the message is larger than the topic allows.
     case overSizeLimit = 11
+    /// Not stored: the topic is a mirror.
+    case mirror = 15
     /// Not stored: the last message's ID is not the one that the publisher expects.
     case idConflict = 20
     /// Not stored: the last message's ID is still being loaded.

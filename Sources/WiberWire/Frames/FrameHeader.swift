@@ -94,6 +94,8 @@ enum FrameKind: UInt8 {
     case consumerCopies = 25
     case gatewayResponse = 26
     case appliedRequest = 27
+    case originRequest = 32
+    case originReply = 33
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isHandshake: Bool { self == .hello || self == .helloReply }

@@ -157,6 +157,8 @@ public struct FrameReader: Sendable {
         case .catchUpOffer: return .catchUpOffer(try CatchUpOffer.decode(&reader))
         case .routed: return .routed(try reader.blob())
         case .consumerCopies: return .consumerCopies(try ConsumerCopies.decode(&reader))
+        case .originRequest: return .originRequest(try OriginRequest.decode(&reader))
+        case .originReply: return .originReply(try OriginReply.decode(&reader))
         case .gatewayResponse: return .gatewayResponse(try GatewayResponse.decode(&reader))
         case .appliedRequest:
             return .appliedRequest(request: try reader.integer(), index: try reader.identifier())

@@ -53,7 +53,8 @@ package enum FrameWalk {
         case .hello, .helloReply, .goodbye, .forwardPublish, .forwardReply, .readIndexRequest,
             .readIndexReply, .createTopic, .topicReport, .repairRequest,
             .repairReply, .lostEntriesRequest, .interest, .routed,
-            .transferLeadership, .commandRequest, .commandReply, .topicUse,
+            .originRequest, .originReply, .transferLeadership, .commandRequest, .commandReply,
+            .topicUse,
             .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:
             .other
         }

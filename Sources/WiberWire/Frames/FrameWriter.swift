@@ -98,6 +98,8 @@ public enum FrameWriter {
         case .topicUse: .topicUse
         case .catchUpOffer: .catchUpOffer
         case .consumerCopies: .consumerCopies
+        case .originRequest: .originRequest
+        case .originReply: .originReply
         case .gatewayResponse: .gatewayResponse
         case .appliedRequest: .appliedRequest
         }
@@ -145,6 +147,8 @@ public enum FrameWriter {
             for change in changes { change.encode(into: &bytes) }
         case .routed(let messages): bytes.appendBlob(messages)
         case .consumerCopies(let copies): copies.encode(into: &bytes)
+        case .originRequest(let request): request.encode(into: &bytes)
+        case .originReply(let reply): reply.encode(into: &bytes)
         case .gatewayResponse(let response): response.encode(into: &bytes)
         case .appliedRequest(let request, let index):
             bytes.appendInteger(request)

@@ -42,6 +42,8 @@ public struct TopicReport: Sendable, Equatable {
     public var consumers: UInt32 = 0
     /// The status of each replica.
     public var replicas: [Replica]
+    /// The progress of the topic's mirror or sources.
+    public var origins: [OriginStatus] = []
 
     /// Creates a report.
     public init(
@@ -80,6 +82,8 @@ public struct TopicReport: Sendable, Equatable {
             bytes.appendInteger(replica.match.rawValue)
             bytes.append(replica.isCurrent ? 1 : 0)
         }
+        bytes.appendInteger(UInt16(clamping: origins.count))
+        for origin in origins { origin.encode(into: &bytes) }
     }
 
     static func decode(_ reader: inout ByteReader) throws(CodecError) -> TopicReport {
@@ -105,6 +109,9 @@ public struct TopicReport: Sendable, Equatable {
                     isCurrent: try reader.integer(UInt8.self) != 0
                 )
             )
+        }
+        for _ in 0..<(try reader.integer(UInt16.self)) {
+            report.origins.append(try OriginStatus.decode(&reader))
         }
         return report
     }

@@ -46,6 +46,8 @@ public enum LineErrorCode: String, Sendable, CaseIterable {
     case counter = "COUNTER"
     /// Scheduled messages are not supported; nothing was stored.
     case schedule = "SCHEDULE"
+    /// The topic is a mirror, or the publish has the header of a source; nothing was stored.
+    case copy = "COPY"
     /// The publisher expects another topic; nothing was stored.
     case wrongTopic = "WRONG_TOPIC"
     /// The topic is sealed; nothing was stored.

@@ -75,6 +75,32 @@ public enum NATSHeaders {
         return fields
     }
 
+    /// Returns a header block without the lines that `isDropped` selects, and with more fields.
+    ///
+    /// The version line of `headers` is kept.
+    public static func rewritten(
+        _ headers: UnsafeRawBufferPointer?,
+        dropping isDropped: (_ line: Slice<UnsafeRawBufferPointer>) -> Bool,
+        adding fields: [(name: String, value: [UInt8])]
+    ) -> [UInt8] {
+        var block: [UInt8] = []
+        for var line in headers?.split(separator: UInt8(ascii: "\n")) ?? [] {
+            if line.last == UInt8(ascii: "\r") { line.removeLast() }
+            guard !line.isEmpty, block.isEmpty || !isDropped(line) else { continue }
+            block += line
+            block.appendLiteral("\r\n")
+        }
+        if block.isEmpty { block.appendLiteral("NATS/1.0\r\n") }
+        for (name, value) in fields {
+            block += name.utf8
+            block.appendLiteral(": ")
+            block += value
+            block.appendLiteral("\r\n")
+        }
+        block.appendLiteral("\r\n")
+        return block
+    }
+
     /// Whether the message only traces its route and must not be delivered, as with `nats trace`.
     public static func isTraceOnly(_ headers: UnsafeRawBufferPointer) -> Bool {
         guard let only = value(of: "Nats-Trace-Only", in: headers),

@@ -153,7 +153,7 @@ public enum NATSWriter {
         case .messageSize: "message size exceeds maximum allowed"
         case .rollup: text.hasPrefix("rollup value invalid") ? text : "rollup not permitted"
         // These texts start with nats-server's description.
-        case .quota, .batch, .counter, .schedule: String(text.prefix { $0 != ":" })
+        case .quota, .batch, .counter, .schedule, .copy: String(text.prefix { $0 != ":" })
         case _: text
         }
     }
@@ -182,6 +182,7 @@ public enum NATSWriter {
         case .batch: (400, 10_174)
         case .counter: (400, 10_168)
         case .schedule: (400, 10_188)
+        case .copy: (400, 10_227)
         case .badTime, .unknownCommand, .badNumber, .badName, .badWindow, .lineTimeout,
             .unsupported, .notSubscribed:
             (400, 10_003)

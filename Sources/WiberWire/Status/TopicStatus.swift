@@ -60,6 +60,8 @@ public struct TopicStatus: Sendable {
     public var subscribers: UInt64 = 0
     /// The number of consumers, as the leader last reported it.
     public var consumers: UInt64 = 0
+    /// The progress of the mirror or the sources, as the leader last reported it.
+    public var origins: [OriginStatus] = []
     /// Messages per second over the last ten seconds, multiplied by 1,000.
     public var publishRateThousandths: UInt64 = 0
 
@@ -105,6 +107,7 @@ public struct TopicStatus: Sendable {
             json.field("consumers", consumers)
             json.field("publish_rate", thousandths: publishRateThousandths)
             writeLimits(into: &json)
+            writeCopying(into: &json)
         }
     }
 

@@ -93,7 +93,10 @@ struct StreamConfigurationTests {
             #""retention":"interest","metadata":{"wiber.keep_from":"1"}"#,
             "A topic with interest retention"
         ),
-        (#""mirror":{"name":"T"}"#, "Wiber does not support mirrors"),
+        (
+            #""mirror":{"name":"T"},"subject_delete_marker_ttl":1000000000"#,
+            "subject delete markers"
+        ),
         (#""storage":"tape""#, "invalid JSON"),
         (#""name":"T""#, "stream name in subject does not match request"),
     ])

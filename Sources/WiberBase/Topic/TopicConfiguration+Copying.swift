@@ -1,0 +1,91 @@
+extension TopicConfiguration {
+    /// A rule that maps the subjects that match a pattern to other subjects.
+    public struct Transform: Hashable, Sendable {
+        /// The pattern; empty for all subjects.
+        public var source: String
+        /// The template of the new subject; empty to keep the subject.
+        public var destination: String
+
+        /// Creates a rule without validating it.
+        public init(source: String = "", destination: String = "") {
+            self.source = source
+            self.destination = destination
+        }
+    }
+
+    /// The publication of stored messages to core subscribers.
+    public struct Republish: Equatable, Sendable {
+        /// Selects the messages, and gives the subject on which they are published.
+        public var transform: Transform
+        /// Whether the payload is replaced with a `Nats-Msg-Size` header.
+        public var isHeadersOnly = false
+
+        /// Creates the setting.
+        public init(_ transform: Transform = Transform()) { self.transform = transform }
+    }
+
+    /// A topic from which a mirror or a source copies messages.
+    public struct Origin: Equatable, Sendable {
+        /// The topic's name.
+        public var name: String
+        /// The first sequence to copy; 0 for the oldest message.
+        public var startSequence: UInt64 = 0
+        /// The time of the first message to copy, unless there is a start sequence; zero for any.
+        public var startTime = Timestamp.zero
+        /// The pattern of the subjects to copy; empty for all, or if there are transforms.
+        public var filter = ""
+        /// The subjects to copy, and their new subjects.
+        public var transforms: [Transform] = []
+
+        /// Creates an origin whose messages are all copied.
+        public init(name: String = "") { self.name = name }
+
+        /// The rules of which a message must match one to be copied; there is at least one.
+        public var rules: [Transform] {
+            transforms.isEmpty ? [Transform(source: filter)] : transforms
+        }
+
+        /// Identifies the origin among those of one topic, by its name and its rules.
+        ///
+        /// The log stores this number, which is a 64-bit FNV-1a hash.
+        public var key: UInt64 {
+            let texts = rules.flatMap { [$0.source.isEmpty ? ">" : $0.source, $0.destination] }
+            return ([name] + texts).joined(separator: "\n").utf8.reduce(0xcbf2_9ce4_8422_2325) {
+                ($0 ^ UInt64($1)) &* 0x100_0000_01b3
+            }
+        }
+    }
+
+    /// The settings that rename, republish and copy messages (decision 40).
+    public struct Copying: Equatable, Sendable {
+        /// Changes the subject of a message before it is stored.
+        public var transform: Transform?
+        /// Publishes each message once it is committed.
+        public var republish: Republish?
+        /// The topic whose messages this one repeats with the same sequences and timestamps.
+        public var mirror: Origin?
+        /// The topics whose messages are appended to this one.
+        public var sources: [Origin] = []
+        /// The value of `mirror_direct`, which is only echoed.
+        public var isMirrorDirect = false
+
+        /// The maximum number of sources.
+        public static let sourcesMax = 512
+        /// The maximum number of transforms of one origin.
+        public static let transformsMax = 256
+
+        /// Creates the settings of a topic that copies nothing.
+        public init() {}
+
+        /// The mirror's origin, or the sources.
+        public var origins: [Origin] { mirror.map { [$0] } ?? sources }
+        /// Whether the topic is a mirror or has sources.
+        public var hasOrigins: Bool { mirror != nil || !sources.isEmpty }
+    }
+
+    /// Whether the topic repeats another one, and so accepts no publishes.
+    public var isMirror: Bool { stream.copying.mirror != nil }
+
+    /// Whether messages arrive with their sequences and timestamps, as in a restore or a mirror.
+    public var importsMessages: Bool { isRestoring || isMirror }
+}

@@ -1,0 +1,40 @@
+import ArgumentParser
+
+/// The options that make a new topic a mirror, or give it sources.
+struct OriginOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Repeat this topic, with its sequences and timestamps.",
+            valueName: "topic"
+        )
+    )
+    var mirror: String?
+    @Option(help: ArgumentHelp("Append this topic's messages. (repeatable)", valueName: "topic"))
+    var source: [String] = []
+    @Option(help: ArgumentHelp("Copy only the messages that match.", valueName: "subject"))
+    var filter: String?
+
+    func validate() throws {
+        guard mirror == nil || source.isEmpty else {
+            throw ValidationError("Use either --mirror or --source.")
+        }
+        guard filter == nil || note != nil else {
+            throw ValidationError("--filter needs --mirror or --source.")
+        }
+    }
+
+    /// The fields for `POST /api/topics`.
+    var body: [String: Any] {
+        func origin(_ name: String) -> [String: String] {
+            ["name": name, "filter": filter].compactMapValues { $0 }
+        }
+        if let mirror { return ["mirror": origin(mirror)] }
+        return source.isEmpty ? [:] : ["sources": source.map(origin)]
+    }
+
+    /// A sentence that names the origins, or `nil` if there are none.
+    var note: String? {
+        if let mirror { return " It mirrors \(mirror)." }
+        return source.isEmpty ? nil : " It copies from \(source.joined(separator: ", "))."
+    }
+}

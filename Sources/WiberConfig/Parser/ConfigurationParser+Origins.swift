@@ -1,0 +1,50 @@
+import WiberBase
+import Yams
+
+extension ConfigurationParser {
+    static let originKeys = ["mirror", "sources"]
+
+    /// Parses `mirror` or `sources`, with which a topic by default has no subjects and keeps
+    /// duplicates.
+    mutating func parseOrigins(_ fields: [String: Node], _ topic: inout TopicConfiguration) {
+        var copying = TopicConfiguration.Copying()
+        copying.mirror = fields["mirror"].flatMap { parseOrigin($0) }
+        let sources = fields["sources"].flatMap { reader.list($0, "sources") } ?? []
+        guard sources.count <= 64 else {
+            let text = "`sources` has \(sources.count) entries. The limit is 64."
+            return reader.error(fields["sources"], text)
+        }
+        for node in sources {
+            guard let source = parseOrigin(node) else { continue }
+            if copying.sources.contains(where: { $0.key == source.key }) {
+                reader.error(node, "Duplicate source '\(source.name)'. Keep only one.")
+            }
+            copying.sources.append(source)
+        }
+        if copying.mirror != nil, let other = fields["sources"] ?? fields["subjects"] {
+            reader.error(other, "A mirror cannot have subjects or sources. Use only `sources`.")
+        }
+        guard copying.hasOrigins else { return }
+        (topic.stream.copying, topic.subjects, topic.dedupWindow) = (copying, [], 0)
+    }
+
+    private mutating func parseOrigin(_ node: Node) -> TopicConfiguration.Origin? {
+        let known = ["name", "filter", "start_sequence"]
+        guard let fields = reader.fields(node, "an origin", known: known) else { return nil }
+        guard let name = reader.text(fields["name"], "name"),
+            TopicConfiguration.isValidName(name.utf8)
+        else {
+            reader.error(node, "An origin needs a topic's `name`: \(TopicConfiguration.nameRule).")
+            return nil
+        }
+        var origin = TopicConfiguration.Origin(name: name)
+        origin.filter = reader.text(fields["filter"], "filter") ?? ""
+        if !origin.filter.isEmpty, !SubjectPattern.isValid(origin.filter) {
+            let shown = ConfigurationReader.shown(origin.filter)
+            reader.error(fields["filter"], "Invalid filter '\(shown)': use a subject or a pattern.")
+        }
+        let start = reader.integer(fields["start_sequence"], "start_sequence", in: 1...Int.max / 4)
+        origin.startSequence = UInt64(start ?? 0)
+        return origin
+    }
+}

@@ -1,0 +1,71 @@
+import WiberBase
+
+/// The encoding of the settings that rename, republish and copy messages.
+///
+///     flags      8 bits: 1 transform, 2 republish, 4 headers only, 8 mirror, 16 mirror_direct
+///     transform  source and destination as strings, only with its flag
+///     republish  the same, only with its flag
+///     origins    a 16-bit count, then for each: name, start sequence u64, start time u64, filter,
+///                and its transforms after their 16-bit count
+extension TopicConfiguration.Copying {
+    private typealias Transform = TopicConfiguration.Transform
+
+    var encoded: [UInt8] {
+        let flags = [
+            transform != nil, republish != nil, republish?.isHeadersOnly == true, mirror != nil,
+            isMirrorDirect,
+        ]
+        var bytes = [flags.reversed().reduce(UInt8(0)) { $0 << 1 | ($1 ? 1 : 0) }]
+        func append(_ rule: Transform?) {
+            guard let rule else { return }
+            bytes.appendString(rule.source)
+            bytes.appendString(rule.destination)
+        }
+        append(transform)
+        append(republish?.transform)
+        bytes.appendInteger(UInt16(clamping: origins.count))
+        for origin in origins {
+            bytes.appendString(origin.name)
+            bytes.appendInteger(origin.startSequence)
+            bytes.appendInteger(origin.startTime.rawValue)
+            bytes.appendString(origin.filter)
+            bytes.appendInteger(UInt16(clamping: origin.transforms.count))
+            for rule in origin.transforms { append(rule) }
+        }
+        return bytes
+    }
+
+    init(_ reader: inout ByteReader) throws(CodecError) {
+        self.init()
+        let flags = try reader.integer(UInt8.self)
+        guard flags < 32 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        if flags & 1 != 0 { transform = try Self.rule(&reader) }
+        if flags & 2 != 0 { republish = TopicConfiguration.Republish(try Self.rule(&reader)) }
+        republish?.isHeadersOnly = flags & 4 != 0
+        isMirrorDirect = flags & 16 != 0
+        let isMirror = flags & 8 != 0
+        for _ in 0..<(try Self.count(&reader, most: isMirror ? 1 : Self.sourcesMax)) {
+            var origin = TopicConfiguration.Origin(name: try reader.string(limit: 255))
+            origin.startSequence = try reader.integer()
+            origin.startTime = try reader.identifier()
+            origin.filter = try reader.string(limit: 4_096)
+            for _ in 0..<(try Self.count(&reader, most: Self.transformsMax)) {
+                origin.transforms.append(try Self.rule(&reader))
+            }
+            if isMirror { mirror = origin } else { sources.append(origin) }
+        }
+    }
+
+    private static func rule(_ reader: inout ByteReader) throws(CodecError) -> Transform {
+        Transform(
+            source: try reader.string(limit: 4_096),
+            destination: try reader.string(limit: 4_096)
+        )
+    }
+
+    private static func count(_ reader: inout ByteReader, most: Int) throws(CodecError) -> UInt16 {
+        let count = try reader.integer(UInt16.self)
+        guard count <= most else { throw .invalid(field: "count", value: UInt64(count)) }
+        return count
+    }
+}

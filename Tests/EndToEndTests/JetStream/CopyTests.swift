@@ -1,0 +1,34 @@
+import Testing
+
+extension EndToEnd {
+    @Suite("JetStream: mirrors, sources, transforms and republishing")
+    struct CopyTests {
+        @Test func `copies are complete and exact after their leader is killed`() throws {
+            let cluster = try Cluster.started(nodes: 3)
+            let script = try PythonScript("copies.py", on: cluster)
+            try eventually("the first copies", within: .seconds(60)) {
+                script.output.contains("copying") || !script.process.isRunning
+            }
+            try #require(script.process.isRunning, "\(script.errors)")
+            try cluster.leader(of: "D").kill()
+            #expect(try script.process.wait(within: .seconds(90)) == .code(0), "\(script.errors)")
+        }
+
+        @Test func `topic add makes a mirror, and topic info shows its progress`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            defer { withExtendedLifetime(cluster) {} }
+            let node = cluster.nodes[0]
+            _ = try node.wiber("topic", "add", "copy", "--mirror", "news", "--filter", "news.*")
+            func shows(_ text: String) throws {
+                try eventually(text) {
+                    try node.wiber("topic", "info", "copy").output.contains(text)
+                }
+            }
+            try shows("The origin does not exist")
+            _ = try node.wiber("topic", "add", "news")
+            _ = try node.wiber("pub", "news.a", "hello")
+            try shows("Mirror of news")
+            try shows("Last contact  2")
+        }
+    }
+}

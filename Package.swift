@@ -229,7 +229,7 @@ let package = Package(
         .target(
             name: "WiberBench",
             dependencies: [
-                "WiberAdminClient", "WiberWire",
+                "WiberAdminClient", "WiberBase", "WiberWire",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
             swiftSettings: settings

@@ -1,6 +1,6 @@
 package import WiberConsumer
 import WiberJetStream
-import WiberWire
+package import WiberWire
 
 /// Sends replies and statuses to NATS clients through the frontend's ``MessageOutlet``.
 package final class ClientOutput {
@@ -39,6 +39,13 @@ package final class ClientOutput {
     /// Sends a status that names neither a stream nor a consumer.
     package func send(_ status: ConsumerStatus, to target: [UInt8]) {
         send(headers: status.headers(stream: "", consumer: ""), to: target)
+    }
+
+    /// Tells the sender of a request that nothing answers its subject.
+    package func sendNoResponders(for request: NATSPublish) {
+        guard let reply = request.reply else { return }
+        let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + request.subject
+        send(headers: headers + "\r\n\r\n".utf8, to: Array(reply))
     }
 
     /// Publishes a message of this node, which a topic may capture.

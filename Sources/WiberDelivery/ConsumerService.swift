@@ -20,6 +20,8 @@ package final class ConsumerService: InterestOracle {
     private let groups: GroupTable
     private let consumerLog: ConsumerLog
     private let scheduler: Scheduler
+    /// The direct gets, which share the consumers' cache and their budget for each turn.
+    package let directGets: DirectGets
 
     /// The maximum number of consumers that get metrics of their own.
     private static let labelledConsumersMax = 1_000
@@ -62,6 +64,7 @@ package final class ConsumerService: InterestOracle {
         groups = replicas.groups
         consumerLog = broker.consumerLog
         scheduler = context.scheduler
+        directGets = DirectGets(context)
         broker.connect(to: self)
     }
 
@@ -231,10 +234,10 @@ package final class ConsumerService: InterestOracle {
             ),
             .gauge(
                 "wiber_consumer_cache_bytes",
-                "Memory for chunks that consumers have read from disk, in bytes.",
+                "Memory for messages that consumers and direct gets have read from disk, in bytes.",
                 context.cache.byteCount
             ),
-        ] + deadLetterMetrics + labelledMetrics
+        ] + deadLetterMetrics + directGets.metrics + labelledMetrics
     }
 
     private var deadLetterMetrics: [Metric] {

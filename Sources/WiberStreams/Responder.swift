@@ -57,8 +57,7 @@ final class Responder {
         }
         guard let reply else { return }
         if status == .noResponders {
-            let headers = Array("NATS/1.0 503\r\nNats-Subject: ".utf8) + message.subject
-            output.send(headers: headers + "\r\n\r\n".utf8, to: reply)
+            output.sendNoResponders(for: message)
         } else if endpoint == .pull {
             output.send(status, to: reply)
         } else if endpoint == .directGet {

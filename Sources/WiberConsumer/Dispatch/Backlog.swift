@@ -2,7 +2,7 @@ import WiberBase
 
 /// The messages of a filtered consumer that match and have not been delivered yet.
 ///
-/// The set is built by one reading of the log, and then follows the applied chunks.
+/// The set is built from the subject index or by one reading of the log, and then follows the applied chunks.
 struct Backlog {
     private(set) var candidates = SequenceBitmap()
     /// The first sequence that the reading has not reached; `nil` once it has caught up.
@@ -33,10 +33,10 @@ struct Backlog {
         return candidates.count > 1 && !isChoosingLatest ? candidates.first : nil
     }
 
-    /// Adds a message that matches the filters.
-    mutating func add(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
+    /// Adds a message that matches the filters, and without a subject is known to be wanted.
+    mutating func add(_ sequence: Sequence, subject: UnsafeRawBufferPointer?) {
         candidates.insert(sequence)
-        guard sequence < latestBefore else { return }
+        guard sequence < latestBefore, let subject else { return }
         if let older = latest.updateValue(sequence, forKey: isPerSubject ? Array(subject) : []) {
             if older != sequence { candidates.remove(from: older, to: older.next) }
         } else {

@@ -114,7 +114,7 @@ extension Dispatcher {
             now: host.now,
             end: host.nextSequence,
             hasMemory: host.hasMemory,
-            readsAhead: backlog?.candidates.isDense(8, within: 4_096) ?? true,
+            readsAhead: backlog?.candidates.isDense(64, within: 256) ?? true,
             unread: unreadCount(host)
         )
         while run.stop == nil {
@@ -318,7 +318,12 @@ extension Dispatcher {
         }
     }
 
-    private mutating func record(_ delivery: Delivery, length: UInt32, at position: Int?, _ run: inout Run) {
+    private mutating func record(
+        _ delivery: Delivery,
+        length: UInt32,
+        at position: Int?,
+        _ run: inout Run
+    ) {
         let urgency = urgency(ofDelivery: delivery.count)
         tracker.updateMarks(urgency) { marks in
             marks.delivered.consumer = delivery.consumerSequence

@@ -231,8 +231,10 @@ public struct Dispatcher {
 
     /// Adds a message that matches the filters.
     ///
+    /// `subject` is `nil` if the caller has already chosen the latest messages.
+    ///
     /// - Precondition: The message is not deleted. During a scan, it is at or after the position.
-    public mutating func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
+    public mutating func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer?) {
         if sequence >= tracker.progress.marks.cursor { backlog?.add(sequence, subject: subject) }
     }
 

@@ -3,20 +3,37 @@ import WiberBase
 /// Finds the messages of one chunk by sequence, in constant time if they are visited in order.
 struct MessageCursor {
     private let chunk: Chunk
-    private var row = 0
+    /// The messages that the cursor can reach.
+    let sequences: Range<Sequence>
+    private var row: Int
     /// The offset of the body of the message at ``row``.
     private var offset: Int
 
-    init(_ chunk: Chunk) {
+    init(_ chunk: Chunk) { self.init(chunk, rows: 0..<Int(chunk.header.count)) }
+
+    /// Creates a cursor for the messages from the chunk's first body to its last.
+    init(excerpt chunk: Chunk) {
+        let rows = chunk.bytes.withUnsafeBytes { bytes in
+            func hasBody(_ row: Int) -> Bool {
+                Self.field(0, ofRow: row, in: bytes) & ChunkHeader.erasedRow == 0
+            }
+            let all = 0..<Int(chunk.header.count)
+            return (all.first(where: hasBody) ?? 0)..<(all.last(where: hasBody) ?? -1) + 1
+        }
+        self.init(chunk, rows: rows)
+    }
+
+    private init(_ chunk: Chunk, rows: Range<Int>) {
+        let base = chunk.header.baseSequence.rawValue
         self.chunk = chunk
-        offset = chunk.header.bodiesOffset
+        sequences =
+            Sequence(base + UInt64(rows.lowerBound))..<Sequence(base + UInt64(rows.upperBound))
+        (row, offset) = (rows.lowerBound, chunk.header.bodiesOffset)
     }
 
-    func contains(_ sequence: Sequence) -> Bool {
-        chunk.header.baseSequence <= sequence && sequence < chunk.header.nextSequence
-    }
+    func contains(_ sequence: Sequence) -> Bool { sequences.contains(sequence) }
 
-    /// Moves to a message that the chunk ``contains(_:)``.
+    /// Moves to a message that the cursor ``contains(_:)``.
     mutating func move(to sequence: Sequence) {
         let target = Int(sequence.rawValue - chunk.header.baseSequence.rawValue)
         if target < row { (row, offset) = (0, chunk.header.bodiesOffset) }

@@ -166,7 +166,7 @@ package final class ConsumerRunner: Job {
 
     // MARK: The topic
 
-    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer) {
+    func addMatch(_ sequence: Sequence, subject: UnsafeRawBufferPointer?) {
         dispatcher.addMatch(sequence, subject: subject)
         context.scheduler.wake(self)
     }

@@ -7,7 +7,8 @@ import WiberTopic
 /// Finds the messages that match the filters of a topic's consumers.
 ///
 /// Each message is matched once against a table of all filters. A new or inherited consumer first
-/// needs a scan of the stored messages, which it shares with the others that are under way.
+/// needs the stored messages. It takes them from the subject index if that is complete. Otherwise
+/// it needs a scan of the log, which it shares with the others that are under way.
 final class FilterIndex: Job {
     private let context: DeliveryContext
     private let groups: GroupTable
@@ -26,6 +27,10 @@ final class FilterIndex: Job {
     ///
     /// Following the lowest position instead would let new consumers starve the older ones.
     private var lead: ConsumerRunner?
+    /// The searches of the index that precede a scan, by the consumer's number.
+    private var searches: [UInt64: BacklogSearch] = [:]
+    /// The order in which the searches run, which may include those of removed consumers.
+    private var searchQueue = RingBuffer<BacklogSearch>()
     private var waiters: [(consumers: [ConsumerRunner], completion: (Bool) -> Void)] = []
 
     init(_ context: DeliveryContext, _ slot: Int) {
@@ -43,7 +48,13 @@ final class FilterIndex: Job {
         }
         consumers[consumer.number] = consumer
         guard consumer.scanPosition != nil else { return }
-        scanning.append(consumer)
+        if groups.withTopic(slot, { $0.isIndexComplete }) {
+            let search = BacklogSearch(consumer)
+            searches[consumer.number] = search
+            searchQueue.append(search)
+        } else {
+            scanning.append(consumer)
+        }
         context.scheduler.wake(self)
     }
 
@@ -54,6 +65,7 @@ final class FilterIndex: Job {
         for filter in consumer.definition.configuration.filters {
             _ = Array(filter.utf8).withUnsafeBytes { table.remove(id, $0, queue: nil) }
         }
+        searches[consumer.number] = nil
         scanning.removeAll { $0 === consumer }
         if lead === consumer { lead = nil }
         if !waiters.isEmpty { context.scheduler.wake(self) }
@@ -76,7 +88,9 @@ final class FilterIndex: Job {
 
     /// Returns whether a consumer with filters will consider a message that is not applied yet.
     func hasConsumer(for sequence: Sequence, subject: UnsafeRawBufferPointer) -> Bool {
-        table.match(subject).plain.contains { consumers[$0.rawValue]?.cursor ?? sequence.next <= sequence }
+        table.match(subject).plain.contains {
+            consumers[$0.rawValue]?.cursor ?? sequence.next <= sequence
+        }
     }
 
     /// Fails the waiting requests, because this node no longer leads the topic.
@@ -84,12 +98,14 @@ final class FilterIndex: Job {
         context.scheduler.cancel(self)
         let failed = waiters
         (waiters, scanning, consumers, lead) = ([], [], [:], nil)
+        (searches, searchQueue) = ([:], RingBuffer())
         for waiter in failed { waiter.completion(false) }
     }
 
     // MARK: Scanning
 
     override func run() {
+        searchIndex()
         lead = lead ?? scanning.min { $0.scanPosition ?? .zero < $1.scanPosition ?? .zero }
         if let start = lead?.scanPosition { scan(from: start) }
         scanning.removeAll { !Self.isScanning($0) }
@@ -102,6 +118,22 @@ final class FilterIndex: Job {
         for waiter in done { waiter.completion(true) }
     }
 
+    /// Advances the searches for as long as the turn's budget lasts.
+    private func searchIndex() {
+        while let search = searchQueue.first {
+            let consumer = search.consumer
+            guard searches[consumer.number] === search else {
+                searchQueue.popFirst()
+                continue
+            }
+            guard context.scheduler.hasBudget else { return context.scheduler.yield(self) }
+            context.scheduler.charge(bytes: 256 * search.advance(groups, slot))
+            guard search.isDone else { continue }
+            searches[consumer.number] = nil
+            if Self.isScanning(consumer) { scanning.append(consumer) }
+        }
+    }
+
     /// Scans one step's worth of chunks, for all consumers whose position is not before `start`.
     private func scan(from start: Sequence) {
         let end = groups.withTopic(slot) { $0.appliedNextSequence }
@@ -112,6 +144,7 @@ final class FilterIndex: Job {
         {
             forEachMatch(in: chunk, from: position) { consumer, sequence, subject in
                 guard let from = consumer.scanPosition, start <= from, from <= sequence,
+                    searches[consumer.number] == nil,
                     !groups.withTopic(slot, { $0.isRemoved(sequence) })
                 else { return }
                 consumer.addMatch(sequence, subject: subject)

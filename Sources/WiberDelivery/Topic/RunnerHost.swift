@@ -83,15 +83,9 @@ final class RunnerHost: DispatchHost {
 
     func withMessage(at sequence: Sequence, readsAhead: Bool, _ body: (Message) -> Void) -> Bool {
         if cursor?.contains(sequence) != true {
-            guard let job,
-                let chunk = context.cache.chunk(
-                    containing: sequence,
-                    slot,
-                    readsAhead: readsAhead,
-                    for: job
-                )
-            else { return false }
-            cursor = MessageCursor(chunk)
+            guard let job else { return false }
+            cursor = context.cache.cursor(at: sequence, slot, readsAhead: readsAhead, for: job)
+            guard cursor != nil else { return false }
         }
         cursor?.move(to: sequence)
         if cursor?.withMessage(body) == true { return true }
@@ -175,7 +169,8 @@ final class RunnerHost: DispatchHost {
                     headers: message.body.headers,
                     payload: message.body.payload
                 )
-                guard !notes.isEmpty || sendsHeadersOnly || message.body.hasFieldsWithoutHeaders else {
+                guard !notes.isEmpty || sendsHeadersOnly || message.body.hasFieldsWithoutHeaders
+                else {
                     body(outgoing)
                     return outgoing.size
                 }

@@ -84,7 +84,12 @@ extension Message {
         block.appendLiteral("\r\nNats-Sequence: ")
         block.appendDecimal(sequence.rawValue)
         block.appendLiteral("\r\nNats-Time-Stamp: ")
-        block += time.apiText.utf8
+        // Go leaves out the trailing zeros of a fraction.
+        time.appendRFC3339(to: &block)
+        block.removeLast()
+        while block.last == UInt8(ascii: "0") { block.removeLast() }
+        if block.last == UInt8(ascii: ".") { block.removeLast() }
+        block.append(UInt8(ascii: "Z"))
         position?.append(to: &block)
         block.appendLiteral("\r\n\r\n")
     }

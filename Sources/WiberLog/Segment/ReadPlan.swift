@@ -33,6 +33,11 @@ public struct ReadPlan: Sendable {
     /// Earlier entries without message IDs may be returned as if erased. Their bodies are then
     /// neither read nor verified.
     public var bodiesFrom = LogIndex.zero
+    /// Whether a read by sequence returns the page around its message, whatever the byte budget.
+    ///
+    /// A page may start with earlier chunks. If it is a single chunk, the bodies far from the
+    /// message may be returned as if erased.
+    public var readsPage = false
 
     /// Reads and verifies at least one chunk, up to the byte budget or the end of the file.
     ///
@@ -50,6 +55,9 @@ public struct ReadPlan: Sendable {
         if !isForCompaction { try reader.checkForm(of: group, header) }
         try frame?.check(&reader, of: group, trailer, sparseInterval: sparseInterval)
         var position = try firstPosition(&reader)
+        if readsPage, case .sequence(let sequence) = start {
+            return try page(of: sequence, from: position, &reader)
+        }
         var chunks: [Chunk] = []
         var bytes = 0
         let end = min(end, isUnlisted ? reader.size : end)

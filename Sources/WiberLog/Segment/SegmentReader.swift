@@ -135,6 +135,41 @@ struct SegmentReader {
         }
     }
 
+    /// Returns a chunk whose header is already verified, with only the bodies near `sequence`.
+    mutating func excerpt(
+        _ position: ChunkPosition,
+        _ header: ChunkHeader,
+        around sequence: Sequence,
+        _ windowLength: Int
+    ) throws(LogError) -> Chunk {
+        let offset = position.offset
+        do throws(LogError) {
+            let table = try load(at: offset, count: header.checkedLength)
+            let excerpt = try verified(at: offset, table) { bytes throws(CodecError) in
+                ChunkExcerpt(
+                    bytes,
+                    try Chunk.verifyIdentity(bytes),
+                    around: sequence,
+                    windowLength: windowLength
+                )
+            }
+            let bodies = try load(
+                at: offset + excerpt.bodies.lowerBound,
+                count: excerpt.bodies.count
+            )
+            return try verified(at: offset, bodies, excerpt.chunk(with:))
+        } catch {
+            throw error.cured(by: .entry(header.group, position), path: path, offset: offset)
+        }
+    }
+
+    /// Loads a range of an uncompressed file with one read.
+    ///
+    /// A failure is left to the reads that need the range.
+    mutating func prefetch(at offset: Int, count: Int) {
+        if !isCompressed { _ = try? load(at: offset, count: count) }
+    }
+
     /// The time of the last message in a chunk whose header is already verified.
     mutating func lastTime(at offset: Int, _ header: ChunkHeader) throws(LogError) -> Timestamp {
         let range = try load(at: offset, count: header.checkedLength)

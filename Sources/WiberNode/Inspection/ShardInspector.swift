@@ -93,6 +93,7 @@ package final class ShardInspector {
         let queues =
             transport.clients.queueLimits + repair.queueLimits + cluster.queueLimits
             + broker.queueLimits + jetStream.queueLimits + copies.queueLimits
+            + consumers.directGets.queueLimits
         let queue = queues.first { $0.count > $0.limit }
         return queue.map { "\($0.name): \($0.count) exceeds the limit of \($0.limit)" }
     }

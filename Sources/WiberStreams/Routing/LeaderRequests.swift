@@ -10,7 +10,8 @@ package import WiberWire
 
 /// Receives the JetStream requests for the topics that this node leads.
 ///
-/// Pulls, acknowledgements and flow control replies for a known consumer are performed at once.
+/// Pulls, acknowledgements and flow control replies for a known consumer are performed at once,
+/// and direct gets wait for a read index of their own.
 /// Every other request first waits until a majority has confirmed the leadership, and until the
 /// publishes before it are applied (docs/invariants.md, "Linearizable reads").
 package final class LeaderRequests: RequestHandler {
@@ -69,6 +70,7 @@ package final class LeaderRequests: RequestHandler {
 
     package func perform(_ request: NATSPublish, _ slot: Int) {
         guard let subject = JetStreamSubject(request.subject) else { return }
+        if subject.endpoint == .directGet { return consumers.directGets.perform(request, slot) }
         if subject.endpoint.isDataPath, let topic = consumers[slot] {
             if let consumer = topic[subject.consumer] { return perform(request, subject, consumer) }
             guard request.reply != nil else { return }
@@ -88,7 +90,12 @@ package final class LeaderRequests: RequestHandler {
         let horizon = groups.withTopic(slot) { $0.admittedNextSequence }
         let fence = consumers[slot]?.logRemovals() ?? .zero
         queue.requests.append(
-            Waiting(request: stored, horizon: horizon, fence: fence, deadline: shard.now + Self.timeout)
+            Waiting(
+                request: stored,
+                horizon: horizon,
+                fence: fence,
+                deadline: shard.now + Self.timeout
+            )
         )
         groups.markDirty(slot)
     }
@@ -177,9 +184,6 @@ package final class LeaderRequests: RequestHandler {
                 return perform(message, subject, consumer)
             }
             return responder.refuse(message, subject.endpoint, .consumerNotFound, or: .noResponders)
-        }
-        if subject.endpoint == .directGet {
-            return streamAPI.direct.perform(message, subject, slot)
         }
         var request = APIRequest(subject, message)
         request.horizon = horizon

@@ -21,6 +21,7 @@ package final class RequestRouter {
     private let gateway: APIGateway
     private let streams: StreamAPI
     private let pulls: RememberedPulls
+    private let directGets: DirectGets
 
     /// The maximum size of the requests that wait until the topic list is confirmed, in bytes.
     private static let lookupBytesMax = 16 << 20
@@ -45,6 +46,7 @@ package final class RequestRouter {
         self.gateway = gateway
         self.streams = streams
         self.pulls = pulls
+        directGets = lower.consumers.directGets
         domain = Array(shard.configuration.jetStream.domain.utf8)
     }
 
@@ -65,7 +67,7 @@ package final class RequestRouter {
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
         case .entryNode: streams.perform(APIRequest(subject, message))
         case .leader, .replica:
-            sendToLeader(message, subject, inbox: endpoint == .pull ? inbox() : nil)
+            sendToTopic(message, subject, inbox: endpoint == .pull ? inbox() : nil)
         case .unsupported:
             let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
             responder.refuse(message, endpoint, error, or: .noResponders)
@@ -97,8 +99,10 @@ package final class RequestRouter {
         }
     }
 
-    private func sendToLeader(_ message: NATSPublish, _ subject: JetStreamSubject, inbox: UInt64?) {
-        if let slot = slot(named: subject.stream) { return submit(message, slot, inbox: inbox) }
+    private func sendToTopic(_ message: NATSPublish, _ subject: JetStreamSubject, inbox: UInt64?) {
+        if let slot = slot(named: subject.stream) {
+            return submit(message, subject.endpoint, slot, inbox: inbox)
+        }
         // Without a reply subject, nothing would tell the client about an unknown stream.
         guard message.reply != nil || !subject.endpoint.isDataPath else { return }
         let (request, endpoint, name) = (
@@ -111,7 +115,9 @@ package final class RequestRouter {
         lookups.lookUp { [unowned self] result in
             lookupBytes -= request.byteCount
             request.withMessage { message in
-                if let slot = groups.slotOfName[name] { return submit(message, slot, inbox: inbox) }
+                if let slot = groups.slotOfName[name] {
+                    return submit(message, endpoint, slot, inbox: inbox)
+                }
                 guard case .current = result else {
                     return responder.refuse(message, endpoint, .unavailable, or: .leadershipChange)
                 }
@@ -120,7 +126,8 @@ package final class RequestRouter {
         }
     }
 
-    private func submit(_ message: NATSPublish, _ slot: Int, inbox: UInt64?) {
+    private func submit(_ message: NATSPublish, _ endpoint: Endpoint, _ slot: Int, inbox: UInt64?) {
+        if endpoint == .directGet { return directGets.submit(message, slot) }
         if let inbox, let reply = message.reply { pulls.remember(reply, inbox: inbox, slot) }
         publisher.submit(request: message, slot)
     }

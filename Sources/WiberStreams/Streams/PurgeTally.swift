@@ -4,8 +4,6 @@ import WiberTopic
 /// Counts the messages that a purge by subject matches, and finds the newest `keep` of them.
 struct PurgeTally {
     private let keep: Int
-    /// The subjects that have been counted, because a scan may show one twice.
-    private var seen: Set<[UInt8]> = []
     private var total = 0
     /// A superset of the newest `keep` sequences, in no order.
     private var newest: [Sequence] = []
@@ -13,7 +11,6 @@ struct PurgeTally {
     init(keep: Int) { self.keep = keep }
 
     mutating func add(_ messages: SubjectMessages) {
-        guard seen.insert(messages.subject).inserted else { return }
         total += messages.count
         newest += messages.newest(keep)
         if newest.count / 2 > keep { dropOlder() }

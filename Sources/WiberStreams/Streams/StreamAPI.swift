@@ -13,7 +13,6 @@ final class StreamAPI {
     private let deleter: MessageDeleter
     private let redriver: Redriver
     private let stepDowns: LeaderStepDown
-    let direct: DirectGets
 
     init(_ lower: StreamsDependencies, _ responder: Responder) {
         self.responder = responder
@@ -24,7 +23,6 @@ final class StreamAPI {
         editor = StreamEditor(lower, responder, describer, queue)
         inspector = StreamInspector(lower, responder, describer, scans)
         getter = MessageGetter(lower, responder, scans)
-        direct = DirectGets(lower, responder, scans)
         deleter = MessageDeleter(lower, responder, scans, queue)
         redriver = Redriver(lower, responder, queue)
         stepDowns = LeaderStepDown(lower, responder, queue)

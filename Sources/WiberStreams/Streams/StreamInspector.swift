@@ -109,7 +109,7 @@ final class StreamInspector {
         guard indexed <= SubjectScan.stepMax else { return indexed }
         var scan = SubjectScan(pattern: Array(">".utf8))
         var count = 0
-        groups[slot].topic.advance(&scan, in: .zero..<Sequence(.max)) {
+        scan.advance(in: groups[slot].topic, .zero..<Sequence(.max)) {
             if $0.oldest != nil { count += 1 }
         }
         return count

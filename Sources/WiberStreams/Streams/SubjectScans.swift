@@ -26,6 +26,8 @@ final class SubjectScans {
     private static let walksMax = 1_024
     /// The number of unfinished walks that a sweep advances, which bounds its time and memory.
     private static let stepsPerSweep = 4
+    /// The number of subjects that a walk looks at before it waits for a sweep.
+    private static let firstStep = 4_096
     private static let timeout = Instant.Span.seconds(10)
     private static let optionalTimeout = Instant.Span.milliseconds(500)
 
@@ -45,7 +47,7 @@ final class SubjectScans {
         [QueueLimit("subject scans", walks.count, limit: Self.walksMax)]
     }
 
-    /// Shows `visit` the messages in `range` of each matching subject, possibly more than once.
+    /// Shows `visit` the messages in `range` of each matching subject.
     func scan(
         _ pattern: SubjectPattern,
         in range: Range<Sequence>,
@@ -56,9 +58,7 @@ final class SubjectScans {
         guard pattern.isValid else { return completion(.success(slot)) }
         let walk = Walk(groups[slot].id, shard.now + Self.timeout, completion)
         walk.scan = (SubjectScan(pattern: pattern.bytes), range, visit)
-        let isShort =
-            pattern.isLiteral || groups[slot].topic.subjectCount ?? .max <= SubjectScan.stepMax
-        begin(walk, mayStep: isShort)
+        begin(walk, most: Self.firstStep)
     }
 
     /// Waits a moment for the subject index, if the topic has one or is small enough to get one.
@@ -67,7 +67,7 @@ final class SubjectScans {
             return completion(.success(slot))
         }
         groups[slot].topic.askForIndexIfSmall()
-        begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), mayStep: false)
+        begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), most: 0)
     }
 
     func sweep() {
@@ -76,7 +76,7 @@ final class SubjectScans {
         var steps = Self.stepsPerSweep
         var ended: [(Walk, Result<Int, APIError>)] = []
         for walk in current {
-            if let result = advance(walk, mayStep: steps > 0) {
+            if let result = advance(walk, most: steps > 0 ? SubjectScan.stepMax : 0) {
                 ended.append((walk, result))
                 continue
             }
@@ -89,8 +89,8 @@ final class SubjectScans {
         for (walk, result) in ended { walk.completion(result) }
     }
 
-    private func begin(_ walk: Walk, mayStep: Bool) {
-        if let result = advance(walk, mayStep: mayStep) { return walk.completion(result) }
+    private func begin(_ walk: Walk, most: Int) {
+        if let result = advance(walk, most: most) { return walk.completion(result) }
         guard walks.count < Self.walksMax else {
             return walk.completion(.failure(.tooManyRequests))
         }
@@ -98,8 +98,8 @@ final class SubjectScans {
         shard.requestSweep()
     }
 
-    /// Takes one step, and returns the walk's result if it has ended.
-    private func advance(_ walk: Walk, mayStep: Bool) -> Result<Int, APIError>? {
+    /// Looks at up to `most` subjects, and returns the walk's result if it has ended.
+    private func advance(_ walk: Walk, most: Int) -> Result<Int, APIError>? {
         guard let slot = groups.slotOfGroup[walk.group] else { return .failure(.streamNotFound) }
         let group = groups[slot]
         guard group.isLeader else { return .failure(.unavailable) }
@@ -111,7 +111,9 @@ final class SubjectScans {
         guard !group.configuration.isRestoring else { return .failure(.streamOffline) }
         guard !group.topic.isIndexTooLarge else { return .failure(.insufficientResources) }
         group.topic.askForIndex()
-        if mayStep { group.topic.advance(&scan.position, in: scan.range, visit: scan.visit) }
+        if most > 0 {
+            scan.position.advance(in: group.topic, scan.range, most: most, visit: scan.visit)
+        }
         walk.scan = scan
         return scan.position.isDone ? .success(slot) : isLate ? .failure(.unavailable) : nil
     }

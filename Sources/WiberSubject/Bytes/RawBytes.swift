@@ -15,6 +15,15 @@ extension UnsafeRawBufferPointer {
         return word(at: count - 8) == other.word(at: count - 8)
     }
 
+    /// Whether the buffer comes before `other` in byte order.
+    func precedes(_ other: UnsafeRawBufferPointer) -> Bool {
+        let common = Swift.min(count, other.count)
+        var offset = 0
+        while offset + 8 <= common, word(at: offset) == other.word(at: offset) { offset += 8 }
+        while offset < common, self[offset] == other[offset] { offset += 1 }
+        return offset < common ? self[offset] < other[offset] : count < other.count
+    }
+
     /// Loads eight little-endian bytes at `offset`, which must be in bounds.
     func word(at offset: Int) -> UInt64 {
         UInt64(littleEndian: loadUnaligned(fromByteOffset: offset, as: UInt64.self))

@@ -37,6 +37,7 @@ public struct MessageIndex: Sendable {
     private static let rowSize = 16
 
     private var entries: ByteMap<Entry>
+    private var order = SubjectOrder<Entry>()
     /// The sequence of the next message to index.
     public private(set) var next: Sequence
     /// Increases whenever a message is deleted that may not be the oldest of its subject.
@@ -76,6 +77,7 @@ public struct MessageIndex: Sendable {
         if number == nil {
             number = entries.count
             entries.insert(subject, hashed, Entry(epoch: epoch))
+            order.insert(entries.count - 1, of: entries)
             byteCount += Self.entrySize + subject.count
         }
         let found = number ?? 0
@@ -156,9 +158,39 @@ public struct MessageIndex: Sendable {
         return rows[min(first, stop)..<stop]
     }
 
-    /// Whether `pattern` matches the subject with this number.
-    public func matches(_ number: Int, _ pattern: UnsafeRawBufferPointer) -> Bool {
-        entries.key(number).withUnsafeBytes { Subject.matches(pattern, $0) }
+    /// Continues a walk: looks at up to `most` subjects, and calls `visit` for those that match.
+    ///
+    /// If `visit` returns `false`, the step ends, and the next one starts with the same subject.
+    ///
+    /// - Returns: The number of subjects looked at, which is at least 1.
+    @discardableResult
+    public func advance(_ walk: inout SubjectWalk, most: Int, visit: (Int) -> Bool) -> Int {
+        guard !walk.isDone else { return 1 }
+        guard let length = walk.prefixLength else {
+            walk.isDone = walk.pattern.withUnsafeBytes { number(of: $0) }.map(visit) ?? true
+            return 1
+        }
+        var count = 0
+        var stop: Int?
+        walk.pattern.withUnsafeBytes { pattern in
+            let prefix = UnsafeRawBufferPointer(rebasing: pattern[..<length])
+            order.forEach(from: walk.position, of: entries) { number in
+                entries.key(number).withUnsafeBytes { subject in
+                    guard prefix.isEqual(to: .init(rebasing: subject.prefix(length))) else {
+                        return false
+                    }
+                    let matches = Subject.fits(pattern, subject) && !Subject.hasEmptyToken(subject)
+                    if count >= most || matches && !visit(number) {
+                        stop = number
+                    } else {
+                        count += 1
+                    }
+                    return stop == nil
+                }
+            }
+        }
+        if let stop { walk.resume(at: entries.key(stop)) } else { walk.isDone = true }
+        return max(1, count)
     }
 
     /// Up to `most` of a subject's oldest messages before `end`, sparing the newest `keep` of them.
@@ -259,6 +291,7 @@ public struct MessageIndex: Sendable {
     private mutating func removeIfEmpty(_ number: Int) {
         guard entries[number].rows.isEmpty else { return }
         byteCount -= Self.entrySize + entries.key(number).count
+        order.remove(number, of: entries)
         entries.remove(number)
     }
 }

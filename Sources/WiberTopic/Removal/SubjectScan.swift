@@ -3,21 +3,38 @@ import WiberSubject
 
 /// The position of a walk over the subjects that match a pattern, which takes several steps.
 ///
-/// Subjects are visited from last to first, so every subject that exists throughout the walk is
-/// visited. A subject is visited twice if it takes the number of a dropped one between two steps.
+/// Each subject that exists throughout the walk is visited once.
 public struct SubjectScan: Sendable {
-    /// The maximum number of subjects that one step visits.
+    /// The maximum number of subjects that one step looks at.
     public static let stepMax = 16_384
 
-    let pattern: [UInt8]
-    /// The number of subjects left to visit, or `nil` before the first step.
-    var left: Int?
+    private var walk: SubjectWalk
 
     /// Creates a walk that has not started.
-    public init(pattern: [UInt8]) { self.pattern = pattern }
+    public init(pattern: [UInt8]) { walk = SubjectWalk(pattern: pattern) }
 
     /// Whether all subjects have been visited.
-    public var isDone: Bool { left == 0 }
+    public var isDone: Bool { walk.isDone }
+
+    /// Takes the next step, in which `visit` sees the messages in `range` of each subject.
+    ///
+    /// The walk does not move until the topic's index is complete.
+    public mutating func advance(
+        in topic: borrowing TopicState,
+        _ range: Range<Sequence>,
+        most: Int = stepMax,
+        visit: (SubjectMessages) -> Void
+    ) {
+        guard topic.isIndexComplete, let index = topic.index else { return }
+        let start = max(range.lowerBound, topic.committed.firstSequence)
+        let end = min(range.upperBound, topic.committed.nextSequence)
+        let removed = topic.removals.committed
+        index.advance(&walk, most: most) { number in
+            let rows = index.rows(number, from: start, before: end)
+            visit(SubjectMessages(subject: index.subject(number), rows: rows, removed: removed))
+            return true
+        }
+    }
 }
 
 /// The committed messages of one subject.
@@ -43,42 +60,5 @@ public struct SubjectMessages {
             found.append(row.sequence)
         }
         return found
-    }
-}
-
-extension TopicState {
-    /// Takes the next step of a walk, in which `visit` sees the messages in `range` of each subject.
-    ///
-    /// The walk does not move until the index is complete.
-    public func advance(
-        _ scan: inout SubjectScan,
-        in range: Range<Sequence>,
-        visit: (SubjectMessages) -> Void
-    ) {
-        guard isIndexComplete, let index else { return }
-        let start = max(range.lowerBound, committed.firstSequence)
-        let end = min(range.upperBound, committed.nextSequence)
-        func show(_ number: Int) {
-            let rows = index.rows(number, from: start, before: end)
-            visit(
-                SubjectMessages(
-                    subject: index.subject(number),
-                    rows: rows,
-                    removed: removals.committed
-                )
-            )
-        }
-        let left = min(scan.left ?? .max, index.subjectCount)
-        scan.left = scan.pattern.withUnsafeBytes { pattern in
-            guard !Subject.isLiteral(pattern) else {
-                if let number = index.number(of: pattern) { show(number) }
-                return 0
-            }
-            let stop = max(0, left - SubjectScan.stepMax)
-            for number in (stop..<left).reversed() where index.matches(number, pattern) {
-                show(number)
-            }
-            return stop
-        }
     }
 }

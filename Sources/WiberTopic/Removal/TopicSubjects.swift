@@ -12,8 +12,10 @@ struct TopicSubjects {
 
     /// The size up to which a topic's index takes only milliseconds to build.
     private static let small: (messages: UInt64, bytes: UInt64) = (10_000, 16 << 20)
-    /// The maximum number of subjects against which a publish may check a wildcard condition.
-    static let wildcardSubjectsMax = 65_536
+    /// The maximum number of subjects that the wildcard condition of a publish may look at.
+    ///
+    /// Admission cannot pause, so this limits the time for which it blocks the node.
+    static let wildcardSubjectsMax = 4_096
 
     /// The messages by subject, if a setting or a request needs them.
     var index: MessageIndex?
@@ -51,7 +53,8 @@ struct TopicSubjects {
     /// Applies new settings, and gives an index that was too large another chance.
     mutating func configure(_ configuration: TopicConfiguration) {
         isRequired = configuration.retention.maxPerSubject != nil
-        isExpected = configuration.allowsRollup || configuration.stream.allowsDirectGet
+        isExpected =
+            configuration.allowsRollup || configuration.stream.allowsDirectGet
             || configuration.stream.deleteMarkerTimeToLive > 0
         isRestoring = configuration.isRestoring
         wasOverBudget = false
@@ -156,15 +159,13 @@ struct TopicSubjects {
 
     /// The same for all subjects that match a pattern; `nil` if there are too many to check.
     func newest(matching pattern: [UInt8], isGone: (Sequence) -> Bool) -> Sequence? {
-        pattern.withUnsafeBytes { pattern in
-            guard let index, !Subject.isLiteral(pattern) else {
-                return newest(index?.number(of: pattern), isGone: isGone)
-            }
-            guard index.subjectCount <= Self.wildcardSubjectsMax else { return nil }
-            return (0..<index.subjectCount).reduce(.zero) { found, number in
-                index.matches(number, pattern) ? max(found, newest(number, isGone: isGone)) : found
-            }
+        var walk = SubjectWalk(pattern: pattern)
+        var found = Sequence.zero
+        index?.advance(&walk, most: Self.wildcardSubjectsMax) { number in
+            found = max(found, newest(number, isGone: isGone))
+            return true
         }
+        return walk.isDone ? found : nil
     }
 
     // MARK: Sweeping

@@ -1,0 +1,147 @@
+import WiberBase
+
+/// The chunks with messages that one disk read has returned.
+final class Extent {
+    let group: GroupID
+    let sequences: Range<Sequence>
+    let byteCount: Int
+    private let chunks: [Chunk]
+    /// The cursor at the first message, if the only chunk may lack bodies outside ``sequences``.
+    private let excerpt: MessageCursor?
+    /// How long the extent is kept without being used.
+    fileprivate let lifetime: Instant.Span
+    fileprivate var lastUsed: Instant
+    /// Whether the extent was used since the search for one to evict last passed it.
+    fileprivate var isUsed = true
+    var hasReadAhead = false
+
+    init?(_ group: GroupID, _ read: [Chunk], isPage: Bool, now: Instant) {
+        chunks = read.filter { $0.header.count > 0 }
+        guard let first = chunks.first, let last = chunks.last else { return nil }
+        self.group = group
+        let isExcerpt = isPage && chunks.count == 1 && first.header.erasedCount > 0
+        excerpt = isExcerpt ? MessageCursor(excerpt: first) : nil
+        sequences = excerpt?.sequences ?? first.header.baseSequence..<last.header.nextSequence
+        byteCount = chunks.reduce(0) { $0 + $1.bytes.count + 160 }
+        // A reader that goes in order does not come back, but the reader of a key does.
+        lifetime = .seconds(isPage ? 10 : 1)
+        lastUsed = now
+        if sequences.isEmpty { return nil }
+    }
+
+    /// Returns a cursor for the chunk with a sequence, which is not positioned yet.
+    func cursor(containing sequence: Sequence) -> MessageCursor? {
+        guard sequences.contains(sequence) else { return nil }
+        return excerpt ?? chunk(containing: sequence).map { MessageCursor($0) }
+    }
+
+    /// Returns the chunk with a sequence, unless the extent has only a part of it.
+    func chunk(containing sequence: Sequence) -> Chunk? {
+        guard excerpt == nil, sequences.contains(sequence) else { return nil }
+        var (low, high) = (0, chunks.count - 1)
+        while low < high {
+            let middle = (low + high) / 2
+            if chunks[middle].header.nextSequence <= sequence {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        return chunks[low].header.baseSequence <= sequence ? chunks[low] : nil
+    }
+}
+
+/// A limited set of extents, which finds the one with a sequence in logarithmic time.
+struct ExtentTable {
+    private static let bytesMax = 64 << 20
+    private static let countMax = 4_096
+
+    private struct Entry {
+        let group: GroupID
+        let start: Sequence
+        let extent: Extent
+    }
+
+    /// Sorted by group and start. No extent lies within another, so the ends are sorted too.
+    private var entries: [Entry] = []
+    /// The position at which the search for an extent to evict continues.
+    private var hand = 0
+    private(set) var byteCount = 0
+
+    var isEmpty: Bool { entries.isEmpty }
+
+    /// Returns the extent that covers a sequence, which then counts as used.
+    func use(_ group: GroupID, _ sequence: Sequence, now: Instant) -> Extent? {
+        let position = position(after: sequence, of: group) - 1
+        guard position >= 0, entries[position].group == group else { return nil }
+        let extent = entries[position].extent
+        guard sequence < extent.sequences.upperBound else { return nil }
+        (extent.lastUsed, extent.isUsed) = (now, true)
+        return extent
+    }
+
+    /// Adds an extent in place of those that it overlaps entirely, or that overlap it entirely.
+    mutating func insert(_ extent: Extent) {
+        let (group, new) = (extent.group, extent.sequences)
+        var position = position(after: new.lowerBound, of: group) - 1
+        while position >= 0, entries[position].group == group,
+            case let old = entries[position].extent.sequences,
+            old.lowerBound == new.lowerBound || old.upperBound >= new.upperBound
+        {
+            remove(at: position)
+            position -= 1
+        }
+        position += 1
+        while position < entries.count, entries[position].group == group,
+            entries[position].extent.sequences.upperBound <= new.upperBound
+        {
+            remove(at: position)
+        }
+        while !isEmpty,
+            byteCount + extent.byteCount > Self.bytesMax || entries.count >= Self.countMax
+        {
+            evict()
+        }
+        entries.insert(
+            Entry(group: group, start: new.lowerBound, extent: extent),
+            at: self.position(after: new.lowerBound, of: group)
+        )
+        byteCount += extent.byteCount
+    }
+
+    mutating func removeAll(of group: GroupID) { removeAll { $0.group == group } }
+
+    mutating func removeUnused(now: Instant) { removeAll { $0.lastUsed + $0.lifetime <= now } }
+
+    /// Removes the next extent that has not been used for one round over all of them.
+    private mutating func evict() {
+        while true {
+            hand = (hand + 1) % entries.count
+            guard entries[hand].extent.isUsed else { return remove(at: hand) }
+            entries[hand].extent.isUsed = false
+        }
+    }
+
+    private mutating func remove(at position: Int) {
+        byteCount -= entries.remove(at: position).extent.byteCount
+    }
+
+    private mutating func removeAll(where isRemoved: (Extent) -> Bool) {
+        for entry in entries where isRemoved(entry.extent) { byteCount -= entry.extent.byteCount }
+        entries.removeAll { isRemoved($0.extent) }
+    }
+
+    /// The position of the first extent that starts after `sequence`, or belongs to a later group.
+    private func position(after sequence: Sequence, of group: GroupID) -> Int {
+        var (low, high) = (0, entries.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if (entries[middle].group, entries[middle].start) <= (group, sequence) {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        return low
+    }
+}

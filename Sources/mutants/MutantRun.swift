@@ -127,6 +127,9 @@ extension Mutant {
             .copyWithoutJump, .deadDoneWithoutCopy, .deadLoggedAsDone, .deadCopiedBeforeCommit,
             .everyRedeliveryLogged, .refusedUpdateApplied:
             .nodes(.consumers)
+        case .ackLoggedBeforeRemoval, .ackLoggedBeforeRead, .exhaustedNotNeeded,
+            .unscannedNotNeeded, .changeNotSwept, .removedBeforeChangeLogged:
+            .nodes(.queues)
         case .keyReleasedBeforeCommit, .keysForgottenOnFailover: .nodes(.consumers)
         default: .nodes(.swarm)
         }

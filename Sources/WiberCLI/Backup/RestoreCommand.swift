@@ -20,6 +20,9 @@ struct RestoreCommand: ParsableCommand {
             --subject or --no-subjects. Add --no-consumers, or the copy's push consumers deliver \
             to the subscribers of the original's.
 
+            With --keep-all, a work queue or an interest topic gets limits retention. So does an \
+            interest topic with --no-consumers, because it would otherwise delete all its messages.
+
             Examples:
               wiber restore backup-monday
               wiber restore backup-monday/topic-orders.wbk

@@ -25,6 +25,7 @@ extension ClientHistory {
         var time = max(topic.lastTime, chunk.header.baseTime.rawValue)
         topic.leaving = []
         topic.expired = []
+        topic.released?.removeAll()
         var dependents: [Dependent] = []
         chunk.forEachMessage { message in
             let subject = message.body.subject.map { String(decoding: $0, as: UTF8.self) } ?? name
@@ -125,6 +126,8 @@ extension ClientHistory {
         let isAsked = topic.deletionRequests.contains(sequence)
         if isOver || isAsked { topic.leaving.insert(sequence) }
         if isTooMuch || isAsked || topic.replacedByRollup.contains(sequence) { return nil }
+        topic.released?.append(sequence)
+        guard topic.released == nil else { return nil }
         guard message.end != nil else { return "unrequested removal of message \(sequence)" }
         // An entry's own time lags after a restart, so `ExpiryChecker` uses the majority's time
         // instead.

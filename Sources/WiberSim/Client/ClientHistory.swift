@@ -47,6 +47,8 @@ final class ClientHistory {
         var leaving: Set<UInt64> = []
         /// The messages that the current chunk deletes only because of their TTL.
         var expired: [UInt64] = []
+        /// The last chunk's removals that only the retention policy explains; `nil` with limits.
+        var released: [UInt64]?
         /// For each connection, the highest ``Publish/order`` that is committed.
         var orders: [String: Int] = [:]
     }

@@ -124,6 +124,8 @@ final class ConsumerWorker {
                 _ = try ConsumerInfo(json: reply.payload)
                 if plan === self.plan { createAt = nil }
             } catch {
+                // An overlap on a work queue may refuse only an update. A pull request finds out.
+                if [10_099, 10_100].contains(error.code), plan === self.plan { createAt = nil }
                 if error.code != APIError.unavailable.code, reply.status == nil {
                     world.checker.consumers.refused(label, world)
                 }

@@ -17,11 +17,13 @@ final class ConsumerWorkload {
     /// Starts the clients.
     init(in world: World) {
         random = RandomSource(seed: world.random.next())
+        let policy = world.settings.keysPolicy
+        if policy != .limits { world.history.topic(RemovalChecker.topic).released = [] }
         for number in 1...5 {
             workers.append(ConsumerWorker(name: "w\(number)", nextPlan(world), seed: random.next()))
         }
         for number in 1...2 {
-            readers.append(OrderedReader(name: "r\(number)", seed: random.next()))
+            readers.append(OrderedReader(name: "r\(number)", policy, seed: random.next()))
         }
         for worker in workers { worker.live(world) }
         for reader in readers { reader.live(world) }
@@ -60,8 +62,10 @@ final class ConsumerWorkload {
     /// Checks a cluster that has converged.
     func finish(_ world: World) {
         guard world.checker.violation == nil else { return }
+        RemovalChecker.checkSweeps(world)
         checkProgress(world)
         checkIdleness(world)
+        RemovalChecker.checkSweeps(world)
         world.checker.consumers.checkReplicas(world)
     }
 

@@ -22,10 +22,11 @@ final class OrderedReader {
     private var heardAt: UInt64 = 0
     private var consumerCount = 0
 
-    init(name: String, seed: UInt64) {
+    init(name: String, _ policy: TopicConfiguration.RetentionPolicy, seed: UInt64) {
         random = RandomSource(seed: seed)
         session = NATSSession(name: name, seed: random.next())
-        let topic = PlannedConsumer.drawTopic(&random)
+        // A work queue allows no ordered consumers.
+        let topic = policy == .workQueue ? "short" : PlannedConsumer.drawTopic(&random)
         var settings = ConsumerConfiguration()
         settings.filterSubjects = PlannedConsumer.drawFilters(topic, &random)
         settings.deliverPolicy = .byStartSequence

@@ -15,6 +15,8 @@ final class PlannedConsumer {
     private(set) var subjects: (certain: SubjectSet, possible: SubjectSet)
     /// Whether any client has asked to delete the consumer.
     var mayBeDeleted = false
+    /// Whether the topic is a work queue, whose consumers must not overlap.
+    private var isExclusive = false
     /// The messages for which a client has sent an ack or a term that may count, and those with a
     /// committed dead letter.
     private var acknowledged: Set<UInt64> = []
@@ -29,12 +31,14 @@ final class PlannedConsumer {
 
     /// Chooses a durable consumer.
     convenience init(name: String, _ random: inout RandomSource, _ world: World) {
-        let topic = Self.drawTopic(&random)
+        let policy = world.settings.keysPolicy
+        let topic = policy == .limits ? Self.drawTopic(&random) : RemovalChecker.topic
         var settings = ConsumerConfiguration()
         (settings.name, settings.isDurable) = (name, true)
-        settings.filterSubjects = Self.drawFilters(topic, &random)
+        settings.filterSubjects = Self.drawFilters(topic, isExclusive: policy == .workQueue, &random)
         if random.chance(perMille: 250) { settings.push.subject = "push.\(name)" }
         settings.ackPolicy = random.pick([.explicit, .explicit, .explicit, .all, .none]) ?? .all
+        if policy == .workQueue { settings.ackPolicy = .explicit }
         if settings.ackPolicy != .none {
             Self.drawLimits(&settings, &random)
             if random.chance(perMille: 200) { settings.deliveriesMax = random.draw(2...4) }
@@ -51,7 +55,7 @@ final class PlannedConsumer {
         if settings.ackPolicy == .explicit, random.chance(perMille: 400) {
             settings.deadLetterTopic = DeadLetterChecker.topic
         }
-        if random.chance(perMille: 450) {
+        if policy != .workQueue, random.chance(perMille: 450) {
             settings.deliverPolicy =
                 random.pick(ConsumerConfiguration.DeliverPolicy.allCases) ?? .all
         }
@@ -65,6 +69,7 @@ final class PlannedConsumer {
             if settings.filters.isEmpty { settings.filterSubjects = [">"] }
         }
         self.init(settings, topic: topic)
+        isExclusive = policy == .workQueue
     }
 
     var name: String { configuration.name }
@@ -81,7 +86,7 @@ final class PlannedConsumer {
         guard ![.last, .lastPerSubject].contains(configuration.deliverPolicy),
             random.chance(perMille: 300)
         else { return }
-        configuration.filterSubjects = Self.drawFilters(topic, &random)
+        configuration.filterSubjects = Self.drawFilters(topic, isExclusive: isExclusive, &random)
         let matching = SubjectSet(filters: configuration.filters)
         subjects = (subjects.certain.intersection(matching), subjects.possible.union(matching))
     }
@@ -122,7 +127,10 @@ final class PlannedConsumer {
         random.pick(["keys", "keys", "keys", "short", "short", OrderedSubscription.topic]) ?? "keys"
     }
 
-    static func drawFilters(_ topic: String, _ random: inout RandomSource) -> [String] {
+    static func drawFilters(_ topic: String, isExclusive: Bool = false, _ random: inout RandomSource) -> [String] {
+        if isExclusive, random.chance(perMille: 950) {
+            return ["keys.\(random.draw(0...Settings.subjects - 1))"]
+        }
         guard topic == "keys" else { return random.chance(perMille: 300) ? [topic] : [] }
         return random.pick([[], [], ["keys.*"], ["keys.1"], ["keys.1", "keys.4"]]) ?? []
     }

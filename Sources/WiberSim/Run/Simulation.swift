@@ -72,7 +72,7 @@ package enum Simulation {
         }
         world.references.mutation = options.falsified
         world.begin(plan)
-        let consumers = settings.scenario == .consumers ? ConsumerWorkload(in: world) : nil
+        let consumers = settings.scenario.hasConsumers ? ConsumerWorkload(in: world) : nil
         world.run(until: FaultPlan.end)
         world.checkLiveness()
         consumers?.pause(world)

@@ -49,6 +49,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     ///
     /// `./dev check` also runs this scenario.
     case consumers
+    /// Like ``consumers``, with work-queue or interest retention.
+    case queues
     /// Mirrors and sources copy topics, with the faults of ``consumers``.
     case copies
 
@@ -125,7 +127,7 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .clockJump, .clockJump, .clockJump, .kill, .kill, .powerCut, .powerCutAll, .pause,
                 .isolate, .oneWay, .split, .partial, .stall, .reset, .transfer, .transfer,
             ]
-        case .consumers, .copies:
+        case .consumers, .queues, .copies:
             [
                 .kill, .kill, .powerCut, .powerCutAll, .crashAtEffect, .shutdown, .pause, .isolate,
                 .isolate, .oneWay, .split, .partial, .reset, .stall, .hungDisk, .fullDisk,
@@ -142,12 +144,13 @@ package enum Scenario: String, CaseIterable, Sendable {
     }
 
     /// Whether topics move between a fixed set of nodes.
-    var hasMoves: Bool {
-        self == .moves || self == .repairs || self == .consumers || self == .copies
-    }
+    var hasMoves: Bool { self == .moves || self == .repairs || self == .copies || hasConsumers }
+
+    /// Whether NATS clients use consumers.
+    var hasConsumers: Bool { self == .consumers || self == .queues }
 
     /// Whether the topic `keys` exists, which has several subjects.
-    var hasKeys: Bool { [.removals, .operations, .clocks, .consumers, .copies].contains(self) }
+    var hasKeys: Bool { [.removals, .operations, .clocks, .consumers, .queues, .copies].contains(self) }
 
     /// Whether every second client uses the NATS protocol.
     var hasNATS: Bool { self == .operations || self == .clocks }
@@ -162,7 +165,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .power, .damage, .restarts, .idleExpiry: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
-        case .leaders, .wipes, .absences, .consumers, .copies: 1_000_000_000
+        case .leaders, .wipes, .absences, .consumers, .queues, .copies: 1_000_000_000
         }
     }
 
@@ -185,7 +188,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .idleExpiry, .consumers, .copies: 4_000_000_000
+        case .idleExpiry, .consumers, .queues, .copies: 4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -258,6 +261,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.workload.pause = 10_000_000...100_000_000
             settings.workload.padding = 400
         case .consumers, .copies: settings.drawForConsumers(&random)
+        case .queues: settings.drawForQueues(&random)
         }
     }
 }

@@ -83,6 +83,8 @@ struct Settings {
     /// `keysHold` is its initial retention hold.
     var keysTimeToLive: UInt64?
     var keysHold: UInt64?
+    /// The retention policy of `keys`.
+    var keysPolicy = TopicConfiguration.RetentionPolicy.limits
     /// The message quota of `keys`.
     ///
     /// It is so high that at least one subject is at its limit when the quota is reached, so
@@ -141,7 +143,7 @@ struct Settings {
                 network.outboundDelays[machineIndex] = random.draw(0...most)
             }
         }
-        hasEventTimes = [.clocks, .consumers].contains(scenario) || random.chance(perMille: 300)
+        hasEventTimes = scenario == .clocks || scenario.hasConsumers || random.chance(perMille: 300)
         // Derive these from the seed without a random draw, so that other random choices stay the
         // same.
         compresses = seed.isMultiple(of: 2)
@@ -175,6 +177,16 @@ struct Settings {
         limits.replicaAbsence = .milliseconds(random.draw(100...2_000))
         keysMax = random.pick([1, 5, 20, nil, nil] as [UInt64?]) ?? nil
         keysTimeToLive = random.pick([nil, nil, 8_000_000_000] as [UInt64?]) ?? nil
+    }
+
+    /// Chooses a retention policy for `keys`, and sometimes a limit that competes with it.
+    ///
+    /// There are no TTLs, because the log does not tell an expiry from another removal.
+    mutating func drawForQueues(_ random: inout RandomSource) {
+        drawForConsumers(&random)
+        keysPolicy = random.chance(perMille: 500) ? .workQueue : .interest
+        keysMax = random.chance(perMille: 250) ? 20 : nil
+        keysTimeToLive = nil
     }
 
     private mutating func drawNetwork(_ random: inout RandomSource) {
@@ -295,6 +307,7 @@ struct Settings {
         keys.allowsTimeToLive = true
         keys.timeToLiveDefault = keysTimeToLive
         keys.keepFrom = keysHold
+        keys.stream.retentionPolicy = keysPolicy
         keys.allowsRollup = scenario == .operations
         keys.quota.messages = keysQuota
         keys.compression = compresses ? .zstd : .none

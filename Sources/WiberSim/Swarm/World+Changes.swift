@@ -53,7 +53,7 @@ extension World {
     func remove(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         guard let keys = history.topics["keys"], keys.last > 0 else { return }
         let token = UInt64(fault.number) + 5 << 32
-        if random.chance(perMille: 300) {
+        if random.chance(perMille: 300), settings.keysPolicy == .limits {
             return handle(machineIndex, .admin(token, .updateTopic(name: "keys", changes(&random))))
         }
         if random.chance(perMille: 600) {

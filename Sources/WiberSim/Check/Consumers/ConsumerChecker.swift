@@ -41,6 +41,18 @@ final class ConsumerChecker {
         consumer(plan)?.remaining(messages(of: plan.topic)) ?? 0
     }
 
+    /// Returns the checks of work-queue and interest retention, for the present committed log.
+    func removalChecker(_ world: World) -> RemovalChecker {
+        let topic = topic(RemovalChecker.topic)
+        return RemovalChecker(
+            policy: world.settings.keysPolicy,
+            messages: topic.messages,
+            state: topic.state,
+            plans: topic.plans,
+            planned: topic.consumers
+        )
+    }
+
     private func topic(_ name: String) -> Topic {
         if let topic = topics[name] { return topic }
         let topic = Topic()
@@ -52,9 +64,10 @@ final class ConsumerChecker {
 
     /// Checks an entry of a topic, when the first node applies it.
     func committed(_ chunk: Chunk, _ view: GroupView, _ world: World) {
-        guard world.settings.scenario == .consumers else { return }
+        guard world.settings.scenario.hasConsumers else { return }
         let topic = topic(view.name)
         topic.messages.apply(chunk)
+        if view.name == RemovalChecker.topic { removalChecker(world).checkRemovals(world) }
         if chunk.header.kind == .trim, chunk.header.removalCount == 0, topic.stateFrom > .zero {
             let trimmed = chunk.bytes.withUnsafeBytes { bytes in
                 var reader = ByteReader(bytes, at: ChunkHeader.size)
@@ -78,6 +91,7 @@ final class ConsumerChecker {
         world.trace.record("consumer state", node: "", facts, world.now)
         if entry.stateFrom != topic.stateFrom { replay(topic, from: entry.stateFrom, view, world) }
         for plan in topic.plans { advance(plan, topic, world) }
+        if view.name == RemovalChecker.topic { removalChecker(world).checkState(world) }
     }
 
     /// Checks that the entries from a new `stateFrom` on yield the entire state.

@@ -6,7 +6,7 @@ package enum BucketKind: String, CaseIterable, Sendable {
     /// The rule for the name of a bucket, for error messages.
     package static let nameRule = "use 1 to 250 letters, digits, `_` or `-`."
 
-    /// What a bucket of this kind is called.
+    /// The term for a bucket of this kind.
     package var noun: String { self == .keyValue ? "key-value bucket" : "object bucket" }
 
     var streamPrefix: String { self == .keyValue ? "KV_" : "OBJ_" }

@@ -3,7 +3,7 @@ package import WiberBase
 
 /// One revision of a key.
 package struct KeyValueEntry: Sendable {
-    /// What a revision did to its key.
+    /// The effect of a revision on its key.
     package enum Operation: String, Sendable {
         case put
         /// Deleted the key, and kept its history.
@@ -18,7 +18,7 @@ package struct KeyValueEntry: Sendable {
     package let revision: UInt64
     /// When the revision was written.
     package let time: Timestamp
-    /// What the revision did.
+    /// The effect of the revision.
     package let operation: Operation
     /// The value, or its start if the entry is truncated.
     package private(set) var value: [UInt8]

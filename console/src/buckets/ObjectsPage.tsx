@@ -27,7 +27,8 @@ const columns: Column<StoredObject>[] = [
   {
     title: "SHA-256",
     isSecondary: true,
-    cell: ({ sha256 }) => sha256 ? <span className="mono muted" title={sha256}>{sha256.slice(0, 16)}…</span> : missing,
+    cell: ({ sha256 }) =>
+      sha256 ? <span className="mono muted" title={sha256}>{sha256.slice(0, 16)}…</span> : missing,
   },
   { title: "Written", isSecondary: true, cell: (row) => formatTime(row.time) },
   {

@@ -16,11 +16,11 @@ extension Dispatcher {
 
     mutating func nextKeyedStep(_ run: Run, _ host: any DispatchHost) -> Step {
         if let start = keys?.resumeFrom {
-            if let position = tracker.progress.open.position(from: start),
-                !Mutant.keysForgottenOnFailover.isOn || tracker.progress.open.heldCount > 0
-            {
-                return .resume(tracker.progress.open[position])
+            var position = tracker.progress.open.position(from: start)
+            if Mutant.keysForgottenOnFailover.isOn, tracker.progress.open.heldCount == 0 {
+                position = nil
             }
+            if let position { return .resume(tracker.progress.open[position]) }
             keys?.finishResuming()
         }
         while let sequence = keys?.next {

@@ -56,10 +56,11 @@ struct SimulationTests {
         #expect(report.statistics.conditionsMet > 100)
     }
 
-    @Test func `the consumers scenario has deliveries, confirmed acks and checkpoints`() {
+    @Test func `the consumers scenario has confirmed acks, checkpoints and dead letters`() {
         let report = Simulation.run(seed: 9, SimulationOptions(.consumers))
         #expect(report.statistics.deliveries > 200 && report.statistics.confirmedAcks > 10)
-        #expect(report.statistics.checkpoints > 0)
+        #expect(report.statistics.checkpoints > 0 && report.statistics.deadLetters > 0)
+        #expect(report.violation == nil)
     }
 
     @Test func `skipped faults are not injected`() {

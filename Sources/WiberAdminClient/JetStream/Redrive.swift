@@ -25,7 +25,7 @@ package struct Redrive: Sendable {
 
     /// The reason why a redrive cannot begin or continue, as a text for the user.
     package struct Failure: Error {
-        /// What has happened, and what to do.
+        /// The problem and its remedy.
         package let text: String
     }
 

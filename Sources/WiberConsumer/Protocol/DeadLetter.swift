@@ -31,7 +31,7 @@ public struct DeadLetter: Equatable, Sendable {
     }
 }
 
-/// What has become of a consumer's dead messages since it was created or reset.
+/// The outcomes of a consumer's dead messages since it was created or reset.
 public struct DeadLetterCounts: Equatable, Sendable {
     /// The number of messages whose copy the dead-letter topic has confirmed.
     public var copied: UInt64 = 0

@@ -27,7 +27,10 @@ public enum DeadLetterHeaders {
         var lines = lines(of: message.body.headers).map { line in
             line.has("Nats-Msg-Id:") || line.has(prefix) ? originalPrefix.utf8 + line : line
         }
-        // The text protocol sets an event time without a header.
+        // The text protocol sets an ID and an event time without headers.
+        if message.body.headers == nil, message.body.internalID == nil, let id = message.body.id {
+            lines.append("\(originalPrefix)Nats-Msg-Id: ".utf8 + id.filter { $0 >= 0x20 })
+        }
         if let time = message.body.eventTime, !lines.contains(where: { $0.has(eventTimeName) }) {
             lines.append(Array("\(eventTimeName) \(time.rawValue)".utf8))
         }

@@ -128,6 +128,16 @@ struct DeadLetterTests {
         #expect(harness.hasCopied(2) && harness.messages("D", 0).count == 2)
     }
 
+    @Test func `a copy keeps the ID of a message from the text protocol`() {
+        let harness = NodeHarness.stream()
+        harness.addTarget()
+        harness.addDeadLetterConsumer()
+        #expect(harness.ask(node: 0, "PUBID s.a one x") == ["OK 1"])
+        harness.terminate(messages: 1)
+        #expect(harness.hasCopied(1))
+        #expect(harness.headers(in: "D").joined().contains("Wiber-Dead-Original-Nats-Msg-Id: one"))
+    }
+
     @Test func `a consumer needs explicit acks and another topic`() {
         let harness = NodeHarness.stream()
         #expect(harness.addConsumer(more: #""metadata":{"wiber.dlq":"S"}"#).contains("its own"))

@@ -24,6 +24,7 @@ package final class Cluster {
     package let commands: CommandRouter
     package let reassigner: Reassigner
     package let controller: Controller
+    package let checkpoints: MetaCheckpoints
 
     /// Builds the components on top of the lower layers.
     ///
@@ -56,6 +57,7 @@ package final class Cluster {
         commands = CommandRouter(lower, meta, readiness, leadership, placement, reports, barrier)
         reassigner = Reassigner(lower, meta, topicSync, levels, leadership, placement, commands)
         controller = Controller(lower, meta, topicSync, formation, levels, placement, commands)
+        checkpoints = MetaCheckpoints(lower, meta, topicSync)
     }
 
     /// Sets the receiver of events.
@@ -82,6 +84,7 @@ package final class Cluster {
         barrier.answerRequests()
         topicSync.requestConfirmation()
         // The leader's own decisions go first, so that a stream of commands cannot starve them.
+        checkpoints.write()
         controller.decide()
         if commands.hasQueued { reassigner.sweepMembers() }
         commands.proposeQueued()
@@ -96,7 +99,7 @@ package final class Cluster {
     package var metrics: [Metric] {
         [
             levels.metrics, lookups.metrics, placement.metrics, commands.metrics,
-            controller.metrics,
+            controller.metrics, checkpoints.metrics,
         ].flatMap { $0 }
     }
 }

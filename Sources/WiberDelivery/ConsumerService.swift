@@ -131,6 +131,10 @@ package final class ConsumerService: InterestOracle {
 
     /// Applies a leader's changes to the copies of its volatile consumers.
     package func receive(_ frame: ConsumerCopies) {
+        if earlyCopies.count >= Self.earlyTopicsMax {
+            // A checkpoint of the metadata can skip a topic's whole life.
+            earlyCopies = earlyCopies.filter { $0.key.rawValue > groups.meta.visible.rawValue }
+        }
         if let slot = groups.slotOfGroup[frame.group] {
             if topics[slot] == nil { Self.apply(frame, to: &copies[slot]) }
         } else if frame.group.rawValue > groups.meta.applied.rawValue,

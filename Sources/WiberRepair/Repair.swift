@@ -84,6 +84,8 @@ package final class Repair {
         walRepair.forget(group)
         segmentRepair.forget(group)
         scrubber.forget(group)
+        snapshots.forget(group)
+        catchUp.forget(group)
     }
 
     /// Whether ``sweep()`` should run at the short interval.

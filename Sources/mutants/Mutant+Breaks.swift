@@ -75,6 +75,9 @@ extension Mutant {
             "invariant: Consumer state"
         case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:
             "invariant: Copies"
+        case .checkpointWithoutMoves, .unlistedReplicaKept: "invariant: Metadata checkpoints"
+        case .newerReplicaRemoved: "invariant: Explicit deletion"
+        case .slotReusedEarly: "invariant: Slot reuse"
         case .deliveredBeforeCommit: "invariant: Committed deliveries"
         case .cursorAheadOfRuns, .ackMovesCursor: "invariant: Consumer acknowledgements"
         case .ackConfirmedAtOnce, .infoFromMemory: "invariant: Confirmed progress"

@@ -118,6 +118,8 @@ extension Mutant {
         case .nodeNumberReused, .nodeNumberListed, .nodeForgottenEarly, .doneInTransfer:
             .nodes(.nodes)
         case .levelRaisedEarly: .nodes(.upgrades)
+        case .checkpointWithoutMoves, .unlistedReplicaKept, .newerReplicaRemoved, .slotReusedEarly:
+            .nodes(.metadata)
         case .unformedVotes, .termsShared, .otherStoreAccepted: .nodes(.wipes)
         case .positionWithoutChunk, .positionNotLogged, .positionsNotRestated, .mirrorMovesTime:
             .nodes(.copies)

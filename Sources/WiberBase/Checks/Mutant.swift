@@ -243,6 +243,14 @@ package enum Mutant: String, CaseIterable, Sendable {
     case replayFromLastSegment
     /// A record moves the cursor past open messages that only a later record lists.
     case cursorAheadOfRuns
+    /// A checkpoint of the metadata leaves out the moves in progress.
+    case checkpointWithoutMoves
+    /// A node that loads a checkpoint keeps its replicas of the topics that it does not list.
+    case unlistedReplicaKept
+    /// A node that loads a checkpoint also removes its replicas of topics that are newer.
+    case newerReplicaRemoved
+    /// The slot of a deleted topic is reused while a replay of the meta log can still open it.
+    case slotReusedEarly
     /// A consumer delivers messages that are not committed.
     case deliveredBeforeCommit
     /// An acknowledgement that the leader never saw delivered moves the cursor.

@@ -14,6 +14,8 @@ public enum ChunkKind: UInt16, Sendable {
     case time = 6
     /// Changes to the topic's consumers, or a part of a checkpoint of their state.
     case state = 7
+    /// A piece of a checkpoint of the metadata, at which the meta log may start.
+    case checkpoint = 9
 }
 
 /// The fixed part of a chunk, which is identical in the WAL, in peer frames and in segments.

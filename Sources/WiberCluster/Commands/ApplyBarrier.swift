@@ -95,13 +95,13 @@ package final class ApplyBarrier {
     /// Replies to another node as soon as this node has applied `index`.
     package func receive(request id: UInt64, for index: LogIndex, from node: NodeID) {
         let request = Request(node: node, id: id, index: index, deadline: shard.now + Self.patience)
-        guard index > groups.meta.applied else { return reply(to: request) }
+        guard index > groups.meta.visible else { return reply(to: request) }
         if requests.count < Self.requestsMax { requests.append(request) }
     }
 
     /// Replies to the requests whose entries have been applied.
     func answerRequests() {
-        let applied = groups.meta.applied
+        let applied = groups.meta.visible
         for request in requests where request.index <= applied { reply(to: request) }
         requests.removeAll { $0.index <= applied }
     }

@@ -185,7 +185,7 @@ package final class CommandRouter {
         case .decided(let outcome, let index):
             // Wait until the effect is visible on this node. If this node lags, reply at the
             // deadline.
-            if groups[slot].applied >= index || groups[slot].raft == nil
+            if groups[slot].visible >= index || groups[slot].raft == nil
                 || shard.diskPace.isOverdue(task.deadline, at: shard.now)
             {
                 finish(token, outcome)

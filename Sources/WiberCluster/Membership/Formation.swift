@@ -42,7 +42,7 @@ package final class Formation {
     /// The progress of formation on this node, which its heartbeats announce.
     package var stage: Heartbeat.Formation {
         if log.store.superblock.clusterID != .zero { return .committed }
-        return meta.stateInLog.isFormed ? .inLog : .none
+        return meta.stateInLog.isFormed || meta.cursor.awaitsCheckpoint ? .inLog : .none
     }
 
     /// The founders that keep this node from founding a cluster.
@@ -63,7 +63,7 @@ package final class Formation {
     package var mayCampaign: Bool {
         guard log.store.superblock.clusterID == .zero else { return true }
         let state = meta.stateInLog
-        guard state.isFormed else { return obstacles.isEmpty }
+        guard state.isFormed else { return !meta.cursor.awaitsCheckpoint && obstacles.isEmpty }
         return state.node(shard.selfID)?.storeID == log.store.superblock.storeID
     }
 
@@ -80,7 +80,7 @@ package final class Formation {
     /// Once the log contains a cluster, only the stores that it names count.
     package func countsVote(of node: NodeID) -> Bool {
         let state = meta.stateWithNodesInLog
-        guard state.isFormed else { return mayCampaign }
+        guard state.isFormed else { return !meta.cursor.awaitsCheckpoint && mayCampaign }
         if Mutant.unformedVotes.isOn { return true }
         guard let peerIndex = peers.index(of: node), let record = state.node(node) else {
             return false
@@ -149,12 +149,15 @@ package final class Formation {
 
     /// The meta group's configuration before any configuration entry.
     ///
-    /// It follows from the `form` entry in `log`. Without that entry, a founder takes it from the
-    /// configuration file, and any other node starts with no voters.
+    /// It follows from the `form` entry or a checkpoint in `log`. Without either, a founder takes
+    /// it from the configuration file, and any other node starts with no voters.
     package func firstMetaConfiguration(_ log: [Chunk]) -> Configuration {
         for chunk in log {
             if case .form(_, let nodes)? = MetaCommand(chunk) {
                 return Self.metaConfiguration(of: nodes.count)
+            }
+            if let cluster = CheckpointPiece(chunk)?.cluster {
+                return Self.metaConfiguration(of: cluster.founderCount)
             }
         }
         return self.log.store.superblock.clusterID == .zero && !shard.configuration.onlyJoins

@@ -25,6 +25,8 @@ package final class MetaStore {
 
     /// The result of all meta entries that this node has applied.
     package private(set) var state = MetaState()
+    /// The position of ``state`` in the log.
+    package private(set) var cursor = MetaCursor()
     /// The last value of ``stateInLog``, with the log positions for which it is valid.
     private var cachedStateInLog: (applied: LogIndex, end: EntryID, state: MetaState)?
     /// Whether the meta leader must reconsider its proposals.
@@ -55,7 +57,9 @@ package final class MetaStore {
     ///
     /// If so, ``state`` includes everything that earlier leaders committed.
     package var isCurrent: Bool {
-        guard let raft = groups.first?.raft, raft.leader != nil else { return false }
+        guard let raft = groups.first?.raft, raft.leader != nil, !cursor.awaitsCheckpoint else {
+            return false
+        }
         let applied = groups.meta.applied
         return log.withStore { $0.term(.meta, at: applied) } == raft.currentTerm
     }
@@ -71,7 +75,8 @@ package final class MetaStore {
     package var stateInLog: MetaState {
         let applied = groups.meta.applied
         let end = groups.meta.lastEntry
-        guard applied < end.index else { return state }
+        // While an activation replays the log, the state is not at the applied index yet.
+        guard applied < end.index, applied == cursor.index else { return state }
         if let cached = cachedStateInLog, cached.applied == applied, cached.end == end {
             return cached.state
         }
@@ -95,7 +100,7 @@ package final class MetaStore {
     }
 
     private func stateInLog(after applied: LogIndex) -> MetaState {
-        var state = state
+        var (state, cursor) = (state, cursor)
         var index = applied
         let last = min(
             groups.meta.raft?.lastIndex ?? .zero,
@@ -104,7 +109,7 @@ package final class MetaStore {
         while index < last {
             index = index.next
             guard let chunk = log.store.chunk(.meta, at: index) else { break }
-            if let command = MetaCommand(chunk) { _ = state.apply(command, at: index) }
+            _ = cursor.apply(chunk, to: &state)
         }
         return state
     }
@@ -114,9 +119,10 @@ package final class MetaStore {
     /// Applies a committed entry of the meta log, and returns the resulting changes.
     package func apply(_ chunk: Chunk) -> [MetaChange] {
         mustDecide = true
-        guard chunk.header.kind == .meta else { return [] }
         let index = chunk.header.index
-        guard let command = MetaCommand(chunk) else {
+        let changes = cursor.apply(chunk, to: &state)
+        groups.meta.awaitsCheckpoint = cursor.awaitsCheckpoint
+        guard let changes else {
             // Skipping the entry would make this node's metadata diverge from the other nodes'.
             shard.emit(
                 .fatal(
@@ -127,10 +133,8 @@ package final class MetaStore {
             )
             return []
         }
-        // The applied index does not change during the replay at startup, so it cannot invalidate
-        // the cache.
         cachedStateInLog = nil
-        return state.apply(command, at: index, time: chunk.header.baseTime)
+        return changes
     }
 
     /// Discards the cached ``stateInLog``, because a log has been replaced.
@@ -149,7 +153,7 @@ package final class MetaStore {
     ///
     /// A proposal makes this `false` until the entry is applied.
     var mayDecide: Bool {
-        isLeading && groups.meta.applied == groups.first?.raft?.lastIndex
+        isLeading && groups.meta.visible == groups.first?.raft?.lastIndex
     }
 
     /// Appends a command to the meta log.
@@ -163,11 +167,18 @@ package final class MetaStore {
         guard command.level <= state.level else {
             return shard.trace(.error, "command needs a higher feature level")
         }
-        var bytes: [UInt8] = []
-        command.encode(into: &bytes)
+        append(.meta, command.encoded)
+    }
+
+    /// Appends an entry to the meta log.
+    ///
+    /// - Precondition: This node accepts proposals.
+    func append(_ kind: ChunkKind, _ bytes: [UInt8]) {
+        let slot = GroupTable.metaSlot
+        guard let raft = groups[slot].raft else { return }
         let entry = EntryID(index: raft.lastIndex.next, term: raft.currentTerm)
         let chunk = groups[slot].topic.control(
-            .meta,
+            kind,
             bytes,
             group: .meta,
             entry: entry,

@@ -98,7 +98,7 @@ package final class TopicSync {
         guard !areTopicsKnown || tail > 0 else { return nil }
         return UnconfirmedTopics(
             inLog: meta.stateInLog,
-            isLogComplete: tail <= MetaStore.unappliedEntriesMax,
+            isLogComplete: tail <= MetaStore.unappliedEntriesMax && !group.awaitsCheckpoint,
             configured: shard.configuration.topics
         )
     }

@@ -28,7 +28,8 @@ package final class FirstElection {
 
     /// Takes this node's part in the first election of a topic that has just been opened.
     package func begin(_ slot: Int, _ record: TopicRecord) {
-        guard !record.isLost else { return }
+        // A checkpoint can introduce a topic that has already moved.
+        guard !record.isLost, record.replicas == record.firstReplicas else { return }
         let candidate = candidate(for: record)
         guard let raft = groups[slot].raft else {
             if candidate != shard.selfID { groups[slot].leaderHint = candidate }

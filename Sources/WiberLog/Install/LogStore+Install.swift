@@ -16,7 +16,7 @@ extension LogStore {
     ///
     /// - Returns: `false` if the log already covers the snapshot, or is being replaced.
     public mutating func install(_ snapshot: LogSnapshot) -> Bool {
-        guard snapshot.header.group != .meta, let slot = slots[snapshot.header.group],
+        guard let slot = slots[snapshot.header.group],
             let kind = installKind(snapshot, groups[slot])
         else { return false }
         if compaction?.slot == slot { cancelCompaction() }

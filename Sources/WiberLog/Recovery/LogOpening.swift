@@ -397,7 +397,7 @@ struct LogOpening {
         }
         store.groups = groups
         store.hasMetFullDisk = recovery.isContinuedInPlace && wal.free.isEmpty
-        store.removedCount = recovery.removed.count
+        store.removed.count = recovery.removed.count
         for slot in groups.indices {
             store.noteFlushable(slot)
             if groups[slot].recovery == nil { store.checkEnd(slot) }

@@ -127,7 +127,6 @@ struct SegmentRecovery {
 
     /// Marks the files of replaced logs and of unfinished snapshots as obsolete.
     private mutating func clearOthers() throws(LogError) {
-        guard group.group != .meta else { return }
         do throws(DiskError) {
             let first = group.directory(0)
             let names = try disk.list(first)

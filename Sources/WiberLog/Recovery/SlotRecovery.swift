@@ -12,11 +12,12 @@ struct SlotRecovery {
     /// The writes that must finish before the node answers any peer
     /// (docs/invariants.md, "Hard state").
     var repairSteps: [DiskStep] {
-        [.sync(path: GroupSlot.path)] + groupSteps + superblockSteps + hardSteps
+        [.sync(path: GroupSlot.path)] + groupSteps + superblockSteps + hardSteps + reuseSteps
     }
     private var groupSteps: [DiskStep] = []
     private var superblockSteps: [DiskStep] = []
     private var hardSteps: [DiskStep] = []
+    private var reuseSteps: [DiskStep] = []
     private(set) var damages: [Damage] = []
 
     init(_ disk: any Disk) { self.disk = disk }
@@ -66,7 +67,7 @@ struct SlotRecovery {
                     damage(GroupSlot.path, "a record before record \(number)")
                     continue
                 }
-                add(slot, pair, hardFile)
+                if !addReused(slot, groupFile, hardFile) { add(slot, pair, hardFile) }
             }
         }
         let states = groups.enumerated().map { (number: $0.offset, record: $0.element.hard) }
@@ -84,6 +85,38 @@ struct SlotRecovery {
 
     private func isAbsent(_ hardFile: [UInt8], _ number: Int) -> Bool {
         SlotPair<HardSlot>(hardFile, number: number) == .absent
+    }
+
+    /// Completes or undoes the interrupted reuse of a slot, and returns `false` if there is none.
+    ///
+    /// The first copy names the new group, and the second one the former group. The hard state,
+    /// which is written between them, decides. The new group has not been used yet.
+    private mutating func addReused(
+        _ slot: GroupSlot,
+        _ groupFile: [UInt8],
+        _ hardFile: [UInt8]
+    ) -> Bool {
+        let number = groups.count
+        guard slot.number == UInt64(number),
+            let former = SlotPair<GroupSlot>.record(groupFile, number: number, .second),
+            former.number == slot.number, former.group != slot.group,
+            case .good(let hard, _) = SlotPair<HardSlot>(
+                hardFile,
+                number: number,
+                where: { $0.group == slot.group || $0.group == former.group && $0.isRemoved }
+            )
+        else { return false }
+        let chosen = hard.group == slot.group ? slot : former
+        guard known.insert(chosen.group).inserted else { return false }
+        groups.append((chosen, hard))
+        repairs.append("\(GroupSlot.path): the reuse of record \(number) was interrupted")
+        // The hard state must be durable first, because it may exist only in the page cache.
+        reuseSteps += GroupSlot.refreshSteps(
+            [(number, chosen)],
+            in: groupFile,
+            path: GroupSlot.path
+        )
+        return true
     }
 
     private mutating func add(_ slot: GroupSlot, _ pair: SlotPair<GroupSlot>, _ hardFile: [UInt8]) {

@@ -37,6 +37,9 @@ struct WALReplay {
     private let voided: [GroupID: UInt64]
     /// The first index of each log that has been trimmed.
     private let starts: [GroupID: LogIndex]
+    private let listed: Set<GroupID>
+    /// The last batch that can contain records of a group whose slot has been reused.
+    private let lastVoided: UInt64
     private(set) var tails: [GroupID: Tail] = [:]
     /// The last committed entry that the log recorded for each group.
     private(set) var commits: [GroupID: EntryID] = [:]
@@ -56,6 +59,8 @@ struct WALReplay {
             ($0.slot.group, $0.hard.logStart)
         }
         self.starts = Dictionary(starts) { max($0, $1) }
+        listed = Set(groups.map(\.slot.group))
+        lastVoided = self.voided.values.max() ?? 0
     }
 
     /// Reads the batches of a chain, in order.
@@ -96,6 +101,7 @@ struct WALReplay {
 
     private mutating func add(_ row: BatchRow, _ found: WALScan.Found) {
         if let end = voided[row.group], found.header.sequence <= end { return }
+        if found.header.sequence <= lastVoided, isForgotten(row.group) { return }
         if case .mark(let header) = row, header.kind == .committed {
             guard header.index > commits[row.group]?.index ?? .zero else { return }
             commits[row.group] = EntryID(index: header.index, term: header.term)
@@ -113,6 +119,11 @@ struct WALReplay {
             }
         }
         tails[row.group] = tail
+    }
+
+    /// Whether a group has no slot, and was created before the meta log's start (decision 39).
+    private func isForgotten(_ group: GroupID) -> Bool {
+        !listed.contains(group) && group.rawValue < starts[.meta]?.rawValue ?? 0
     }
 
     private var newTail: Tail { Tail(isSuspect: isAllSuspect, isBroken: isAllSuspect) }

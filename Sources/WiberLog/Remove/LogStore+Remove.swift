@@ -29,9 +29,12 @@ extension LogStore {
         forgetOverwrites(slot)
         groups[slot].removal = .ending
         groups[slot].slot.since = since
-        ending.append(slot)
+        removed.ending.append(slot)
         return true
     }
+
+    /// The groups that are registered and have not been removed, in ascending order.
+    public var registeredGroups: [GroupID] { slots.keys.filter(isRegistered).sorted() }
 
     /// The groups whose log was removed, and whose files may still exist.
     public var removedGroups: [GroupID] {
@@ -52,7 +55,16 @@ extension LogStore {
     public mutating func discard(_ group: GroupID) {
         guard let slot = slots[group], groups[slot].removal == .marked else { return }
         groups[slot].removal = .discarding
-        discarded.append(slot)
+        removed.discarded.append(slot)
+    }
+
+    /// Lets new groups take over the slots of removed replicas for which `isForgotten` holds.
+    ///
+    /// Their terms and votes are lost, so the meta log must start after their topics' deletion.
+    public mutating func releaseSlots(where isForgotten: (GroupID) -> Bool) {
+        // The job that records the meta log's start must precede the one that reuses a slot.
+        guard let meta = slots[.meta], !changedEnds.contains(meta) else { return }
+        removed.release(in: groups, where: isForgotten)
     }
 
     /// Restarts a removed group with an empty log and its earlier term and vote.
@@ -64,7 +76,7 @@ extension LogStore {
         groups[slot].removal = nil
         groups[slot].hard.epoch = 0
         groups[slot].slot.since = since
-        removedCount -= 1
+        removed.count -= 1
         scheduleRecord(slot)
         return true
     }
@@ -77,16 +89,10 @@ extension LogStore {
 
     // MARK: Jobs
 
-    /// Takes the slots for which the next flush is the last.
-    mutating func takeEnding() -> [Int] {
-        defer { ending = [] }
-        return ending
-    }
-
     /// Drops the logs whose last flush is done, and schedules their hard slots.
     mutating func takeEnded() -> [LogCompletion] {
-        defer { ended = [] }
-        for slot in ended {
+        defer { removed.ended = [] }
+        for slot in removed.ended {
             let old = groups[slot]
             dirtyFiles.subtract(old.closed.map(\.path) + (old.active.map { [$0.path] } ?? []))
             dirtyDirectories.subtract((0...2).map(old.slot.directory))
@@ -96,34 +102,9 @@ extension LogStore {
             groups[slot] = old.removed(voidedThrough: wal.sequence)
             unflushedBytes -= old.unflushedBytes
             retainedBytes -= old.retainedBytes
-            removedCount += 1
+            removed.count += 1
             scheduleRecord(slot)
         }
-        return ended.map { .removed(groups[$0].id) }
-    }
-
-    /// Records the removals that a job has made durable.
-    mutating func noteRemoved(_ completions: [LogCompletion]) {
-        for case .removed(let group) in completions {
-            guard let slot = slots[group] else { continue }
-            groups[slot].removal = .marked
-            counters.removals += 1
-        }
-    }
-
-    /// Takes the steps that delete the files of up to 16 removed replicas.
-    mutating func takeDiscarded() -> (steps: [DiskStep], slots: [Int]) {
-        let slots = Array(discarded.prefix(16))
-        discarded.removeFirst(slots.count)
-        guard !slots.isEmpty else { return ([], []) }
-        let steps = slots.flatMap { groups[$0].slot.discardSteps }
-        return (steps + [.syncDirectory(path: "topics")], slots)
-    }
-
-    mutating func noteDiscarded(_ slots: [Int]) {
-        for slot in slots {
-            groups[slot].removal = .gone
-            groups[slot].leftBytes = 0
-        }
+        return removed.ended.map { .removed(groups[$0].id) }
     }
 }

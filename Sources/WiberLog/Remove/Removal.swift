@@ -10,7 +10,7 @@ enum Removal: Sendable {
     case marked
     /// The files are being removed.
     case discarding
-    /// Only the hard slot is left, which keeps the term and vote.
+    /// Only the slot is left, which keeps the term and vote until another group reuses it.
     case gone
 }
 

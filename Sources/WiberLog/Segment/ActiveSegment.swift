@@ -39,10 +39,11 @@ struct ActiveSegment: Equatable, Sendable {
         last == nil || madeLength + Int(chunk.length) <= limit
     }
 
-    /// Whether `chunk` erases a message that may be in this segment.
+    /// Whether `chunk` starts a checkpoint, or erases a message that may be in this segment.
     ///
-    /// The chunk then starts the next segment, so that this one can be compacted.
+    /// The chunk then starts the next segment, so that this one can be deleted or compacted.
     func ends(before chunk: Chunk) -> Bool {
+        if chunk.header.kind == .checkpoint, let last { return last.kind != .checkpoint }
         guard chunk.header.isErasing, last != nil else { return false }
         return chunk.removals.contains { $0.isErasing && $0.end > header.baseSequence }
     }

@@ -1,6 +1,6 @@
 import WiberBase
 
-/// The record in `groups` of a group that this node has opened, numbered in the order of opening.
+/// The record in `groups` of a group that this node has opened.
 ///
 ///     byte  size  field
 ///     0     16    see ``SlotRecord``; magic "WGR1"
@@ -14,7 +14,7 @@ import WiberBase
 /// The second copy is written only after the group's hard state is durable. A group with a second
 /// copy but no hard state is therefore damaged, and never new
 /// (docs/invariants.md, "Replica identity"). Both copies are written again when the replica is
-/// removed or added back.
+/// removed or added back, and when another group takes over the slot (decision 39).
 struct GroupSlot: SlotRecord {
     static let magic: UInt32 = 0x3152_4757
     static let slotSize = 512
@@ -36,8 +36,9 @@ struct GroupSlot: SlotRecord {
     /// The group ID identifies the directory. The name only helps operators, and is filtered and
     /// truncated to suit every file system.
     func directory(_ epoch: UInt16) -> String {
-        if group == .meta { return "meta" }
-        let directory = "topics/\(group)-\(TopicConfiguration.pathComponent(for: name))"
+        let directory =
+            group == .meta
+            ? "meta" : "topics/\(group)-\(TopicConfiguration.pathComponent(for: name))"
         return epoch == 0 ? directory : directory + "/\(epoch)"
     }
 

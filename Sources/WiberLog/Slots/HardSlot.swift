@@ -44,6 +44,13 @@ struct HardSlot: SlotRecord {
         return hard
     }
 
+    /// The slot of a new group that takes over this one, without a term or a vote.
+    ///
+    /// It keeps ``voided``, because the WAL may still have records of the former group.
+    func reused(by group: GroupID) -> HardSlot {
+        HardSlot(generation: generation, group: group, voided: voided)
+    }
+
     func encodeFields(into bytes: inout [UInt8]) {
         bytes.appendInteger(group.rawValue)
         bytes.appendInteger(term.rawValue)

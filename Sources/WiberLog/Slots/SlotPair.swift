@@ -55,6 +55,13 @@ enum SlotPair<Record: SlotRecord>: Equatable {
         }
     }
 
+    /// One copy of record `number`, or `nil` if it is not intact.
+    static func record(_ file: [UInt8], number: Int, _ which: SlotCopy) -> Record? {
+        let found = copy(file, Record.offset(of: number, which)) { _ in true }
+        if case .good(let record) = found { return record }
+        return nil
+    }
+
     private static func copy(_ file: [UInt8], _ offset: Int, _ belongs: (Record) -> Bool) -> Copy {
         let end = min(file.count, offset + Record.slotSize)
         guard offset < end else { return .zero }

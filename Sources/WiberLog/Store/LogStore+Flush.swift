@@ -19,11 +19,11 @@ extension LogStore {
     public mutating func nextFlush(summarizing: ReadPlan? = nil) -> FlushJob? {
         guard flushInFlight == nil, hasFlushWork || summarizing != nil else { return nil }
         // Delete files first, because the writes may need their space.
-        let removed = self.removals
+        let files = self.removals
         self.removals = []
-        let discarded = takeDiscarded()
+        let discarded = removed.takeDiscarded(groups)
         var parts = Parts()
-        parts.steps = removed.map(DiskStep.remove) + discarded.steps
+        parts.steps = files.map(DiskStep.remove) + discarded.steps
         takeDue(&parts)
         takePinning(&parts)
         let released = countReleasable(parts)
@@ -39,7 +39,7 @@ extension LogStore {
         // Compaction comes last. After its final rename, the job cannot be retried for space.
         let compaction = takeCompactionStep()
         parts.steps += repairs.steps + installs.steps + compaction.steps
-        let removals = (ending: takeEnding(), gone: discarded.slots)
+        let removals = (ending: removed.takeEnding(), gone: discarded.slots)
         guard
             !parts.steps.isEmpty || released > 0 || !repairs.tokens.isEmpty
                 || !removals.ending.isEmpty
@@ -57,7 +57,7 @@ extension LogStore {
             repaired: repairs.tokens,
             installs: installs.slots,
             removals: removals,
-            removed: removed,
+            removed: files,
             compaction: compaction.step,
             overwrite: overwrite
         )
@@ -68,7 +68,7 @@ extension LogStore {
     private var hasFlushWork: Bool {
         !due.isEmpty || isSyncRequested || !wal.full.isEmpty || wal.free.isEmpty
             || !wal.stale.isEmpty || !removals.isEmpty || !overwrites.isEmpty || !repairs.isEmpty
-            || compaction != nil || !installs.isEmpty || !discarded.isEmpty || !ending.isEmpty
+            || compaction != nil || !installs.isEmpty || removed.hasFlushWork
     }
 
     /// Records that a flush has succeeded.
@@ -89,8 +89,7 @@ extension LogStore {
         evict()
         if job.isSync { noteSynced() }
         written += job.installs
-        ended += job.removals.ending
-        noteDiscarded(job.removals.gone)
+        removed.noteFlushed(job, &groups)
         noteCompacted(job.compaction)
         noteOverwritten(job.overwrite)
         wal.release(job.released)

@@ -16,7 +16,7 @@ extension LogStore {
         invariant(job.number == flushInFlight, "flush \(job.number) is not out")
         var job = job
         leaveOutEnding(&job)
-        let discarded = takeDiscarded()
+        let discarded = removed.takeDiscarded(groups)
         let gone = removals + discarded.slots.map { groups[$0].slot.directory(0) }
         job.leaveOut(gone)
         if let path = job.compaction?.path,
@@ -41,10 +41,9 @@ extension LogStore {
     }
 
     private mutating func leaveOutEnding(_ job: inout FlushJob) {
-        let slots = job.removals.ending + ending
+        let slots = job.removals.ending + removed.takeEnding()
         job.removals.ending = []
-        ending = []
-        ended += slots
+        removed.ended += slots
         if let compaction = job.compaction, slots.contains(compaction.slot) { job.compaction = nil }
         job.parts.removeAll { slots.contains($0.slot) }
         for slot in slots {

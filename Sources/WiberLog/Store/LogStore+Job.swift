@@ -95,7 +95,7 @@ extension LogStore {
         for slot in job.marked { groups[slot].walDamage?.generation = job.generation }
         healed(job.healed, generation: job.generation)
         installed(job.installed)
-        noteRemoved(job.completions)
+        counters.removals += RemovedSlots.noteMarked(job.completions, slots, &groups)
         wal.completeRelease(job.released)
         remove(job.removals)
         counters.jobs += 1
@@ -113,7 +113,7 @@ extension LogStore {
     private var hasWork: Bool {
         !queue.isEmpty || !changedHard.isEmpty || !changedEnds.isEmpty || !registrations.isEmpty
             || isSuperblockChanged || isSealRequested || !wal.releasing.isEmpty
-            || !healing.isEmpty || !marks.isEmpty || !written.isEmpty || !ended.isEmpty
+            || !healing.isEmpty || !marks.isEmpty || !written.isEmpty || !removed.ended.isEmpty
             || !wal.full.isEmpty && !pinnedByUncommitted.isEmpty
             || wal.mustRoll(for: BatchHeader.size)
     }
@@ -207,9 +207,8 @@ extension LogStore {
             let id = pending.chunk.id
             let group = groups[pending.slot].id
             queuedBytes -= pending.chunk.bytes.count
-            guard groups[pending.slot].entry(at: id.index)?.chunk.header.term == id.term else {
-                continue
-            }
+            let term = groups[pending.slot].entry(at: id.index)?.chunk.header.term
+            guard term == id.term, pending.chunk.header.group == group else { continue }
             add(.entry(pending.chunk), pending.slot, &parts)
             let completion = LogCompletion.log(group, through: id.index, tag: pending.tag)
             if case .log(group, _, pending.tag)? = parts.completions.last {

@@ -73,6 +73,11 @@ extension LogStore {
     /// The size at which a segment is closed, in bytes.
     public var segmentSize: Int { options.segmentSize }
 
+    /// The last entry of a group that is synced in a segment, and so is replayed at every start.
+    public func syncedIndex(_ group: GroupID) -> LogIndex {
+        slots[group].map { min(groups[$0].synced, groups[$0].hard.segmentEnd) } ?? .zero
+    }
+
     /// The last entry's index, or `nil` if the log is empty.
     public func lastIndex(_ group: GroupID) -> LogIndex? {
         guard let slot = slots[group], !groups[slot].isEmpty else { return nil }

@@ -69,13 +69,8 @@ public struct LogStore: Sendable {
     /// Slots whose snapshot waits to be written, and slots whose snapshot is durable.
     var installs: [Int] = []
     var written: [Int] = []
-    /// Slots being removed: before their last flush, after it, and with files ready to delete.
-    var ending: [Int] = []
-    var ended: [Int] = []
+    var removed = RemovedSlots()
     var changedLogs = ChangedLogs()
-    var discarded: [Int] = []
-    /// The number of groups whose replica was removed.
-    var removedCount = 0
     var flushInFlight: UInt64?
     /// Whether the last flush attempt found the disk full.
     var hasMetFullDisk = false
@@ -112,9 +107,9 @@ public struct LogStore: Sendable {
             return groups[slot].slot.name == name && revive(slot, since)
         }
         guard GroupSlot.isValidName(name, of: group) else { return false }
-        let number = groups.count
-        let slot = GroupSlot(group: group, number: UInt64(number), name: name, since: since)
-        groups.append(GroupLog(number: number, slot: slot, hard: HardSlot(group: group)))
+        let record = GroupSlot(group: group, number: 0, name: name, since: since)
+        let (number, former) = removed.place(record, in: &groups)
+        if let former { slots[former] = nil }
         slots[group] = number
         registrations.append(number)
         return true
@@ -202,7 +197,7 @@ public struct LogStore: Sendable {
         // Startup rewrites all unflushed entries as one batch, whose size is limited.
         guard unflushedBytes <= 16 * options.memoryBudget else { return true }
         return groups[slot].unflushedBytes >= options.memoryBudget
-            / max(1, groups.count - removedCount)
+            / max(1, groups.count - removed.count)
     }
 
     /// The limit on one group's uncommitted entries, in bytes.

@@ -230,7 +230,7 @@ public enum MetaCommand: Equatable, Sendable {
         encode(nodes, into: &bytes)
     }
 
-    private static func encode(_ nodes: [NodeID], into bytes: inout [UInt8]) {
+    static func encode(_ nodes: [NodeID], into bytes: inout [UInt8]) {
         bytes.appendInteger(UInt32(nodes.count))
         for node in nodes { bytes.appendInteger(node.rawValue) }
     }
@@ -240,7 +240,7 @@ public enum MetaCommand: Equatable, Sendable {
         bytes.appendInteger(id)
     }
 
-    private static func nodeIDs(_ reader: inout ByteReader) throws(CodecError) -> [NodeID] {
+    static func nodeIDs(_ reader: inout ByteReader) throws(CodecError) -> [NodeID] {
         var nodes: [NodeID] = []
         for _ in 0..<(try count(&reader)) { nodes.append(try reader.identifier()) }
         return nodes

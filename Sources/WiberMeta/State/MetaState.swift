@@ -32,6 +32,8 @@ public enum MetaChange: Equatable, Sendable {
     case nodeAnnounced(NodeID)
     /// The cluster's feature level rose.
     case levelRaised(FeatureLevel)
+    /// The state was replaced by a checkpoint; the value is its list of deleted topics' names.
+    case checkpointLoaded(deletedNames: [String])
 }
 
 /// The cluster's nodes and topics, which every node derives from the meta group's log.
@@ -41,9 +43,11 @@ public enum MetaChange: Equatable, Sendable {
 /// - A topic keeps its name until it is deleted. Creating it again has no effect.
 /// - An invalid command has no effect. A node that cannot decode a command must stop instead,
 ///   because its state would diverge from that of the other nodes.
-public struct MetaState: Sendable {
+public struct MetaState: Equatable, Sendable {
     /// The cluster's ID, or `nil` until the cluster is formed.
-    public private(set) var clusterID: UniqueID?
+    public internal(set) var clusterID: UniqueID?
+    /// The number of nodes that formed the cluster, which determines the first meta voters.
+    public internal(set) var founderCount = 0
     /// The nodes, in ascending order of number.
     public internal(set) var nodes: [NodeRecord] = []
     /// The highest node number assigned so far; numbers are never reused.
@@ -51,7 +55,7 @@ public struct MetaState: Sendable {
     /// The store IDs of the last `storesMax` removed nodes.
     public internal(set) var formerStores: [UniqueID] = []
     /// The clusters from which this one was recovered, oldest first.
-    public private(set) var formerClusters: [UniqueID] = []
+    public internal(set) var formerClusters: [UniqueID] = []
     /// The cluster's feature level.
     public internal(set) var level = FeatureLevel.base
     /// Whether ``MetaCommand/markTestLevel`` has been applied.
@@ -73,6 +77,8 @@ public struct MetaState: Sendable {
     public var isFormed: Bool { clusterID != nil }
     /// The number of topics.
     public var topicCount: Int { topics.count }
+    /// The groups of all topics.
+    var groups: Set<GroupID> { Set(topics.keys) }
     /// The number of topics that are moving.
     public var movingCount: Int { moving.count }
     /// The topics that are moving, oldest first.
@@ -165,6 +171,7 @@ public struct MetaState: Sendable {
             nodes.allSatisfy({ $0.id > .zero && $0.id.node == $0.id })
         else { return [] }
         clusterID = cluster
+        founderCount = nodes.count
         self.nodes = nodes.sorted { $0.id < $1.id }
         lastNode = self.nodes.last?.id ?? .zero
         return [.formed(cluster)]
@@ -201,19 +208,26 @@ public struct MetaState: Sendable {
         at index: LogIndex
     ) -> [MetaChange] {
         let group = GroupID(index.rawValue)
-        guard group != .meta, topics[group] == nil, groupOfName[configuration.name] == nil,
-            TopicConfiguration.isValidName(Array(configuration.name.utf8))
-        else { return [] }
-        topics[group] = TopicRecord(
+        let record = TopicRecord(
             group: group,
             configuration: configuration,
             replicas: replicas.sorted()
         )
+        return insert(record) ? [.topicCreated(group)] : []
+    }
+
+    /// Adds a topic, and returns `false` if its group or its name is invalid or taken.
+    mutating func insert(_ record: TopicRecord) -> Bool {
+        let (group, configuration) = (record.group, record.configuration)
+        guard group != .meta, topics[group] == nil, groupOfName[configuration.name] == nil,
+            TopicConfiguration.isValidName(Array(configuration.name.utf8))
+        else { return false }
+        topics[group] = record
         groupOfName[configuration.name] = group
         for subject in configuration.subjects { subjects.insert(subject, group) }
-        for node in replicas { load[node, default: 0] += 1 }
+        addLoad(1, to: record.replicas)
         reindex(group)
-        return [.topicCreated(group)]
+        return true
     }
 
     private mutating func delete(_ group: GroupID) -> [MetaChange] {
@@ -221,7 +235,7 @@ public struct MetaState: Sendable {
         groupOfName[topic.configuration.name] = nil
         reindex(group)
         for subject in topic.configuration.subjects { subjects.remove(subject, group) }
-        for node in topic.replicas { load[node.node, default: 0] -= 1 }
+        addLoad(-1, to: topic.replicas)
         return [.topicDeleted(topic)]
     }
 
@@ -311,10 +325,17 @@ public struct MetaState: Sendable {
 
     /// Sets a topic's replicas, and updates the nodes' load.
     private mutating func setReplicas(_ group: GroupID, _ nodes: [NodeID]) {
-        for node in topics[group]?.replicas ?? [] { load[node.node, default: 0] -= 1 }
+        addLoad(-1, to: topics[group]?.replicas ?? [])
         let holders = Set(nodes).sorted()
         topics[group]?.replicas = holders
-        for node in holders { load[node.node, default: 0] += 1 }
+        addLoad(1, to: holders)
+    }
+
+    private mutating func addLoad(_ change: Int, to members: [NodeID]) {
+        for node in members.map(\.node) {
+            let count = load[node, default: 0] + change
+            load[node] = count == 0 ? nil : count
+        }
     }
 
     /// Updates the `moving`, `placed` and `misplaced` indexes for a topic.

@@ -5,14 +5,15 @@ import WiberBase
 /// A subject consists of tokens separated by dots. In a pattern, `*` matches one token, and a final
 /// `>` matches one or more. If the patterns of several topics match, the oldest topic captures the
 /// subject. Patterns are indexed by their first tokens, so that a lookup checks only a few of them.
-struct SubjectIndex: Sendable {
+struct SubjectIndex: Equatable, Sendable {
     private struct Pattern: Equatable, Sendable {
         var group: GroupID
         var tokens: [Substring]
     }
 
     /// The patterns that share their first tokens, with a child for each next token.
-    private struct Node: Sendable {
+    private struct Node: Equatable, Sendable {
+        /// Ordered by group, so that equal contents give equal indexes.
         var patterns: [Pattern] = []
         var children: [Substring: Node] = [:]
 
@@ -43,7 +44,10 @@ struct SubjectIndex: Sendable {
 
     mutating func insert(_ pattern: String, _ group: GroupID) {
         let added = Pattern(group: group, tokens: Self.tokens(pattern))
-        root.update(added.tokens.prefix(Self.depthMax)) { $0.append(added) }
+        root.update(added.tokens.prefix(Self.depthMax)) { patterns in
+            let position = patterns.lastIndex { $0.group <= group }.map { $0 + 1 } ?? 0
+            patterns.insert(added, at: position)
+        }
     }
 
     mutating func remove(_ pattern: String, _ group: GroupID) {

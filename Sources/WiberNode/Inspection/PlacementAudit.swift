@@ -28,7 +28,8 @@ package struct PlacementAudit {
             case .topicDeleted(let record):
                 if case .expireTopic = command { expired = record }
             case .storeBound, .topicUpdated, .topicClaimed, .drained, .nodeAdded,
-                .nodeLeaving, .nodeForgotten, .nodeMoved, .nodeTagged, .nodeAnnounced, .levelRaised:
+                .nodeLeaving, .nodeForgotten, .nodeMoved, .nodeTagged, .nodeAnnounced, .levelRaised,
+                .checkpointLoaded:
                 continue
             }
         }

@@ -5,7 +5,7 @@ package import WiberConsumer
 import WiberDelivery
 import WiberFrontend
 package import WiberLog
-import WiberMeta
+package import WiberMeta
 package import WiberRaft
 import WiberRepair
 package import WiberReplica
@@ -176,6 +176,25 @@ package final class ShardInspector {
         let last = replicas.groups.meta.raft?.lastIndex ?? .zero
         let chunks = (try? entries(.meta, through: last)) ?? []
         return chunks.compactMap { MetaCommand($0)?.level }.max() ?? .base
+    }
+
+    // MARK: Metadata
+
+    /// The metadata and the last entry that it reflects; `nil` while a checkpoint is incomplete.
+    package var metadata: (state: MetaState, index: LogIndex)? {
+        cluster.meta.cursor.awaitsCheckpoint ? nil : (cluster.meta.state, cluster.meta.cursor.index)
+    }
+
+    /// The groups that have a replica on this node's disk, and are not being removed.
+    package var storedGroups: [GroupID] {
+        storage.log.store.registeredGroups.filter { !replicas.lifecycle.isRemoving($0) }
+    }
+
+    /// The settings and members of the topics in the group table.
+    package var openTopics: [GroupID: (configuration: TopicConfiguration, replicas: [NodeID])] {
+        replicas.groups.slotOfGroup.filter { $0.key != .meta }.mapValues {
+            (replicas.groups[$0].configuration, replicas.groups[$0].replicas)
+        }
     }
 
     // MARK: Topics

@@ -5,10 +5,11 @@ import WiberShard
 
 /// The topics that a salvaged meta log describes, including its uncommitted tail.
 struct TopicCatalog {
-    /// The cluster's state up to the first lost entry.
+    /// The cluster's state up to the first lost entry that no checkpoint replaces.
     private(set) var state = MetaState()
-    /// Whether entries are missing before the last readable one.
-    private(set) var hasGap = false
+    private var cursor = MetaCursor()
+    /// Whether entries are missing before the last readable one, and no checkpoint replaces them.
+    var hasGap: Bool { cursor.awaitsCheckpoint }
     /// Whether entries after the last readable one are lost, or may be.
     private(set) var isEndLost = false
     private var configurations: [GroupID: TopicConfiguration] = [:]
@@ -22,15 +23,14 @@ struct TopicCatalog {
             localNames[group.id] = group.name ?? "topic-\(group.id)"
         }
         guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
-        var next = LogIndex(1)
         let end = try meta.forEachChunk { chunk in
-            if chunk.header.index != next { hasGap = true }
-            next = chunk.header.index.next
-            guard let command = MetaCommand(chunk) else { return }
-            if hasGap {
+            for change in cursor.apply(chunk, to: &state) ?? [] { apply(change) }
+            guard hasGap else { return }
+            if let command = MetaCommand(chunk) {
                 applyAfterGap(command, as: GroupID(chunk.header.index.rawValue))
-            } else {
-                apply(command, at: chunk.header.index)
+            } else if let piece = CheckpointPiece(chunk) {
+                for topic in piece.topics { configurations[topic.group] = topic.configuration }
+                deletedNames.formUnion(piece.deletedNames)
             }
         }
         isEndLost = end.isLost
@@ -55,14 +55,19 @@ struct TopicCatalog {
         deletedNames.subtracting(topics.map { $0.configuration.name }).sorted()
     }
 
-    private mutating func apply(_ command: MetaCommand, at index: LogIndex) {
-        for change in state.apply(command, at: index) {
-            switch change {
-            case .topicCreated(let group), .topicUpdated(let group, _), .topicMoved(let group):
-                configurations[group] = state.topic(group)?.configuration
-            case .topicDeleted(let record): delete(record.group)
-            case _: break
+    private mutating func apply(_ change: MetaChange) {
+        switch change {
+        case .topicCreated(let group), .topicUpdated(let group, _), .topicMoved(let group):
+            configurations[group] = state.topic(group)?.configuration
+        case .topicDeleted(let record): delete(record.group)
+        case .checkpointLoaded(let names):
+            deletedNames.formUnion(names)
+            for group in Set(configurations.keys).union(localNames.keys).sorted()
+            where group.rawValue <= cursor.index.rawValue && state.topic(group) == nil {
+                delete(group)
             }
+            for topic in state.allTopics { configurations[topic.group] = topic.configuration }
+        case _: break
         }
     }
 

@@ -46,6 +46,12 @@ final class MetaApplier {
         for change in cluster.meta.apply(chunk) { perform(change, at: chunk.header.index) }
     }
 
+    /// Applies the committed entries that an activation of the meta group has read.
+    func replay(_ chunks: [Chunk]) {
+        for chunk in chunks { apply(chunk) }
+        cluster.membership.nodesChanged()  // The uncommitted entries may name more nodes.
+    }
+
     private func perform(_ change: MetaChange, at index: LogIndex) {
         switch change {
         case .formed(let id): cluster.formation.formed(id)
@@ -69,6 +75,9 @@ final class MetaApplier {
         case .nodeForgotten(let record): cluster.membership.nodeForgotten(record)
         case .nodeTagged(let node): cluster.membership.logTags(of: node)
         case .nodeAnnounced: break
+        case .checkpointLoaded(let deletedNames):
+            for name in deletedNames { cluster.topicSync.noteDeleted(name) }
+            removeUnlistedReplicas(at: index)
         case .levelRaised(let level): cluster.levels.activate(level)
         case .drained(let node):
             replicas.groups.markAllActive()
@@ -94,7 +103,6 @@ final class MetaApplier {
             replicas: record.replicas,
             first: record.firstReplicas
         )
-        replicas.groups[slot].placedAt = LogIndex(id.rawValue)
         replicas.lifecycle.openReplica(slot)
         frontend.router.capture(id, record.configuration.subjects)
         cluster.firstElection.begin(slot, record)
@@ -132,13 +140,9 @@ final class MetaApplier {
     }
 
     /// Applies the placement that the meta log records at `index`.
-    ///
-    /// A restarting node replays old placements. These must not remove a replica that a later
-    /// placement has brought back.
     private func topicMoved(_ id: GroupID, at index: LogIndex) {
         guard let slot = replicas.groups.slotOfGroup[id], let record = cluster.meta.state.topic(id)
         else { return }
-        replicas.groups[slot].placedAt = index
         replicas.groups.markActive(slot)
         replicas.groups[slot].replicas = record.replicas
         replicas.groups[slot].configuration.replicas = record.configuration.replicas
@@ -149,25 +153,52 @@ final class MetaApplier {
             record.move == nil ? "topic move ended" : "topic move started",
             [("topic", record.configuration.name), ("to", nodes.joined(separator: ","))]
         )
-        var isCurrent = storage.log.store.placement(of: id) <= index
-        if Mutant.oldDecisionCarriedOut.isOn { isCurrent = true }
-        if storage.log.store.isRegistered(id), isCurrent,
-            !record.replicas.contains(replicas.lifecycle.ownMember(of: id))
-        {
-            releaseReplica(slot)
-        }
+        releaseIfMoved(slot, record, at: index)
         replicas.lifecycle.openReplica(slot)
         cluster.reassigner.placementChanged(slot)
     }
 
-    /// Removes a replica that has moved to other nodes, where its readers continue.
-    private func releaseReplica(_ slot: Int) {
+    /// Removes the replicas on disk that the checkpoint ending at `index` does not place here.
+    ///
+    /// A group's ID is the index of its creation. A checkpoint that lacks an older group is
+    /// therefore committed proof of its deletion (docs/invariants.md, "Explicit deletion").
+    private func removeUnlistedReplicas(at index: LogIndex) {
+        if Mutant.unlistedReplicaKept.isOn { return }
+        var known = index.rawValue
+        if Mutant.newerReplicaRemoved.isOn { known = .max }
+        for id in storage.log.store.registeredGroups where id != .meta && id.rawValue <= known {
+            guard let record = cluster.meta.state.topic(id) else {
+                replicas.lifecycle.removeDeletedReplica(id, at: max(index, LogIndex(id.rawValue)))
+                continue
+            }
+            if let slot = replicas.groups.slotOfGroup[id] {
+                releaseIfMoved(slot, record, at: index)
+            }
+        }
+        shard.trace(.info, "metadata loaded from checkpoint", [("index", "\(index)")])
+    }
+
+    /// Removes the local replica if it is no longer a member, and lets its readers continue
+    /// elsewhere.
+    ///
+    /// A restarting node replays old placements. These must not remove a replica that a later
+    /// placement has brought back.
+    private func releaseIfMoved(_ slot: Int, _ record: TopicRecord, at index: LogIndex) {
+        let id = record.group
+        var isCurrent = storage.log.store.placement(of: id) <= index
+        if Mutant.oldDecisionCarriedOut.isOn { isCurrent = true }
+        guard storage.log.store.isRegistered(id), isCurrent,
+            !record.replicas.contains(replicas.lifecycle.ownMember(of: id))
+        else { return }
+        // A checkpoint may show that the topic has left and returned. The removal then dates from
+        // before the return, or it would prevent the new replica.
+        let returned = record.replicas.first { $0.node == shard.selfID && $0.since > .zero }
         frontend.proxyReads(slot)
         broker.messages.redirectReads(slot)
         let text = "The topic moved to other nodes. Run the backup again."
         broker.backups.failWaiting(of: replicas.groups[slot].id, text)
         replicas.readIndex.dropReads(slot)
-        replicas.lifecycle.removeMovedReplica(slot)
+        replicas.lifecycle.removeMovedReplica(slot, at: returned?.since.previous ?? index)
     }
 
     /// Removes a deleted topic, and fails all requests that are waiting for it.

@@ -104,7 +104,7 @@ extension ShardCore: ReplicaDelegate {
 
     package func didLoadMetaLog(committed: [Chunk], uncommitted: [Chunk]) {
         cluster.topicSync.noteWindows(committed + uncommitted)
-        for chunk in committed { applier.apply(chunk) }
+        applier.replay(committed)
     }
 
     package func slotWasReset(_ slot: Int) {

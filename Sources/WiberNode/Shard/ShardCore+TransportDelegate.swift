@@ -47,7 +47,8 @@ extension ShardCore: TransportDelegate {
         case .repairRequest(let request): repair.repairServer.receive(request, from: node)
         case .lostEntriesRequest(let request): repair.repairServer.receive(request, from: node)
         case .repairReply(let reply): repair.receive(reply, from: node)
-        case .installSnapshot(let snapshot): repair.snapshots.receive(snapshot, from: node)
+        case .installSnapshot(let snapshot):
+            if cluster.membership.joining == nil { repair.snapshots.receive(snapshot, from: node) }
         case .transferLeadership(let request): cluster.leadership.receive(request)
         case .commandRequest(let request): cluster.commands.receive(request, from: node)
         case .commandReply(let reply):

@@ -108,6 +108,7 @@ final class Sweeper {
         broker.archive.expireReads()
         broker.archiver.sweep()
         replicas.lifecycle.sweepRemovals()
+        cluster.checkpoints.sweep()
         replicas.groups.forEachDue(sweepTopic)
         cluster.reassigner.sweepMembers()
         cluster.controller.sweepTags()

@@ -106,6 +106,11 @@ package final class CatchUpPacer {
     /// Forgets the offers to a peer whose link has been reset.
     package func dropOffers(to peerIndex: Int) { offers[peerIndex] = nil }
 
+    /// Forgets the offers of a replica that is being removed.
+    func forget(_ group: GroupID) {
+        for peerIndex in offers.keys.sorted() { offers[peerIndex]?[group] = nil }
+    }
+
     /// Whether throttling has postponed an offer.
     var hasPostponedOffers: Bool {
         offers.values.contains { $0.values.contains { $0.postponed != nil } }

@@ -92,13 +92,18 @@ package final class SnapshotTransfer {
         links.send(.installSnapshot(InstallSnapshot(snapshot, of: group, term)), to: peerIndex)
     }
 
+    /// Forgets the snapshots that were sent for a replica that is being removed.
+    func forget(_ group: GroupID) {
+        for peerIndex in sentAt.keys.sorted() { sentAt[peerIndex]?[group] = nil }
+    }
+
     // MARK: Installing
 
     /// Installs a snapshot if the local replica needs it, or repairs the start of the log with it.
     package func receive(_ message: InstallSnapshot, from node: NodeID) {
-        guard let slot = groups.slotOfGroup[message.group], groups[slot].wasActivated else {
-            return
-        }
+        guard let slot = groups.slotOfGroup[message.group],
+            groups[slot].wasActivated || message.group == .meta
+        else { return }
         guard let snapshot = LogSnapshot(message) else {
             links.countBadFrame()
             return shard.trace(

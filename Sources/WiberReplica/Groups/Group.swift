@@ -18,8 +18,6 @@ package final class Group {
     package let nameBytes: [UInt8]
     /// The members that the metadata assigns a replica to, including those still being added.
     package var replicas: [NodeID]
-    /// The meta entry that last changed ``replicas``.
-    package var placedAt = LogIndex.zero
     /// The voters with which the group was created.
     ///
     /// Later replicas learn the voters from the log.
@@ -36,6 +34,10 @@ package final class Group {
     @usableFromInline package var topic: TopicState
     /// The last entry that ``topic`` has applied.
     package internal(set) var applied = LogIndex.zero
+    /// Whether the meta group has skipped entries, and lacks the checkpoint that replaces them.
+    package var awaitsCheckpoint = false
+    /// The last entry whose effect a read on this node is sure to see.
+    package var visible: LogIndex { awaitsCheckpoint ? .zero : applied }
     /// The first entry that activation reads, or zero to read the whole log.
     ///
     /// Another replica's log starts here, so retention has deleted all earlier entries and damage

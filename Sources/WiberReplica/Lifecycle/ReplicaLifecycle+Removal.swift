@@ -6,10 +6,6 @@ import WiberTopic
 
 // Only a committed meta entry removes a replica. Missing data never does.
 extension ReplicaLifecycle {
-    /// How long the files of a deleted topic are kept for an operator to copy, unless the disk is
-    /// full.
-    private static let trashDelay = Instant.Span.seconds(60)
-
     /// Deactivates a replica, and leaves its files in place.
     ///
     /// The node behaves as if it had no replica until ``activate(_:)`` is called.
@@ -36,14 +32,19 @@ extension ReplicaLifecycle {
         let id = groups[slot].id
         groups.remove(at: slot)
         delegate?.slotWasReset(slot)
-        removeReplica(id, at: index, keepingFilesFor: Self.trashDelay)
+        removeDeletedReplica(id, at: index)
     }
 
-    /// Retires and removes a replica whose topic has moved to other nodes.
-    package func removeMovedReplica(_ slot: Int) {
+    /// Schedules the removal of the files of a deleted topic, which has no slot.
+    package func removeDeletedReplica(_ id: GroupID, at index: LogIndex) {
+        removeReplica(id, at: index, keepingFilesFor: shard.configuration.cleanup.trashDelay)
+    }
+
+    /// Retires and removes a replica that the meta entry `index` has moved to another node.
+    package func removeMovedReplica(_ slot: Int, at index: LogIndex) {
         groups[slot].wasActivated = false
         retire(slot)
-        removeReplica(groups[slot].id, at: groups[slot].placedAt, keepingFilesFor: .seconds(0))
+        removeReplica(groups[slot].id, at: index, keepingFilesFor: .seconds(0))
     }
 
     /// Schedules the deletion of a replica's files, now that its removal is durable.
@@ -52,6 +53,9 @@ extension ReplicaLifecycle {
         removals[id]?.discardAt = shard.now + removal.delay
         shard.trace(.info, "replica removed from this node", [("group", "\(id)")])
     }
+
+    /// Whether the removal of a replica has been requested, and its files are not discarded yet.
+    package func isRemoving(_ id: GroupID) -> Bool { removals[id] != nil }
 
     /// Retries removals that could not start, and deletes the files whose delay has passed.
     package func sweepRemovals() {

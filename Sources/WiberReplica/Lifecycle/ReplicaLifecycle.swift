@@ -257,7 +257,7 @@ package final class ReplicaLifecycle {
     /// - Returns: `nil` if a chunk cannot be read. Its repair has then been started.
     private func committedMeta(through committed: LogIndex) -> [Chunk]? {
         var found: [Chunk] = []
-        var index = log.store.firstIndex(.meta) ?? LogIndex(1)
+        var index = max(log.store.firstIndex(.meta) ?? LogIndex(1), groups.meta.skippedTo)
         while index <= committed {
             guard let chunks = readChunks(.meta, from: index, through: committed),
                 let last = chunks.last

@@ -116,7 +116,7 @@ package final class ReadIndex {
             return sendReply(to: node, request, groups[slot].id, index)
         }
         states[slot].reads[context]?.index = index
-        if index <= groups[slot].applied { complete(slot, context) }
+        if index <= groups[slot].visible { complete(slot, context) }
     }
 
     /// Handles a read that Raft could not confirm: a local one is retried, and a peer's is refused.
@@ -134,7 +134,7 @@ package final class ReadIndex {
     /// Completes the reads whose confirmed index has been applied.
     package func answer(_ slot: Int) {
         guard !states[slot].reads.isEmpty else { return }
-        let applied = groups[slot].applied
+        let applied = groups[slot].visible
         for context in states[slot].reads.keys.sorted() {
             guard let index = states[slot].reads[context]?.index, index <= applied else { continue }
             complete(slot, context)

@@ -41,6 +41,8 @@ public struct NodeConfiguration: Sendable {
     public var clock = ClockSettings()
     /// The memory limits for the indexes of topics.
     public var memory = MemoryLimits()
+    /// When the traces of deleted topics are removed.
+    public var cleanup = CleanupSettings()
     /// The settings of the JetStream API.
     public var jetStream = JetStreamSettings()
     /// Whether the node has an archive, in which expired messages stay readable.

@@ -142,7 +142,13 @@ extension SafetyChecker {
             case .hardState(let group, let term, let votedFor):
                 machine.durable[group, default: DurableState()].term = term
                 machine.durable[group]?.votedFor = votedFor
-            case .removed(let group): removed(group, machine)
+            case .removed(let group):
+                require(
+                    metadata.isReleased(group, by: machine.id),
+                    "explicit deletion",
+                    "\(machine.name) removes group \(group), which no committed entry allows"
+                )
+                removed(group, machine)
             case .installed(let group, let entry):
                 machine.installs += 1
                 guard let entry else { continue }

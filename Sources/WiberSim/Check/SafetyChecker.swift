@@ -40,6 +40,7 @@ final class SafetyChecker {
     var level = FeatureLevel.base
     var now: UInt64 = 0
     private var placements = PlacementAudit()
+    private(set) var metadata = MetadataChecker()
     /// The groups of topics that were deleted as idle.
     var ended: Set<GroupID> = []
     var causality = CausalityChecker()
@@ -99,6 +100,8 @@ final class SafetyChecker {
             ClockChecker(world: world).checkBounds(of: core, on: machine)
             let queue = core.inspector.queueOverLimit
             require(queue == nil, "limits", "\(machine.name): \(queue ?? "")")
+            let left = metadata.leftover(on: core.inspector)
+            require(left == nil, "metadata checkpoints", "\(machine.name) \(left ?? "")")
         }
     }
 
@@ -147,13 +150,23 @@ final class SafetyChecker {
         if view.role == .leader {
             checkLeader(view, slot, core, machine, world)
             // Skip deleted topics, because the other replicas may already have removed their logs.
-            if view.commit > before.commit, !ended.contains(view.id) {
+            if view.commit > before.commit, !metadata.isDeleted(view.id) {
                 checkQuorum(view, before.configuration, machine, world)
             }
         }
         if view.applied > before.applied {
             apply(view, after: before.applied, core, machine, world)
         }
+        if view.id == .meta, view.applied > before.applied || before.stepCount == .max {
+            let problem = metadata.problem(on: core.inspector)
+            require(problem == nil, "metadata checkpoints", "\(machine.name) \(problem ?? "")")
+        }
+        let promised = machine.durable[view.id]?.term ?? .zero
+        require(
+            view.term >= promised || machine.isDamaged,
+            "durable vote",
+            "\(machine.name) runs \(view.name) in term \(view.term), after term \(promised)"
+        )
     }
 
     /// Checks that a term has one leader (docs/invariants.md, "Election safety").
@@ -285,6 +298,8 @@ final class SafetyChecker {
             let problem = placements.problem(with: chunk)
             require(problem == nil, "placement", problem ?? "")
             if let topic = placements.expired { expired(topic, world) }
+            let difference = metadata.problem(with: chunk, &world.statistics)
+            require(difference == nil, "metadata checkpoints", difference ?? "")
         } else if ended.contains(view.id) {
             return  // This replica has not learned of the deletion yet.
         } else if view.name == DeadLetterChecker.topic {

@@ -29,6 +29,8 @@ package struct Statistics: Sendable {
     package var checkpoints = 0
     /// The number of committed copies of dead messages.
     package var deadLetters = 0
+    /// The number of complete checkpoints in the meta log.
+    package var metaCheckpoints = 0
     /// The number of Raft steps that the reference implementation validated.
     package var validatedSteps = 0
     /// The number of machines that refused to start because of damaged data.

@@ -53,6 +53,8 @@ package enum Scenario: String, CaseIterable, Sendable {
     case queues
     /// Mirrors and sources copy topics, with the faults of ``consumers``.
     case copies
+    /// Topics come, move and go, with long outages and corruption, so that nodes need checkpoints.
+    case metadata
 
     /// The kinds of fault, weighted by how often each is listed, or `nil` if the seed chooses them.
     var kinds: [Fault.Kind]? {
@@ -82,6 +84,12 @@ package enum Scenario: String, CaseIterable, Sendable {
                 .move, .move, .move, .move, .move, .scratch, .drain, .purge, .kill, .kill, .isolate,
                 .pause, .powerCut, .crashAtEffect, .transfer, .reset, .stall, .cutAtInstall,
                 .split,
+            ]
+        case .metadata:
+            [
+                .scratch, .scratch, .scratch, .move, .move, .move, .kill, .kill, .isolate, .isolate,
+                .pause, .powerCut, .powerCutAll, .crashAtEffect, .failedSync, .transfer, .shutdown,
+                .cutAtInstall, .rot, .lostEnd, .lostFile,
             ]
         case .repairs:
             [
@@ -144,7 +152,7 @@ package enum Scenario: String, CaseIterable, Sendable {
     }
 
     /// Whether topics move between a fixed set of nodes.
-    var hasMoves: Bool { self == .moves || self == .repairs || self == .copies || hasConsumers }
+    var hasMoves: Bool { [.moves, .repairs, .copies, .metadata].contains(self) || hasConsumers }
 
     /// Whether NATS clients use consumers.
     var hasConsumers: Bool { self == .consumers || self == .queues }
@@ -156,13 +164,13 @@ package enum Scenario: String, CaseIterable, Sendable {
     var hasNATS: Bool { self == .operations || self == .clocks }
 
     /// Whether disks are corrupted while topics move.
-    var damagesWhatMoves: Bool { self == .repairs || self == .turnover }
+    var damagesWhatMoves: Bool { [.repairs, .turnover, .metadata].contains(self) }
 
     /// The typical interval between faults, in nanoseconds, or `nil` if the seed chooses it.
     var pace: UInt64? {
         switch self {
         case .swarm: nil
-        case .power, .damage, .restarts, .idleExpiry: 500_000_000
+        case .power, .damage, .restarts, .idleExpiry, .metadata: 500_000_000
         case .moves, .repairs, .removals, .nodes, .turnover, .upgrades, .operations, .clocks:
             700_000_000
         case .leaders, .wipes, .absences, .consumers, .queues, .copies: 1_000_000_000
@@ -188,7 +196,7 @@ package enum Scenario: String, CaseIterable, Sendable {
         case .leaders, .wipes, .moves, .repairs, .removals, .nodes, .turnover, .upgrades,
             .operations, .clocks:
             2_000_000_000
-        case .idleExpiry, .consumers, .queues, .copies: 4_000_000_000
+        case .idleExpiry, .consumers, .queues, .copies, .metadata: 4_000_000_000
         case .absences: 8_000_000_000
         }
     }
@@ -222,7 +230,7 @@ package enum Scenario: String, CaseIterable, Sendable {
             settings.workload.pause = 10_000_000...200_000_000
             settings.hasTags = random.chance(perMille: 400)
             settings.adaptSegmentsToNetwork()
-        case .repairs:
+        case .repairs, .metadata:
             // Draining one of three nodes leaves two replicas, which cannot tolerate corruption.
             settings.mayDrain = settings.nodes > 3
             settings.adaptSegmentsToNetwork()

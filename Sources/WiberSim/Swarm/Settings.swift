@@ -61,6 +61,7 @@ struct Settings {
     var workload = Workload()
     var log = Settings.smallLog
     var limits = NodeLimits()
+    var cleanup = CleanupSettings()
     /// The deduplication window of the topic `short`, in nanoseconds.
     var shortWindow: UInt64 = 3_000_000_000
 
@@ -150,6 +151,10 @@ struct Settings {
         archives = seed % 3 == 1
         forcesBootstrap = scenario == .wipes ? !seed.isMultiple(of: 3) : seed % 11 == 3
         usesReference = seed.isMultiple(of: 8)
+        if scenario == .metadata || seed % 3 == 2 {
+            cleanup.checkpointBytes = 512 << Int(seed % 4)
+            cleanup.trashDelay = .milliseconds(seed % 5 * 100)
+        }
         // In these seeds, the scrubber starts early enough to work during the run.
         if seed % 13 == 7 {
             limits.scrubDelay = .seconds(3)
@@ -257,6 +262,7 @@ struct Settings {
         configuration.releaseLevels = machine.levels
         configuration.clock.driftMax = clock.driftMax
         configuration.hasArchive = archives
+        configuration.cleanup = cleanup
         configuration.diskQuota = machine.diskQuota
         return configuration
     }

@@ -26,10 +26,11 @@ extension World {
 
     /// Creates or deletes a topic that no client uses.
     ///
-    /// A few names are reused.
+    /// A few names are reused. The scenario `metadata` repeats this for a few seconds.
     func scratch(_ fault: Fault, _ machineIndex: Int, _ random: inout RandomSource) {
         let name = "scratch-\(random.draw(0...2))"
         let token = UInt64(fault.number) + 2 << 32
+        if settings.scenario == .metadata { TopicChurn.start(fault, in: self, &random) }
         guard random.chance(perMille: 500) else {
             return handle(machineIndex, .admin(token, .deleteTopic(name: name)))
         }

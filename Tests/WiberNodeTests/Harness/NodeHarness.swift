@@ -26,6 +26,7 @@ final class NodeHarness {
         var tags: [[String]] = []
         var diskQuota: UInt64?
         var memory = MemoryLimits()
+        var cleanup = CleanupSettings()
         /// Whether the nodes have an archive.
         var hasArchive = false
         /// The release that the initial nodes start with.
@@ -211,6 +212,7 @@ final class NodeHarness {
         configuration.tags = machines[nodeIndex].tags
         configuration.diskQuota = options.diskQuota
         configuration.memory = options.memory
+        configuration.cleanup = options.cleanup
         configuration.hasArchive = options.hasArchive
         configuration.levels = machines[nodeIndex].release.levels
         configuration.releaseLevels = machines[nodeIndex].release.levels

@@ -63,6 +63,11 @@ struct SimulationTests {
         #expect(report.violation == nil)
     }
 
+    @Test func `the metadata scenario has checkpoints of the meta log`() {
+        let report = Simulation.run(seed: 9, SimulationOptions(.metadata))
+        #expect(report.statistics.metaCheckpoints > 5 && report.statistics.snapshots > 0)
+    }
+
     @Test func `skipped faults are not injected`() {
         var options = SimulationOptions()
         options.faultsUntil = 0

@@ -1,9 +1,8 @@
-package import WiberBase
-package import WiberMeta
+public import WiberBase
 
 extension MetaCommand {
     /// Decodes an entry of the meta log; `nil` if it is not a command that this version knows.
-    package init?(_ chunk: Chunk) {
+    public init?(_ chunk: Chunk) {
         guard chunk.header.kind == .meta else { return nil }
         let command = chunk.bytes.withUnsafeBytes { bytes -> MetaCommand? in
             var reader = ByteReader(bytes, at: ChunkHeader.size)

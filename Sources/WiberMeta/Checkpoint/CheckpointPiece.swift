@@ -1,0 +1,112 @@
+public import WiberBase
+
+/// One entry of a checkpoint, which restates the metadata as it was before its first piece.
+///
+///     field         encoding
+///     version       8 bits, as in a ``MetaCommand``
+///     number        32 bits, from 0
+///     isLast        8 bits
+///     cluster       only in piece 0: everything but the topics
+///     topics        a 32-bit count, and the records
+///     deletedNames  a 32-bit count, and the strings
+public struct CheckpointPiece: Sendable {
+    /// A piece's place in its checkpoint.
+    struct Position: Sendable {
+        var number: UInt32
+        var isLast: Bool
+    }
+
+    var position: Position
+    /// The state without its topics, which only the first piece has.
+    public internal(set) var cluster: MetaState?
+    /// Some of the topics.
+    public internal(set) var topics: [TopicRecord] = []
+    /// Some names of deleted topics, which the configuration file must not create again.
+    public internal(set) var deletedNames: [String] = []
+}
+
+extension CheckpointPiece {
+    /// Decodes an entry of the meta log; `nil` if it is not a piece that this version knows.
+    public init?(_ chunk: Chunk) {
+        guard let piece = Self.read(chunk, Self.decode) else { return nil }
+        self = piece
+    }
+
+    /// Decodes only the position, which is all that a node with the current state needs.
+    static func position(of chunk: Chunk) -> Position? { read(chunk, decodePosition) }
+
+    private static func read<Value>(
+        _ chunk: Chunk,
+        _ decode: (inout ByteReader) throws(CodecError) -> Value
+    ) -> Value? {
+        guard chunk.header.kind == .checkpoint else { return nil }
+        return chunk.bytes.withUnsafeBytes { bytes in
+            var reader = ByteReader(bytes, at: ChunkHeader.size)
+            return try? decode(&reader)
+        }
+    }
+
+    private static func decodePosition(_ reader: inout ByteReader) throws(CodecError) -> Position {
+        try MetaCommand.checkVersion(&reader)
+        return Position(number: try reader.integer(), isLast: try reader.flag())
+    }
+
+    private static func decode(_ reader: inout ByteReader) throws(CodecError) -> CheckpointPiece {
+        var piece = CheckpointPiece(position: try decodePosition(&reader))
+        if piece.position.number == 0 { piece.cluster = try MetaState.decodeCluster(&reader) }
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            piece.topics.append(try TopicRecord.decode(&reader))
+        }
+        for _ in 0..<(try reader.integer(UInt32.self)) {
+            piece.deletedNames.append(try reader.string(limit: 255))
+        }
+        return piece
+    }
+}
+
+/// Encodes a state as a checkpoint, one piece at a time.
+public struct CheckpointEncoder: Sendable {
+    private var cluster: [UInt8] = []
+    private var topics: ArraySlice<TopicRecord>
+    private var deletedNames: ArraySlice<String>
+    private var number: UInt32 = 0
+
+    /// Starts a checkpoint, which later changes of `state` do not affect.
+    public init(_ state: MetaState, deletedNames: [String]) {
+        state.encodeCluster(into: &cluster)
+        topics = state.allTopics[...]
+        self.deletedNames = deletedNames[...]
+    }
+
+    /// Whether the last piece has been taken.
+    public var isFinished: Bool { number > 0 && topics.isEmpty && deletedNames.isEmpty }
+
+    /// Takes the next piece, which exceeds `size` bytes by at most one topic.
+    public mutating func nextPiece(size: Int) -> [UInt8] {
+        var body = number == 0 ? cluster : []
+        Self.take(&topics, into: &body, size) { $0.encode(into: &$1) }
+        Self.take(&deletedNames, into: &body, size) { $1.appendString($0) }
+        var bytes = [MetaCommand.version]
+        bytes.appendInteger(number)
+        number += 1
+        bytes.append(isFinished ? 1 : 0)
+        return bytes + body
+    }
+
+    /// Appends a count and at least one element, if there is one.
+    private static func take<Element>(
+        _ elements: inout ArraySlice<Element>,
+        into bytes: inout [UInt8],
+        _ size: Int,
+        _ encode: (Element, inout [UInt8]) -> Void
+    ) {
+        let start = bytes.count
+        var count: UInt32 = 0
+        bytes.appendInteger(count)
+        while count == 0 || bytes.count < size, let element = elements.popFirst() {
+            encode(element, &bytes)
+            count += 1
+        }
+        bytes.setInteger(count, at: start)
+    }
+}

@@ -1,0 +1,109 @@
+public import WiberBase
+
+/// Applies the entries of the meta log to a ``MetaState``, and bridges a gap with a checkpoint.
+///
+/// A checkpoint changes nothing in a state that has seen every entry. After a gap, the state stays
+/// as it was until a checkpoint is complete, and is then replaced (decision 39).
+public struct MetaCursor: Sendable {
+    /// A checkpoint in the log.
+    public struct Checkpoint: Sendable {
+        /// The index of the first piece.
+        public let first: LogIndex
+        /// The index of the last piece.
+        public fileprivate(set) var last: LogIndex
+        fileprivate var pieceCount: UInt32 = 0
+        fileprivate var bytes = 0
+        fileprivate var groups: Set<GroupID> = []
+
+        /// Whether the topic had been created and deleted before this checkpoint.
+        public func isForgotten(_ group: GroupID) -> Bool {
+            group != .meta && group.rawValue < first.rawValue && !groups.contains(group)
+        }
+    }
+
+    /// What has been read of a checkpoint after a gap.
+    private struct Load: Sendable {
+        var state = MetaState()
+        var deletedNames: [String] = []
+        /// The commands between the pieces, which the checkpoint does not include.
+        var commands: [(command: MetaCommand, header: ChunkHeader)] = []
+    }
+
+    /// The last entry that was passed to ``apply(_:to:)``.
+    public private(set) var index = LogIndex.zero
+    /// The last complete checkpoint.
+    public private(set) var checkpoint: Checkpoint?
+    private var unfinished: Checkpoint?
+    private var load: Load?
+    /// The size of the entries after ``checkpoint``, in bytes.
+    private var growth = 0
+
+    /// Creates a cursor before the first entry.
+    public init() {}
+
+    /// Whether entries were skipped, so that the state is older than ``index``.
+    public var awaitsCheckpoint: Bool { load != nil }
+
+    /// Whether the log has grown by `minimum` bytes, and a checkpoint would about halve it.
+    public func isCheckpointDue(for state: MetaState, minimum: Int) -> Bool {
+        guard growth >= minimum else { return false }
+        guard let checkpoint, !checkpoint.groups.isEmpty else { return true }
+        let count = checkpoint.groups.count
+        let estimate = checkpoint.bytes / count * min(count, state.topicCount)
+        return checkpoint.bytes + growth >= 2 * estimate
+    }
+
+    /// Applies a committed entry of any kind, unless it has been applied before.
+    ///
+    /// - Returns: The changes of `state`, or `nil` if this release cannot decode the entry.
+    public mutating func apply(_ chunk: Chunk, to state: inout MetaState) -> [MetaChange]? {
+        let header = chunk.header
+        guard header.index > index else { return [] }
+        if header.index > index.next { (load, unfinished) = (Load(), nil) }
+        index = header.index
+        growth += chunk.bytes.count
+        if header.kind == .checkpoint { return applyPiece(chunk, to: &state) }
+        guard header.kind == .meta else { return [] }
+        guard let command = MetaCommand(chunk) else { return nil }
+        guard awaitsCheckpoint else {
+            return state.apply(command, at: header.index, time: header.baseTime)
+        }
+        if unfinished != nil { load?.commands.append((command, header)) }
+        return []
+    }
+
+    private mutating func applyPiece(_ chunk: Chunk, to state: inout MetaState) -> [MetaChange]? {
+        guard let position = CheckpointPiece.position(of: chunk) else { return nil }
+        if position.number == 0 {
+            unfinished = Checkpoint(first: index, last: index, groups: state.groups)
+        }
+        guard position.number == unfinished?.pieceCount else {
+            unfinished = nil
+            return []
+        }
+        unfinished?.last = index
+        unfinished?.pieceCount += 1
+        unfinished?.bytes += chunk.bytes.count
+        if awaitsCheckpoint {
+            guard let piece = CheckpointPiece(chunk) else { return nil }
+            if let cluster = piece.cluster { load = Load(state: cluster) }
+            for topic in piece.topics { _ = load?.state.insert(topic) }
+            load?.deletedNames += piece.deletedNames
+        }
+        guard position.isLast else { return [] }
+        (checkpoint, unfinished, growth) = (unfinished, nil, 0)
+        return finishLoad(into: &state)
+    }
+
+    private mutating func finishLoad(into state: inout MetaState) -> [MetaChange] {
+        guard let load else { return [] }
+        self.load = nil
+        checkpoint?.groups = load.state.groups
+        let old = state
+        state = load.state
+        for (command, header) in load.commands {
+            _ = state.apply(command, at: header.index, time: header.baseTime)
+        }
+        return state.changes(since: old, deletedNames: load.deletedNames)
+    }
+}

@@ -1,0 +1,112 @@
+import WiberBase
+
+// The encoding of the records in a checkpoint. Fields follow in the order of the code below.
+
+extension MetaState {
+    /// Appends everything but the topics.
+    func encodeCluster(into bytes: inout [UInt8]) {
+        (clusterID ?? .zero).encode(into: &bytes)
+        bytes.appendInteger(UInt32(founderCount))
+        bytes.appendInteger(lastNode.rawValue)
+        bytes.appendInteger(level.rawValue)
+        bytes.append(isTestLevelMarked ? 1 : 0)
+        for list in [formerStores, formerClusters] {
+            bytes.appendInteger(UInt32(list.count))
+            for id in list { id.encode(into: &bytes) }
+        }
+        bytes.appendInteger(UInt32(nodes.count))
+        for node in nodes { node.encode(into: &bytes) }
+    }
+
+    static func decodeCluster(_ reader: inout ByteReader) throws(CodecError) -> MetaState {
+        var state = MetaState()
+        let cluster = try UniqueID.decode(&reader)
+        guard cluster != .zero else { throw .invalid(field: "cluster", value: 0) }
+        state.clusterID = cluster
+        state.founderCount = Int(try MetaCommand.count(&reader))
+        state.lastNode = try reader.identifier()
+        state.level = FeatureLevel(rawValue: try reader.integer())
+        state.isTestLevelMarked = try reader.flag()
+        state.formerStores = try decodeIDs(&reader)
+        state.formerClusters = try decodeIDs(&reader)
+        for _ in 0..<(try MetaCommand.count(&reader)) {
+            let node = try NodeRecord.decode(&reader)
+            guard node.id.node == node.id, node.id > state.nodes.last?.id ?? .zero else {
+                throw .invalid(field: "node", value: node.id.rawValue)
+            }
+            state.nodes.append(node)
+        }
+        return state
+    }
+
+    private static func decodeIDs(_ reader: inout ByteReader) throws(CodecError) -> [UniqueID] {
+        var ids: [UniqueID] = []
+        for _ in 0..<(try reader.integer(UInt32.self)) { ids.append(try UniqueID.decode(&reader)) }
+        return ids
+    }
+}
+
+extension NodeRecord {
+    fileprivate func encode(into bytes: inout [UInt8]) {
+        MetaCommand.encode(self, into: &bytes)
+        bytes.appendInteger(since.rawValue)
+        bytes += [isDrained, isLeaving, levels != nil, software != nil].map { $0 ? 1 : 0 }
+        levels?.encode(into: &bytes)
+        if let software { bytes.appendString(software) }
+        MetaCommand.encode(tags, into: &bytes)
+    }
+
+    fileprivate static func decode(_ reader: inout ByteReader) throws(CodecError) -> NodeRecord {
+        var node = try MetaCommand.node(&reader)
+        node.since = try reader.identifier()
+        node.isDrained = try reader.flag()
+        node.isLeaving = try reader.flag()
+        let (hasLevels, hasSoftware) = (try reader.flag(), try reader.flag())
+        if hasLevels { node.levels = try LevelRange.decode(&reader) }
+        if hasSoftware { node.software = try reader.string(limit: SoftwareName.lengthMax) }
+        node.tags = try MetaCommand.tags(&reader)
+        return node
+    }
+}
+
+extension TopicRecord {
+    func encode(into bytes: inout [UInt8]) {
+        var move = move
+        if Mutant.checkpointWithoutMoves.isOn { move = nil }
+        MetaCommand.encode(group, claim, into: &bytes)
+        bytes += MetaCommand.encode(configuration)
+        MetaCommand.encode(firstReplicas, into: &bytes)
+        MetaCommand.encode(replicas, into: &bytes)
+        bytes.appendInteger(created.rawValue)
+        bytes.append(move == nil ? 0 : 1)
+        guard let move else { return }
+        bytes.appendInteger(move.id.rawValue)
+        MetaCommand.encode(move.target, into: &bytes)
+    }
+
+    static func decode(_ reader: inout ByteReader) throws(CodecError) -> TopicRecord {
+        let group: GroupID = try reader.identifier()
+        let claim = try MetaCommand.claim(&reader)
+        var record = TopicRecord(
+            group: group,
+            configuration: try MetaCommand.decodeTopic(&reader),
+            replicas: try MetaCommand.nodeIDs(&reader)
+        )
+        record.claim = claim
+        record.replicas = try MetaCommand.nodeIDs(&reader)
+        record.created = try reader.identifier()
+        if try reader.flag() {
+            record.move = Move(id: try reader.identifier(), target: try MetaCommand.nodeIDs(&reader))
+        }
+        return record
+    }
+}
+
+extension ByteReader {
+    /// Reads a byte that must be 0 or 1.
+    mutating func flag() throws(CodecError) -> Bool {
+        let byte = try integer(UInt8.self)
+        guard byte <= 1 else { throw .invalid(field: "flag", value: UInt64(byte)) }
+        return byte == 1
+    }
+}

@@ -99,8 +99,8 @@ let package = Package(
         pure(
             "WiberShard",
             [
-                "WiberBackup", "WiberBase", "WiberLog", "WiberMeta", "WiberSubject",
-                "WiberTime", "WiberTopic", "WiberWire",
+                "WiberBackup", "WiberBase", "WiberLog", "WiberSubject", "WiberTime",
+                "WiberTopic", "WiberWire",
             ]
         ),
         pure(

@@ -57,7 +57,6 @@ enum CopyingFields {
     ) {
         json.field("name", origin.name)
         json.field("lag", status.lag)
-        if status.sequence > .zero { json.field("seq", status.sequence.rawValue) }
         let silence = now.rawValue - min(now, status.lastContact).rawValue
         json.field("active", signed: status.lastContact == .zero ? -1 : Int64(clamping: silence))
         if let error = status.problem?.error {

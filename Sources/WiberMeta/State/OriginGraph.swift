@@ -15,7 +15,7 @@ struct OriginGraph {
     private let topic: TopicConfiguration
     private let others: (String) -> TopicConfiguration?
     private var edges: [String: [Edge]] = [:]
-    /// The remaining comparisons. If they run out, the topics count as a cycle.
+    /// The remaining comparisons, after which the topics count as a cycle.
     private var budget = 250_000
 
     /// Creates the graph in which `topic` replaces any other topic of its name.

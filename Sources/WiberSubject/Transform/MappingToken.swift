@@ -141,7 +141,8 @@ enum MappingToken: Sendable {
         case .rest(let position): result += subject[tokens[position].startIndex...]
         case .wildcard(let position): result += tokens[position]
         case .partition(let count, let positions):
-            var hash: UInt32 = 0x811c_9dc5  // 32-bit FNV-1a, so that partitions match nats-server's.
+            // 32-bit FNV-1a, so that partitions match nats-server's.
+            var hash: UInt32 = 0x811c_9dc5
             for part in positions.isEmpty ? [subject[...]] : positions.map({ tokens[$0] }) {
                 for byte in part { hash = (hash ^ UInt32(byte)) &* 0x0100_0193 }
             }

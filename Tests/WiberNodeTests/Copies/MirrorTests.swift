@@ -24,7 +24,7 @@ struct MirrorTests {
         #expect(harness.reaches("M", 6) && harness.reaches("B", 3))
         #expect(harness.kept("M") == harness.kept("S"))
         #expect(harness.kept("B") == harness.kept("S").filter { $0.subject == "s.b" })
-        #expect(harness.shows("M", #""mirror":{"name":"S","lag":0,"seq":7,"active":"#))
+        #expect(harness.shows("M", #""mirror":{"name":"S","lag":0,"active":"#))
     }
 
     @Test func `a mirror applies its own limits, and takes publishes once it is promoted`() {

@@ -86,7 +86,7 @@ struct SourceTests {
         #expect(harness.shows("D", #""active":-1,"error":{"code":404,"err_code":10059"#))
         harness.stream("T", #""subjects":["t"]"#)
         for _ in 0..<5 { #expect(harness.publish(node: 0, "t", "x") != nil) }
-        #expect(harness.shows("D", #""lag":3,"seq":2"#) && harness.shows("D", "This topic is full"))
+        #expect(harness.shows("D", #""lag":3,"#) && harness.shows("D", "This topic is full"))
         for node in 0..<3 {
             #expect(
                 harness.run { harness.streams("LIST", at: node).contains("This topic is full") }

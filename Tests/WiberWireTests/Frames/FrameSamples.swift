@@ -58,7 +58,32 @@ enum FrameSamples {
             )
         ),
         .interest([]), .interest(interest), .routed([]), .routed(Array(1...50)),
+        .originRequest(originRequest), .originReply(originReply),
+        .originReply(OriginReply(request: 23, problem: .unavailable)), .topicReport(copyReport),
     ]
+
+    private static var originRequest: OriginRequest {
+        var request = OriginRequest(request: 23, origin: GroupID(7), copy: GroupID(8), key: 9)
+        (request.from, request.since, request.committed) = (Sequence(5), Timestamp(6), Sequence(4))
+        (request.mayWait, request.filters) = (true, ["a.*", "b"])
+        return request
+    }
+
+    private static var originReply: OriginReply {
+        var reply = OriginReply(request: 23)
+        (reply.next, reply.lastTime, reply.remaining) = (Sequence(9), Timestamp(8), 7)
+        reply.messages = [1, 2, 3]
+        return reply
+    }
+
+    private static var copyReport: TopicReport {
+        var status = OriginStatus(key: 9)
+        (status.lag, status.sequence, status.lastContact) = (1, Sequence(2), Timestamp(3))
+        status.problem = .full
+        var report = report(replicas: 1)
+        report.origins = [status]
+        return report
+    }
 
     private static let interest = [
         InterestChange(isWanted: true, subject: Array("a.*".utf8), queue: nil),

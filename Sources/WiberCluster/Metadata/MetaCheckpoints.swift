@@ -86,7 +86,8 @@ package final class MetaCheckpoints {
 
     private var mayAppend: Bool {
         writing != nil && meta.isLeading
-            && groups.meta.lastEntry.index.rawValue < groups.meta.applied.rawValue + Self.unappliedMax
+            && groups.meta.lastEntry.index.rawValue < groups.meta.applied.rawValue
+                + Self.unappliedMax
     }
 
     /// Makes the log start with a checkpoint, once a restart is sure to replay all of it.

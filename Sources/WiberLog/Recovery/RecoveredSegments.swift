@@ -180,7 +180,8 @@ struct SegmentRecovery {
         }
         let kept = Set(files.filter { $0.base >= hard.logStart && !isBeyondLimit($0) }.map(\.path))
         func isOrphan(_ name: String) -> Bool {
-            SubjectSummary.segment(of: name).map { !kept.contains(directory + "/" + $0.text) } ?? false
+            SubjectSummary.segment(of: name).map { !kept.contains(directory + "/" + $0.text) }
+                ?? false
         }
         for name in names.sorted() where SegmentName.isLeftOver(name) || isOrphan(name) {
             result.cuts.append(.erase(path: directory + "/" + name))

@@ -74,7 +74,11 @@ struct RemovedSlots: Sendable {
             let old = groups[slot]
             guard old.removal == .gone else { continue }
             (record.number, record.generation) = (old.slot.number, old.slot.generation + 1)
-            groups[slot] = GroupLog(number: slot, slot: record, hard: old.hard.reused(by: record.group))
+            groups[slot] = GroupLog(
+                number: slot,
+                slot: record,
+                hard: old.hard.reused(by: record.group)
+            )
             // Both flags say that a list already contains the slot.
             groups[slot].isDue = old.isDue
             groups[slot].notedGeneration = old.notedGeneration

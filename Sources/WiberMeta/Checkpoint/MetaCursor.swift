@@ -21,7 +21,7 @@ public struct MetaCursor: Sendable {
         }
     }
 
-    /// What has been read of a checkpoint after a gap.
+    /// The part of a checkpoint that has been read after a gap.
     private struct Load: Sendable {
         var state = MetaState()
         var deletedNames: [String] = []

@@ -14,7 +14,8 @@ extension MetaState {
         changes += old.allTopics.filter { topic($0.group) == nil }.map { .topicDeleted($0) }
         changes += allTopics.flatMap { $0.changes(since: old.topic($0.group)) }
         changes.append(.checkpointLoaded(deletedNames: deletedNames))
-        for node in nodes where old.isFormed && node.storeID != old.node(node.id)?.storeID ?? .zero {
+        for node in nodes where old.isFormed && node.storeID != old.node(node.id)?.storeID ?? .zero
+        {
             changes.append(.storeBound(node.id, node.storeID))
         }
         return changes

@@ -96,7 +96,10 @@ extension TopicRecord {
         record.replicas = try MetaCommand.nodeIDs(&reader)
         record.created = try reader.identifier()
         if try reader.flag() {
-            record.move = Move(id: try reader.identifier(), target: try MetaCommand.nodeIDs(&reader))
+            record.move = Move(
+                id: try reader.identifier(),
+                target: try MetaCommand.nodeIDs(&reader)
+            )
         }
         return record
     }

@@ -158,7 +158,9 @@ package enum Scenario: String, CaseIterable, Sendable {
     var hasConsumers: Bool { self == .consumers || self == .queues }
 
     /// Whether the topic `keys` exists, which has several subjects.
-    var hasKeys: Bool { [.removals, .operations, .clocks, .consumers, .queues, .copies].contains(self) }
+    var hasKeys: Bool {
+        [.removals, .operations, .clocks, .consumers, .queues, .copies].contains(self)
+    }
 
     /// Whether every second client uses the NATS protocol.
     var hasNATS: Bool { self == .operations || self == .clocks }

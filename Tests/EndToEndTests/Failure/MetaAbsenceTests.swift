@@ -35,7 +35,9 @@ extension EndToEnd {
             for _ in 0..<2 {  // The second start replays the installed checkpoint.
                 try away.startAndWait(within: .seconds(60))
                 for (topic, text) in [("kept", "old"), ("new", "young")] {
-                    #expect(try away.client().history(topic, from: 1).messages.map(\.data) == [text])
+                    #expect(
+                        try away.client().history(topic, from: 1).messages.map(\.data) == [text]
+                    )
                 }
                 #expect(try !away.run("topic info gone").isSuccess)
                 try away.kill()

@@ -48,7 +48,9 @@ struct CheckpointTests {
 
     private func formed() -> Log {
         var log = Log()
-        log.append(.form(clusterID: sampleCluster, nodes: (1...4).map { sampleNode($0, store: $0) }))
+        log.append(
+            .form(clusterID: sampleCluster, nodes: (1...4).map { sampleNode($0, store: $0) })
+        )
         return log
     }
 

@@ -56,7 +56,9 @@ struct MetaCheckpointTests {
 
     private func isCurrent(_ harness: NodeHarness, _ nodeIndex: Int) -> Bool {
         harness.becomesReady(nodeIndex)
-            && harness.run { harness.machines[nodeIndex].core?.meta == harness.machines[0].core?.meta }
+            && harness.run {
+                harness.machines[nodeIndex].core?.meta == harness.machines[0].core?.meta
+            }
     }
 
     private func move(_ harness: NodeHarness, _ name: String, to nodes: [String]) {
@@ -137,7 +139,9 @@ struct MetaCheckpointTests {
         harness.start(new)
         #expect(isCurrent(harness, new))
         #expect(harness.administer(at: 0, .removeNode("n3")) == .done)
-        #expect(harness.run(within: .seconds(30)) { harness.machines[0].core?.meta.nodes.count == 3 })
+        #expect(
+            harness.run(within: .seconds(30)) { harness.machines[0].core?.meta.nodes.count == 3 }
+        )
         harness.kill(2)
         try shorten(harness)
         for nodeIndex in [0, 1, new] { harness.cutPower(nodeIndex) }

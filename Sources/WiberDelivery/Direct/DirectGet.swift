@@ -44,7 +44,7 @@ final class DirectGet: Job {
     private var deadline = Instant.distantFuture
     /// The search for a request by subject.
     private var search: MessageSearch?
-    /// The sequences that the request covers. Without a search, those that are left to send.
+    /// The sequences that the search covers, or without one those that are left to send.
     private var range = Sequence.zero..<Sequence.zero
     /// The next message, and whether the request has already waited for it to be read.
     private var current: (sequence: Sequence, wasAwaited: Bool)?

@@ -62,7 +62,7 @@ struct ExtentTable {
         let extent: Extent
     }
 
-    /// Sorted by group and start. No extent lies within another, so the ends are sorted too.
+    /// Sorted by group and start, and also by end because no extent lies within another.
     private var entries: [Entry] = []
     /// The position at which the search for an extent to evict continues.
     private var hand = 0

@@ -11,7 +11,7 @@ public struct SubjectWalk: Sendable {
     /// Whether all matching subjects have been visited.
     public internal(set) var isDone: Bool
 
-    /// Creates a walk that has not started. An invalid pattern matches nothing.
+    /// Creates a walk that has not started, or one that is done if the pattern is invalid.
     public init(pattern: [UInt8]) {
         self.pattern = pattern
         let kind = pattern.withUnsafeBytes { Subject.kind($0) }

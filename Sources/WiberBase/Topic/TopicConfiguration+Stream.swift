@@ -1,5 +1,5 @@
 extension TopicConfiguration {
-    /// What removes a message, in addition to the topic's limits.
+    /// The event that removes a message, in addition to the topic's limits.
     public enum RetentionPolicy: UInt8, Sendable, CaseIterable {
         /// Nothing else.
         case limits
@@ -60,7 +60,7 @@ extension TopicConfiguration {
         public var consumerInactiveThreshold: UInt64 = 0
         /// The default and maximum number of a consumer's unacknowledged messages; 0 for none.
         public var consumerAckPendingMax: UInt64 = 0
-        /// What removes a message, in addition to the limits.
+        /// The event that removes a message, in addition to the limits.
         public var retentionPolicy = RetentionPolicy.limits
         /// Whether every replica answers `DIRECT.GET` requests.
         public var allowsDirectGet = false

@@ -9,7 +9,7 @@ public struct TopicChanges: Equatable, Sendable {
     public var description: String?
     /// The subject filters that the topic captures.
     public var subjects: [String]?
-    /// What removes a message, in addition to the limits.
+    /// The event that removes a message, in addition to the limits.
     public var retentionPolicy: TopicConfiguration.RetentionPolicy?
     /// The maximum age of a message, in nanoseconds.
     public var maxAge: UInt64??

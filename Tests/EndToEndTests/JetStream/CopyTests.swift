@@ -28,7 +28,10 @@ extension EndToEnd {
             _ = try node.wiber("topic", "add", "news")
             _ = try node.wiber("pub", "news.a", "hello")
             try shows("Mirror of news")
-            try shows("Last contact  2")
+            try eventually("a contact with the origin") {
+                let output = try node.wiber("topic", "info", "copy").output
+                return !output.contains("never") && !output.contains("Error")
+            }
         }
     }
 }

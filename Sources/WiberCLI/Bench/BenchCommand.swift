@@ -19,6 +19,7 @@ struct BenchCommand: ParsableCommand {
         subcommands: [
             Publish.self, Subscribe.self, PublishAndSubscribe.self, Request.self, Service.self,
             Topic.self, Lines.self, Ordered.self, Pull.self, Streams.self, Consumers.self,
+            KeyValue.self,
         ]
     )
 }

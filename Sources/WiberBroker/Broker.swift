@@ -28,6 +28,7 @@ package final class Broker {
     package let archive: ArchiveReader
     package let archiver: Archiver
     package let retention: Retention
+    package let relocator: Relocator
     package let indexer: SubjectIndexer
     package let purger: Purger
     package let messages: MessageReader
@@ -66,6 +67,7 @@ package final class Broker {
         archive = ArchiveReader(lower)
         archiver = Archiver(lower, archive)
         retention = Retention(lower, commits, consumerLog, backups, archiver)
+        relocator = Relocator(lower, commits, consumerLog)
         indexer = SubjectIndexer(lower, commits)
         purger = Purger(lower, commits, archive)
         restorer = Restorer(lower, commits, consumerLog, purger)
@@ -117,6 +119,7 @@ package final class Broker {
     package func didRetire(_ slot: Int) {
         consumerLog.reset(slot)
         retention.didRetire(slot)
+        relocator.reset(slot)
         indexer.didRetire(slot)
         admission.didRetire(slot)
     }
@@ -129,6 +132,7 @@ package final class Broker {
         admission.reset(slot)
         publisher.reset(slot)
         retention.reset(slot)
+        relocator.reset(slot)
         indexer.reset(slot)
         purger.reset(slot)
         restorer.reset(slot)
@@ -183,7 +187,7 @@ package final class Broker {
         [
             commits.metrics, admission.metrics, publisher.metrics, autoCreation.metrics,
             backups.metrics, archive.metrics, archiver.metrics, retention.metrics, purger.metrics,
-            restorer.metrics, messages.metrics, admin.metrics,
+            relocator.metrics, restorer.metrics, messages.metrics, admin.metrics,
         ].flatMap { $0 }
     }
 }

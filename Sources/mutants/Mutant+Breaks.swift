@@ -68,6 +68,8 @@ extension Mutant {
         case .appliedPastSnapshot: "each entry is applied once"
         case .conditionOnCommitted: "a publish condition holds when the message is stored"
         case .rewriteNotSynced: "a rewritten segment is used only once it is durable"
+        case .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased:
+            "invariant: Relocation"
         case .rewriteErasesLive: "only deleted messages are erased"
         case .frontBeforeArchive: "expired messages are in the archive"
         case .eraseForgottenAtStart: "no file contains an erased message"

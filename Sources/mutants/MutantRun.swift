@@ -103,6 +103,7 @@ extension Mutant {
             .nodes(.restarts)
         case .removalsForgotten, .removalsNotUndone, .removedCounts, .rewriteNotSynced,
             .rewriteErasesLive, .eraseForgottenAtStart, .deadlinesForgotten,
+            .relocationEndIgnored, .relocationGapsIgnored, .relocatedNotErased,
             .floorIgnored, .quotaIgnored:
             .nodes(.removals)
         case .idsTrimmed, .snapshotNotSynced, .snapshotTakenAnyway, .appliedPastSnapshot:

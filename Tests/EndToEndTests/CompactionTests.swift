@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 extension EndToEnd {
-    @Suite("Compaction frees space on real disks")
+    @Suite("Compaction and relocation free space on real disks")
     struct CompactionTests {
         private func wiber(_ words: String, at node: Node) throws -> Command {
             let server = ["--server", "nats://127.0.0.1:\(node.port)"]
@@ -42,10 +42,12 @@ extension EndToEnd {
             )
             _ = try wiber("pub kv.new kept", at: first)
             for node in cluster.nodes {
-                try eventually("\(node.id) compacts segments", within: .seconds(60)) {
-                    try metric("wiber_segment_rewrites_total", node) >= 2
-                        && segmentBytes(node) < 60_000_000
+                try eventually("\(node.id) frees its segments", within: .seconds(60)) {
+                    try segmentBytes(node) < 60_000_000
                 }
+            }
+            try eventually("the old message is relocated") {
+                try cluster.nodes.contains { try metric("wiber_relocated_bytes_total", $0) > 0 }
             }
             try cluster.nodes[2].kill()
             try cluster.nodes[2].startAndWait()

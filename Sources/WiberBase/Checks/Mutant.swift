@@ -207,6 +207,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     case rewriteNotSynced
     /// Compaction drops messages that are not deleted.
     case rewriteErasesLive
+    /// A replica deletes all segments before a relocation, whichever messages it covers.
+    case relocationEndIgnored
+    /// A replica does not learn from a relocation which messages of its range are deleted.
+    case relocationGapsIgnored
+    /// An erasure leaves the relocated copies of its message on disk.
+    case relocatedNotErased
 
     // MARK: Time
 

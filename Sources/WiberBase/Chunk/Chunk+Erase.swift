@@ -7,18 +7,21 @@ extension Chunk {
     ///
     /// - Returns: `nil` if there is no such body left to erase.
     public func erasing(_ isGone: (Sequence) -> Bool) -> Chunk? {
-        guard header.kind == .messages, header.erasedCount < header.count else { return nil }
-        let original = header
+        guard header.erasedCount < header.rowCount else { return nil }
+        let (original, relocation) = (header, Relocation(self))
         var erased = Array(bytes[..<original.bodiesOffset])
         var count = original.erasedCount
         bytes.withUnsafeBytes { raw in
             var offset = original.bodiesOffset
-            for rowIndex in 0..<Int(original.count) {
+            for rowIndex in 0..<original.rowCount {
                 let at = ChunkHeader.size + rowIndex * ChunkHeader.rowSize
                 let length = raw.loadUnaligned(fromByteOffset: at, as: UInt32.self).littleEndian
                 if length & ChunkHeader.erasedRow != 0 { continue }
                 let end = offset + Int(length)
-                if isGone(Sequence(original.baseSequence.rawValue &+ UInt64(rowIndex))) {
+                let sequence =
+                    relocation?.sequence(ofRow: rowIndex)
+                    ?? Sequence(original.baseSequence.rawValue &+ UInt64(rowIndex))
+                if isGone(sequence) {
                     erased.setInteger(length | ChunkHeader.erasedRow, at: at)
                     count += 1
                 } else {
@@ -41,14 +44,15 @@ extension Chunk {
     ) throws(CodecError) -> Chunk {
         let header = try verifyIdentity(bytes)
         _ = try removals(in: bytes, header)
+        try Relocation.verify(bytes, header)
         var erased = [UInt8](bytes[..<header.checkedLength])
-        guard header.kind == .messages else { return Chunk(header: header, bytes: erased) }
+        guard header.rowCount > 0 else { return Chunk(header: header, bytes: erased) }
         for at in stride(from: ChunkHeader.size, to: header.removalsOffset, by: ChunkHeader.rowSize)
         {
             let length = bytes.loadUnaligned(fromByteOffset: at, as: UInt32.self).littleEndian
             erased.setInteger(length | ChunkHeader.erasedRow, at: at)
         }
-        return Chunk(header, erased: erased, count: header.count)
+        return Chunk(header, erased: erased, count: UInt32(header.rowCount))
     }
 
     /// Creates a chunk from bytes with `count` erased rows, and updates their header to match.
@@ -75,7 +79,7 @@ extension Chunk {
         _ = try table.advance(ChunkHeader.size)
         var length = header.bodiesOffset
         var storedLength = header.bodiesOffset
-        for rowIndex in 0..<Int(header.count) {
+        for rowIndex in 0..<header.rowCount {
             let row = try table.integer(UInt32.self)
             _ = try table.advance(ChunkHeader.rowSize - 4)
             let bodyLength = row & ~ChunkHeader.erasedRow

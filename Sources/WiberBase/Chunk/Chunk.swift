@@ -134,10 +134,11 @@ public struct Chunk: Sendable {
         _ header: ChunkHeader
     ) throws(CodecError) {
         _ = try removals(in: chunk, header)
-        guard header.kind == .messages else { return }
+        try Relocation.verify(chunk, header)
+        guard header.rowCount > 0 else { return }
         var table = ByteReader(chunk, at: ChunkHeader.size)
         var bodies = ByteReader(chunk, at: header.bodiesOffset)
-        for rowIndex in 0..<header.count {
+        for rowIndex in 0..<header.rowCount {
             let length = try table.integer(UInt32.self)
             _ = try table.integer(UInt32.self)
             var checksum = try table.integer(UInt32.self)

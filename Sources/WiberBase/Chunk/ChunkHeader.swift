@@ -14,6 +14,8 @@ public enum ChunkKind: UInt16, Sendable {
     case time = 6
     /// Changes to the topic's consumers, or a part of a checkpoint of their state.
     case state = 7
+    /// Old messages that are repeated, so that their segments can be deleted.
+    case relocation = 8
     /// A piece of a checkpoint of the metadata, at which the meta log may start.
     case checkpoint = 9
 }
@@ -21,7 +23,8 @@ public enum ChunkKind: UInt16, Sendable {
 /// The fixed part of a chunk, which is identical in the WAL, in peer frames and in segments.
 ///
 /// Integers are little-endian. Control chunks (every kind but `messages`) have count 0 and carry
-/// control bytes instead of a table and bodies.
+/// control bytes instead of a table and bodies. A ``Relocation`` adds no messages to the topic
+/// either, but has a table and bodies, and the number of its rows in the place of the count.
 ///
 ///     byte  size  field
 ///     0     4     magic             "WCH1", or "WCE1" if bodies are erased (``Chunk/erasing(_:)``)
@@ -105,6 +108,8 @@ public struct ChunkHeader: Equatable, Sendable {
     public var count: UInt32 = 0
     /// The number of removals in this chunk.
     public var removalCount: UInt16 = 0
+    /// The number of old messages in this chunk, if it is a ``Relocation``.
+    public var relocatedCount: UInt16 = 0
     /// The type of the entry.
     public var kind = ChunkKind.noOp
     /// Whether any message in this chunk has an ID.
@@ -131,12 +136,18 @@ public struct ChunkHeader: Equatable, Sendable {
     public var id: EntryID { EntryID(index: index, term: term) }
     /// The sequence after this chunk's last message.
     public var nextSequence: Sequence { Sequence(baseSequence.rawValue &+ UInt64(count)) }
+    /// The number of rows in the table.
+    public var rowCount: Int { Int(count) + Int(relocatedCount) }
     /// Where the removals start, in bytes from the chunk's start.
-    public var removalsOffset: Int { Self.size + Int(count) * Self.rowSize }
+    public var removalsOffset: Int { Self.size + rowCount * Self.rowSize }
     /// Where the bodies start, in bytes from the chunk's start.
-    public var bodiesOffset: Int { removalsOffset + Int(removalCount) * Removal.size }
+    public var bodiesOffset: Int {
+        kind == .relocation
+            ? removalsOffset + Relocation.rangeSize + rowCount * Relocation.stampSize
+            : removalsOffset + Int(removalCount) * Removal.size
+    }
     /// The end of the bytes that the checksum covers, as an offset from the chunk's start.
-    public var checkedLength: Int { kind == .messages ? bodiesOffset : Int(length) }
+    public var checkedLength: Int { rowCount > 0 ? bodiesOffset : Int(length) }
 
     /// Reads a header and checks the ranges of its fields, not the checksum.
     ///
@@ -175,6 +186,7 @@ public struct ChunkHeader: Equatable, Sendable {
             throw .invalid(field: "kind", value: UInt64(kind))
         }
         header.kind = known
+        if known == .relocation { (header.relocatedCount, header.count) = (field(at: 80), 0) }
         header.hasIDs = flags & hasIDsFlag != 0
         header.isErased = magic == Self.erasedMagic
         header.hasTimesToLive = flags & hasTimesToLiveFlag != 0
@@ -190,10 +202,10 @@ public struct ChunkHeader: Equatable, Sendable {
         guard length >= Self.size, length <= Self.lengthMax else {
             throw .invalid(field: "length", value: UInt64(length))
         }
-        guard count <= Self.countMax, bodiesOffset <= Int(length),
+        guard rowCount <= Self.countMax, bodiesOffset <= Int(length),
             (kind == .messages) == (count > 0)
-        else { throw .invalid(field: "count", value: UInt64(count)) }
-        guard !isErased || kind == .messages else {
+        else { throw .invalid(field: "count", value: UInt64(rowCount)) }
+        guard !isErased || rowCount > 0 else {
             throw .invalid(field: "magic", value: UInt64(Self.erasedMagic))
         }
         guard removalCount == 0 || mayRemove, removalCount <= Self.removalsMax else {
@@ -229,7 +241,7 @@ public struct ChunkHeader: Equatable, Sendable {
         bytes.appendInteger(baseLamport)
         bytes.appendInteger(firstSequence.rawValue)
         bytes.appendInteger(liveBytes)
-        bytes.appendInteger(UInt16(truncatingIfNeeded: count))
+        bytes.appendInteger(UInt16(truncatingIfNeeded: rowCount))
         bytes.appendInteger(removalCount)
         bytes.appendInteger(kind.rawValue)
         var flags = hasIDs ? Self.hasIDsFlag : 0

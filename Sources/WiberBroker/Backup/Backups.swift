@@ -210,7 +210,7 @@ package final class Backups {
             cursor.next = cursor.contents.firstKept(from: cursor.next)
             guard cursor.next < cursor.contents.nextSequence else { break }
             let before = cursor.next
-            switch groups.locate(of: before, slot) {
+            switch groups.locate(of: before, slot, relocations: cursor.contents.relocations) {
             case .chunk(let chunk):
                 cursor.add(chunk)
                 guard cursor.next > before else {

@@ -193,7 +193,7 @@ package final class MessageReader {
     /// index.
     private func slot(for lookup: MessageLookup) -> Int? {
         guard let slot = groups.slotOfGroup[lookup.group], let index = lookup.index,
-            groups[slot].raft != nil, groups[slot].applied >= index
+            groups[slot].raft != nil, groups[slot].canRead(at: index)
         else { return nil }
         return slot
     }
@@ -352,7 +352,8 @@ package final class MessageReader {
     private func scan(_ id: UInt64, since start: Timestamp, _ slot: Int) {
         for _ in 0..<Self.chunksPerScan {
             guard let lookup = lookups[id] else { return }
-            switch lookup.next.map({ groups.locate(of: $0, slot, byteBudget: 1) })
+            let next = lookup.next.map { groups[slot].topic.firstKept(from: $0) }
+            switch next.map({ groups.locate(of: $0, slot, byteBudget: 64 << 10) })
                 ?? locate(at: start, slot)
             {
             case .chunk(let chunk):
@@ -404,6 +405,7 @@ package final class MessageReader {
 
     /// Finds the chunk at which the search for a time starts.
     private func locate(at start: Timestamp, _ slot: Int) -> SequenceLocation {
+        if let next = groups[slot].topic.relocations.start(since: start) { return .gap(next: next) }
         let id = groups[slot].id
         switch log.store.index(id, at: start, byteBudget: 1) {
         case .memory(let index):

@@ -325,13 +325,24 @@ final class PublishAdmission {
         commits.seal(slot)
         guard !groups[slot].topic.knowsLastID, !states[slot].isReadingLastID else { return }
         let id = groups[slot].id
-        switch log.store.index(id, of: groups[slot].topic.tail.nextSequence.previous) {
+        let last = groups[slot].topic.tail.nextSequence.previous
+        switch log.store.index(id, of: last) {
         case .memory(let index): noteLastID(log.store.chunk(id, at: index).map { [$0] } ?? [], slot)
-        case .segment(let plan):
-            states[slot].isReadingLastID = true
-            diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
+        case .segment(let plan): readLastID(plan, slot)
+        case .belowStart where groups[slot].topic.isLive(last):
+            switch groups.locate(of: last, slot) {
+            case .chunk(let chunk): noteLastID([chunk], slot)
+            case .plan(let plan): readLastID(plan, slot)
+            case .gap, .end: break  // Its relocation is not applied yet.
+            }
         case .belowStart, .beyondEnd: groups[slot].topic.findLastID(in: nil)
         }
+    }
+
+    private func readLastID(_ plan: ReadPlan, _ slot: Int) {
+        let id = groups[slot].id
+        states[slot].isReadingLastID = true
+        diskReads.read(plan) { [unowned self] chunks in finishLastIDRead(id, chunks ?? []) }
     }
 
     /// Handles the end of the disk read.

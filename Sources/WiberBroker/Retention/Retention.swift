@@ -43,6 +43,8 @@ package final class Retention {
         var announcedFirst = Sequence(1)
         /// The start of the consumer state at that announcement.
         var announcedStateFrom = LogIndex.zero
+        /// The last relocation at that announcement.
+        var announcedRelocation = LogIndex.zero
         var lastAnnouncement = Instant.zero
     }
 
@@ -136,10 +138,12 @@ package final class Retention {
     /// announcement.
     private func isAnnouncementDue(_ slot: Int) -> Bool {
         let first = groups[slot].topic.firstSequence
-        guard first > Sequence(1), let stateFrom = consumerLog.lastEntry(slot)?.stateFrom else {
-            return false
-        }
+        let relocation = groups.withTopic(slot) { $0.relocations.lastIndex }
+        guard first > Sequence(1) || relocation > .zero,
+            let stateFrom = consumerLog.lastEntry(slot)?.stateFrom
+        else { return false }
         return first > states[slot].announcedFirst || stateFrom != states[slot].announcedStateFrom
+            || relocation > states[slot].announcedRelocation
     }
 
     /// Proposes an entry with the index that all replicas have, below which segments may be
@@ -162,6 +166,7 @@ package final class Retention {
         if lowest == groups[slot].applied {
             states[slot].announcedFirst = groups[slot].topic.firstSequence
             states[slot].announcedStateFrom = stateFrom
+            states[slot].announcedRelocation = groups[slot].topic.relocations.lastIndex
         }
         var kept = stateFrom
         if Mutant.stateTrimmed.isOn { kept = .zero }
@@ -265,15 +270,18 @@ package final class Retention {
         // them.
         var oldest = groups[slot].topic.oldestIDIndex
         if Mutant.idsTrimmed.isOn { oldest = nil }
-        let kept = oldest?.previous ?? through
-        log.store.trim(
-            groups[slot].id,
-            below: min(
-                groups[slot].topic.firstSequence,
-                backups.firstPinnedSequence(groups[slot].id)
-            ),
-            index: min(through, kept)
-        )
+        let limit = min(through, oldest?.previous ?? through)
+        let (id, first) = (groups[slot].id, groups[slot].topic.firstSequence)
+        log.store.trim(id, below: min(first, backups.firstPinnedSequence(id)), index: limit)
+        let relocations = groups.withTopic(slot) { $0.relocations }
+        guard relocations.lastIndex > .zero, let raft = groups[slot].raft else { return }
+        // A backup reads its messages where they were when it started.
+        if !backups.isBackedUp(id) {
+            for release in relocations.releases(from: first, through: raft.durableIndex) {
+                log.store.trim(id, below: release.sequence, index: min(limit, release.index))
+            }
+        }
+        groups[slot].topic.trimmed(before: log.store.firstIndex(id) ?? .zero)
     }
 
     // MARK: - Lifecycle and metrics

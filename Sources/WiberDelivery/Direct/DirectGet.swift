@@ -86,7 +86,7 @@ final class DirectGet: Job {
 
     override func run() {
         guard let slot = groups.slotOfGroup[group], groups[slot].raft != nil,
-            groups[slot].applied >= index, !groups[slot].configuration.isRestoring,
+            groups[slot].canRead(at: index), !groups[slot].configuration.isRestoring,
             context.shard.now < deadline
         else { return finish(.unavailable) }
         if case .new = stage { locate(slot) }

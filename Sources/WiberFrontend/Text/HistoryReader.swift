@@ -49,7 +49,11 @@ final class HistoryReader {
         let id = shard.token()
         jobs[id] = job
         sessions.counters.histories += 1
-        guard let slot = groups.slotOfGroup[job.group] else { return }
+        if let slot = groups.slotOfGroup[job.group] { confirm(id, slot) }
+    }
+
+    /// Starts a job from its beginning, once this replica has all committed messages.
+    private func confirm(_ id: UInt64, _ slot: Int) {
         readIndex.request(slot) { [unowned self] result in
             switch result {
             case .applied: start(id, slot)
@@ -132,6 +136,8 @@ final class HistoryReader {
                 diskReads.start(plan, .trimmable) { [unowned self] in handle($0, for: id) }
                 return
             case .gap(let next): job.next = max(next, job.next.next)
+            // A snapshot has replaced the log during the request.
+            case .end where groups[slot].missingBefore > .zero: return confirm(id, slot)
             case .end: job.end = job.next
             }
         }

@@ -167,7 +167,7 @@ package final class TopicSubscriptions {
                 sessions[connection]?.subscriptions[index].readToken = token
                 sessions[connection]?.readToken = token
             case .gap(let sequence): next = max(sequence, next.next)
-            case .end: budget = 0
+            case .end: (budget, isWaiting) = (0, true)  // A commit will bring the relocation.
             }
         }
         sessions[connection]?.subscriptions[index].next = next

@@ -135,7 +135,7 @@ extension LogStore {
             let location = index(plan.group, at: time, byteBudget: plan.byteBudget)
             if case .segment(let found) = location { renewed = found }
         }
-        renewed?.isForCompaction = plan.isForCompaction
+        renewed?.adoptPurpose(of: plan)
         if plan.frame != nil,
             let position = log.closed.firstIndex(where: { $0.path == renewed?.path })
         {

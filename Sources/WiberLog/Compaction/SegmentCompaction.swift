@@ -115,6 +115,8 @@ public struct SegmentSummary: Sendable {
     public let path: String
     /// Whether the file is compressed.
     public let isCompressed: Bool
+    /// The size of the file on disk, in bytes.
+    public let size: Int
 
     init(_ segment: ClosedSegment) {
         let trailer = segment.trailer
@@ -126,5 +128,6 @@ public struct SegmentSummary: Sendable {
         erasedThrough = trailer.erasedThrough
         path = segment.path
         isCompressed = segment.header.isCompressed
+        size = segment.size
     }
 }

@@ -2,8 +2,8 @@ public import WiberBase
 
 /// The first retained entry of another replica's log, which serves as a Raft snapshot.
 ///
-/// All earlier messages have left the topic, and the chunk's header carries the topic's state
-/// (decision 8).
+/// All earlier messages have left the topic or follow in relocations, and the chunk's header
+/// carries the topic's state (decision 8).
 public struct LogSnapshot: Sendable {
     /// No real index or sequence reaches this limit, which keeps later arithmetic from overflowing.
     private static let most: UInt64 = 1 << 62

@@ -65,7 +65,7 @@ struct ChunkSalvage {
     {
         guard var bytes = (try? Chunk.decodeWithoutBodies(raw))?.bytes else { return nil }
         var offset = header.bodiesOffset
-        for index in 0..<Int(header.count) {
+        for index in 0..<header.rowCount {
             let row = ChunkHeader.size + index * ChunkHeader.rowSize
             let length = raw.loadUnaligned(fromByteOffset: row, as: UInt32.self).littleEndian
             let checksum = raw.loadUnaligned(fromByteOffset: row + 8, as: UInt32.self).littleEndian

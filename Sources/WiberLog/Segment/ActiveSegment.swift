@@ -17,7 +17,9 @@ struct ActiveSegment: Equatable, Sendable {
     private var configurationOffset = 0
     /// Whether one of its chunks is a configuration.
     var hasConfiguration: Bool { configurationOffset > 0 }
-    /// The number of message deletions that the chunks record.
+    /// Whether one of its chunks is a relocation, and so may hold any older message.
+    private var hasRelocation = false
+    /// The total ``ChunkHeader/deletionCount`` of the chunks.
     private(set) var removalCount: UInt64 = 0
     /// The number of sequences without a body, because it was erased or a restore skipped it.
     private(set) var absentCount: UInt64 = 0
@@ -45,7 +47,9 @@ struct ActiveSegment: Equatable, Sendable {
     func ends(before chunk: Chunk) -> Bool {
         if chunk.header.kind == .checkpoint, let last { return last.kind != .checkpoint }
         guard chunk.header.isErasing, last != nil else { return false }
-        return chunk.removals.contains { $0.isErasing && $0.end > header.baseSequence }
+        return chunk.removals.contains {
+            $0.isErasing && (hasRelocation || $0.end > header.baseSequence)
+        }
     }
 
     /// Records a chunk that is written at ``end``.
@@ -65,9 +69,11 @@ struct ActiveSegment: Equatable, Sendable {
         if last?.term != chunk.term {
             tables.runs.append(EntryID(index: chunk.index, term: chunk.term))
         }
-        removalCount += UInt64(chunk.removalCount)
+        if chunk.kind == .relocation { hasRelocation = true }
+        removalCount += UInt64(chunk.deletionCount)
         let next = last?.nextSequence ?? header.baseSequence
-        absentCount &+= (chunk.baseSequence.rawValue &- next.rawValue) &+ UInt64(chunk.erasedCount)
+        absentCount &+= chunk.baseSequence.rawValue &- next.rawValue
+        if chunk.kind == .messages { absentCount &+= UInt64(chunk.erasedCount) }
         last = chunk
         madeLength += Int(chunk.length)
         end += header.spacing.length(chunk)
@@ -99,6 +105,11 @@ struct ActiveSegment: Equatable, Sendable {
         bytes += trailer.encode()
         return (bytes, trailer)
     }
+}
+
+extension ChunkHeader {
+    /// The number of records that startup must replay to learn which messages exist.
+    var deletionCount: Int { kind == .relocation ? 1 : Int(removalCount) }
 }
 
 /// The in-memory description of a closed segment.

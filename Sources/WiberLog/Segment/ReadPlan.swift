@@ -38,6 +38,13 @@ public struct ReadPlan: Sendable {
     /// A page may start with earlier chunks. If it is a single chunk, the bodies far from the
     /// message may be returned as if erased.
     public var readsPage = false
+    /// Set if the first chunk is a relocation, and the caller wants these of its messages instead.
+    public var relocated: (first: Sequence, byteBudget: Int)?
+
+    /// Makes this plan return what `plan` would have returned from a file that is now replaced.
+    mutating func adoptPurpose(of plan: ReadPlan) {
+        (isForCompaction, relocated) = (plan.isForCompaction, plan.relocated)
+    }
 
     /// Reads and verifies at least one chunk, up to the byte budget or the end of the file.
     ///
@@ -74,7 +81,13 @@ public struct ReadPlan: Sendable {
         } catch {
             if chunks.isEmpty { throw error }
         }
-        return chunks
+        return unpacked(chunks)
+    }
+
+    private func unpacked(_ chunks: [Chunk]) -> [Chunk] {
+        guard let (first, byteBudget) = relocated else { return chunks }
+        return chunks.first.flatMap(Relocation.init)?.chunks(from: first, byteBudget: byteBudget)
+            ?? []
     }
 
     /// Bodies that arrive with the header anyway are verified even if they are not needed.

@@ -37,7 +37,7 @@ struct SparseRow: Equatable, Sendable {
 ///     80    8     firstTime        baseTime of the first chunk
 ///     88    8     lastTime         baseTime of the last chunk
 ///     96    8     configurationOffset  of the last configuration chunk; 0: none here
-///     104   8     removalCount     of all its chunks
+///     104   8     removalCount     of all its chunks; a relocation counts as one
 ///     112   8     absentCount      sequences without a body in this file
 ///     120   8     erasedThrough    the last entry whose erasures the file reflects
 struct SegmentTrailer: Equatable, Sendable {

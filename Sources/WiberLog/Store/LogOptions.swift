@@ -8,6 +8,8 @@ public struct LogOptions: Sendable {
     public var batchTarget = 4 << 20
     /// The total size of the chunks at which a segment is closed.
     public var segmentSize = 64 << 20
+    /// The least that a leader must be able to free before it relocates a topic's old messages.
+    public var relocationGainMin = 16 << 20
     /// The size of a group's committed, unflushed entries that triggers a flush.
     public var flushThreshold = 1 << 20
     /// The approximate size of the entries that one flush writes.

@@ -52,7 +52,7 @@ extension LogStore {
         var position = index > first ? Int(clamping: index.rawValue - first.rawValue) : 0
         while position < entries.count {
             let header = entries[position].chunk.header
-            if header.removalCount > 0 { return header.index }
+            if header.deletionCount > 0 { return header.index }
             position += 1
         }
         return nil

@@ -25,7 +25,7 @@ public struct LogStore: Sendable {
     public internal(set) var superblock: Superblock
     /// Cumulative counts since the store was opened.
     public internal(set) var counters = LogStatistics()
-    let options: LogOptions
+    package let options: LogOptions
     var wal: WriteAheadLog
     var groups: [GroupLog] = []
     var slots: [GroupID: Int] = [:]

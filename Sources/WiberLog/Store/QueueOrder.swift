@@ -24,7 +24,7 @@ enum QueueOrder {
         var overtaking: [Int] = []
         for index in 0..<queue.count where overtaking.count < countMax {
             let entry = queue[index]
-            if entry.chunk.header.count > 0 { blocked.insert(entry.slot) }
+            if entry.chunk.header.rowCount > 0 { blocked.insert(entry.slot) }
             if !blocked.contains(entry.slot) { overtaking.append(index) }
         }
         let bytes = overtaking.reduce(0) { $0 + queue[$1].chunk.bytes.count }

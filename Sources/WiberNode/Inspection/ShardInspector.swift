@@ -228,6 +228,25 @@ package final class ShardInspector {
         return replicas.groups[slot].topic.isRemoved(sequence)
     }
 
+    /// The encoded body of a message, as a reader would find it; `nil` if it would find none.
+    ///
+    /// - Throws: `LogError` if its entry cannot be read.
+    package func body(_ topic: String, _ sequence: Sequence) throws(LogError) -> [UInt8]? {
+        guard let slot = replicas.groups.slotOfName[Array(topic.utf8)] else { return nil }
+        let chunk: Chunk? =
+            switch replicas.groups.locate(of: sequence, slot, byteBudget: 1) {
+            case .chunk(let chunk): chunk
+            case .plan(let plan): try storage.log.readBlocking(plan).first
+            case .gap, .end: nil
+            }
+        var body: [UInt8] = []
+        chunk?.forEachMessage(from: sequence) { message in
+            if message.sequence == sequence { message.body.encode(into: &body) }
+            return false
+        }
+        return body.isEmpty ? nil : body
+    }
+
     /// A topic's retention hold, as far as this node has applied the meta log.
     package func keepFrom(_ topic: String) -> UInt64? {
         replicas.groups.slotOfName[Array(topic.utf8)].flatMap {

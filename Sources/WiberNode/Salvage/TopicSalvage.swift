@@ -101,12 +101,30 @@ public struct TopicSalvage {
     /// Visits the messages that were not deleted, with rising sequences and times.
     func forEachMessage(_ visit: (Message) throws -> Void) throws {
         var lastTime = Timestamp.zero
-        _ = try log.forEachChunk { chunk in
-            try chunk.forEachMessage(from: contents.firstSequence) { message in
-                guard contents.has(message.sequence), message.time > lastTime else { return true }
-                lastTime = message.time
-                try visit(message)
-                return true
+        func take(_ message: Message) throws {
+            guard contents.has(message.sequence), message.time > lastTime else { return }
+            lastTime = message.time
+            try visit(message)
+        }
+        var order = RelocatedOrder(contents)
+        if order.end > contents.firstSequence {
+            try scan { order.noteReadable($0.sequence) }
+        }
+        while let next = order.next {
+            try scan(from: next) { if order.take($0.sequence) { try take($0) } }
+            if order.next == next { _ = order.take(next) }  // It has become unreadable.
+        }
+        try scan(from: order.end, take)
+    }
+
+    /// Visits the messages from `first` on in the order of the log, with all relocated copies.
+    private func scan(from first: Sequence = .zero, _ visit: (Message) throws -> Void) throws {
+        _ = try log.forEachChunk { entry in
+            for chunk in Relocation(entry)?.chunks(from: first) ?? [entry] {
+                try chunk.forEachMessage(from: first) { message in
+                    try visit(message)
+                    return true
+                }
             }
         }
     }

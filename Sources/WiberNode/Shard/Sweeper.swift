@@ -129,6 +129,7 @@ final class Sweeper {
         broker.purger.advance(slot)
         broker.indexer.sweepRollups(slot)
         broker.retention.sweep(slot)
+        broker.relocator.sweep(slot)
         broker.timeEntries.sweep(slot)
         cluster.reassigner.sweepMove(slot)
         broker.idle.sweep(

@@ -118,8 +118,7 @@ final class Compactor {
             for pending in eraser.erasures(slot).prefix(PendingErasure.scanMax)
             where pending.pass != nil {
                 let erasure = pending.erasure
-                let segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
-                let found = segments.first { segment in
+                let found = eraser.segments(holding: erasure, slot).first { segment in
                     !log.store.isErased(segment, through: erasure.entry)
                         && progress.avoided[segment.path] ?? .zero <= shard.now
                         && eraser.erasableIndex(segment, slot) >= erasure.entry
@@ -188,9 +187,10 @@ final class Compactor {
     ///
     /// One without live messages is not worth it.
     private func needsCompression(_ segment: SegmentSummary, _ slot: Int) -> Bool {
-        isCompressing(slot) && !segment.isCompressed
-            && groups[slot].topic.liveCount(from: segment.baseSequence, to: segment.nextSequence)
-                > 0
+        guard isCompressing(slot), !segment.isCompressed else { return false }
+        let topic = groups[slot].topic
+        return topic.liveCount(from: segment.baseSequence, to: segment.nextSequence) > 0
+            || topic.relocations.hasEntry(in: segment.indices)
     }
 
     private func isSparse(_ segment: SegmentSummary, _ slot: Int) -> Bool {
@@ -255,7 +255,9 @@ final class Compactor {
         var erased: UInt64 = 0
         let entries = chunks.map { chunk -> Chunk in
             bytes += chunk.bytes.count
-            var rest = chunk.erasing { topic.mayErase($0) }
+            // A restart loads no message IDs from a relocation.
+            let isRelocation = chunk.header.kind == .relocation
+            var rest = chunk.erasing { isRelocation ? topic.isRemoved($0) : topic.mayErase($0) }
             if Mutant.rewriteErasesLive.isOn { rest = chunk.erasing { _ in true } }
             guard let rest else { return chunk }
             erased += UInt64(rest.header.erasedCount - chunk.header.erasedCount)

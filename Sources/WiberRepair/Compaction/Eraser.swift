@@ -76,6 +76,20 @@ package final class Eraser {
         return through
     }
 
+    /// The closed segments that may hold the messages of an erasure, or relocated copies of them.
+    func segments(holding erasure: Erasure, _ slot: Int) -> [SegmentSummary] {
+        let group = groups[slot].id
+        var segments = log.store.closedSegments(group, from: erasure.first, to: erasure.end)
+        if Mutant.relocatedNotErased.isOn { return segments }
+        for index in groups[slot].topic.relocations.indices(from: erasure.first, to: erasure.end)
+        where index < erasure.entry && segments.last?.indices.contains(index) != true {
+            if let segment = log.store.closedSegment(group, holding: index) {
+                segments.append(segment)
+            }
+        }
+        return segments
+    }
+
     // MARK: Events
 
     /// Advances all erasures, and starts overwriting the write-ahead log if one needs it.
@@ -160,7 +174,7 @@ package final class Eraser {
             let pending = states[slot].erasures[index]
             guard log.store.flushForErasure(group, through: pending.erasure.entry) else { continue }
             if let pass = pending.pass {
-                if overwrite.passesDone >= pass, isErased(pending.erasure, group) {
+                if overwrite.passesDone >= pass, isErased(pending.erasure, slot) {
                     done.append(index)
                 }
             } else {
@@ -181,8 +195,8 @@ package final class Eraser {
         )
     }
 
-    private func isErased(_ erasure: Erasure, _ group: GroupID) -> Bool {
-        log.store.closedSegments(group, from: erasure.first, to: erasure.end).allSatisfy {
+    private func isErased(_ erasure: Erasure, _ slot: Int) -> Bool {
+        segments(holding: erasure, slot).allSatisfy {
             log.store.isErased($0, through: erasure.entry)
         }
     }

@@ -350,7 +350,7 @@ package final class SegmentRepair {
             start.header.index > groups[slot].skippedTo,
             hasEntry(start)
         else { return false }
-        lifecycle.skipEntries(before: start.header.index, in: slot)
+        lifecycle.skipEntries(before: start.header, in: slot)
         repairs[token] = nil
         nextRecovery = shard.now
         shard.trace(

@@ -43,6 +43,10 @@ package final class Group {
     /// Another replica's log starts here, so retention has deleted all earlier entries and damage
     /// in them does not matter.
     package internal(set) var skippedTo = LogIndex.zero
+    /// The sequence before which this replica may lack messages, or zero if it has all of them.
+    ///
+    /// After a snapshot, later entries either delete or relocate the messages before the log's start.
+    package internal(set) var missingBefore = Sequence.zero
     /// The timestamp of the last committed message, or `nil` if there is none.
     package internal(set) var lastMessageTime: Timestamp?
     /// Whether the group has work to do before the event-loop turn ends.
@@ -98,6 +102,18 @@ package final class Group {
     /// Whether a message must store its subject, which it need not if that is the topic's own.
     package func stores(_ subject: UnsafeRawBufferPointer) -> Bool {
         configuration.stream.storesSubjects || !subject.elementsEqual(ownSubject)
+    }
+
+    /// Whether this replica has applied an entry, and has all messages that exist at ``applied``.
+    package func canRead(at index: LogIndex) -> Bool { visible >= index && missingBefore == .zero }
+
+    /// Clears ``missingBefore`` once the applied entries account for all messages before it.
+    func checkMissing() {
+        guard missingBefore > .zero else { return }
+        let releases = topic.relocations.releases(from: topic.firstSequence, through: applied)
+        // A restore or a mirror may have left a gap before the log's first message.
+        let end = topic.firstKept(from: releases.map(\.sequence).max() ?? .zero)
+        if end >= missingBefore { missingBefore = .zero }
     }
 
     /// Whether this is the placeholder in the slot of a deleted topic.

@@ -110,13 +110,23 @@ package final class GroupTable {
 
     /// Finds the committed message with a sequence.
     ///
-    /// A read plan covers at most `byteBudget` bytes, but at least one chunk.
+    /// A read plan covers at most `byteBudget` bytes, but at least one chunk. A caller that needs
+    /// messages which have been deleted since passes the `relocations` of that time.
     package func locate(
         of sequence: Sequence,
         _ slot: Int,
-        byteBudget: Int = 1 << 20
+        byteBudget: Int = 1 << 20,
+        relocations: RelocationTable? = nil
     ) -> SequenceLocation {
         let id = groups[slot].id
+        switch (relocations ?? withTopic(slot) { $0.relocations }).place(of: sequence) {
+        case .entry(let index): return locate(sequence, relocatedTo: index, of: id, byteBudget)
+        case .gap(let next): return .gap(next: next)
+        case nil where sequence < groups[slot].missingBefore:
+            let kept = withTopic(slot) { $0.firstKept(from: sequence) }
+            return kept > sequence ? .gap(next: kept) : .end
+        case nil: break
+        }
         switch log.withStore({ $0.index(id, of: sequence, byteBudget: byteBudget) }) {
         case .memory(let index):
             if Mutant.deliveredBeforeCommit.isOn {
@@ -129,10 +139,28 @@ package final class GroupTable {
             }
             return .chunk(chunk)
         case .segment(let plan): return .plan(plan)
-        case .belowStart(let first):
-            return .gap(next: Swift.max(first, groups[slot].topic.firstSequence))
+        case .belowStart:
+            // Later messages before the log's start may be relocated.
+            return .gap(next: withTopic(slot) { $0.firstKept(from: sequence.next) })
         case .beyondEnd: return .end
         }
+    }
+
+    private func locate(
+        _ sequence: Sequence,
+        relocatedTo index: LogIndex,
+        of id: GroupID,
+        _ byteBudget: Int
+    ) -> SequenceLocation {
+        if let chunk = log.withStore({ $0.chunk(id, at: index) }) {
+            let run = Relocation(chunk)?.chunks(from: sequence, byteBudget: 1).first
+            return run.map { .chunk($0) } ?? .end
+        }
+        guard var plan = log.withStore({ $0.plan(id, from: index, byteBudget: 1) }) else {
+            return .end
+        }
+        plan.relocated = (sequence, byteBudget)
+        return .plan(plan)
     }
 
     // MARK: Activity

@@ -7,8 +7,8 @@ package enum SequenceLocation {
     case chunk(Chunk)
     /// The message is in a segment, and this plan reads it.
     case plan(ReadPlan)
-    /// The sequence lies before the start of the log. The first available message is `next`.
+    /// The log no longer has the sequence, nor any message before `next`.
     case gap(next: Sequence)
-    /// The sequence has not been committed and applied yet.
+    /// The message, or its relocation after a snapshot, has not been applied yet.
     case end
 }

@@ -21,6 +21,7 @@ extension ReplicaLifecycle {
         groups[slot].topic = emptyTopic(groups[slot].id, groups[slot].configuration)
         groups[slot].applied = .zero
         groups[slot].skippedTo = .zero
+        groups[slot].missingBefore = .zero
         recoveredGroups[groups[slot].id] = nil
         delegate?.didRetire(slot)
     }

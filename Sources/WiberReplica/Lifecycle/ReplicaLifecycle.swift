@@ -213,9 +213,10 @@ package final class ReplicaLifecycle {
         recoveredGroups[group] = summary
     }
 
-    /// Makes the next activation ignore the entries before `index`, which retention has deleted.
-    package func skipEntries(before index: LogIndex, in slot: Int) {
-        groups[slot].skippedTo = index
+    /// Makes the next activation ignore the entries before `start`, which retention has deleted.
+    package func skipEntries(before start: ChunkHeader, in slot: Int) {
+        groups[slot].skippedTo = start.index
+        groups[slot].missingBefore = start.baseSequence
     }
 
     private func raftLog(_ slot: Int, first: Configuration) -> RaftLog {
@@ -361,6 +362,10 @@ package final class ReplicaLifecycle {
             }
             index = end.header.index.next
         }
+        if case .belowStart(let start) = log.store.index(id, of: .zero) {
+            groups[slot].missingBefore = max(groups[slot].missingBefore, start)
+        }
+        groups[slot].checkMissing()
         findLastMessageTime(slot)
         return true
     }

@@ -7,7 +7,7 @@ extension EntryKind {
     /// A configuration that cannot be decoded counts as a normal entry.
     package init(_ chunk: Chunk) {
         switch chunk.header.kind {
-        case .messages, .meta, .trim, .time, .state, .checkpoint: self = .normal
+        case .messages, .meta, .trim, .time, .state, .relocation, .checkpoint: self = .normal
         case .noOp: self = .noOp
         case .configuration:
             let decoded = chunk.bytes.withUnsafeBytes { bytes -> Configuration? in

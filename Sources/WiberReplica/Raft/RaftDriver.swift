@@ -287,6 +287,7 @@ package final class RaftDriver {
             groups[slot].lastMessageTime = chunk.lastMessageTime ?? groups[slot].lastMessageTime
             delegate?.didApply(chunk, in: slot)
         }
+        groups[slot].checkMissing()
         log.store.commit(id, through: through)
         if id == .meta { announceCommit(slot) }
         delegate?.didCommit(in: slot)

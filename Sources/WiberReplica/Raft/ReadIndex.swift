@@ -116,7 +116,7 @@ package final class ReadIndex {
             return sendReply(to: node, request, groups[slot].id, index)
         }
         states[slot].reads[context]?.index = index
-        if index <= groups[slot].visible { complete(slot, context) }
+        if groups[slot].canRead(at: index) { complete(slot, context) }
     }
 
     /// Handles a read that Raft could not confirm: a local one is retried, and a peer's is refused.
@@ -134,9 +134,11 @@ package final class ReadIndex {
     /// Completes the reads whose confirmed index has been applied.
     package func answer(_ slot: Int) {
         guard !states[slot].reads.isEmpty else { return }
-        let applied = groups[slot].visible
+        let group = groups[slot]
         for context in states[slot].reads.keys.sorted() {
-            guard let index = states[slot].reads[context]?.index, index <= applied else { continue }
+            guard let index = states[slot].reads[context]?.index, group.canRead(at: index) else {
+                continue
+            }
             complete(slot, context)
         }
     }

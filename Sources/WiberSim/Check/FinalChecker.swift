@@ -69,7 +69,7 @@ extension World {
         }
         checkFirstSequences()
         checkStatistics()
-        checkRemovals()
+        checker.checkRemovals(self)
         checkErasures()
     }
 
@@ -173,22 +173,6 @@ extension World {
                     "statistics",
                     "\(view.name) has \(view.messages) messages of \(view.bytes) bytes on one node, and"
                         + " \(other.messages) of \(other.bytes) on another, at \(view.applied)"
-                )
-            }
-        }
-    }
-
-    /// Checks that every replica treats the same messages as deleted.
-    private func checkRemovals() {
-        guard let keys = history.topics["keys"], keys.first <= keys.last else { return }
-        for machine in healthyMachines where machine.core?.inspector.view(of: "keys") != nil {
-            for sequence in keys.first...keys.last {
-                let isDeleted = machine.core?.inspector.isRemoved("keys", Sequence(sequence))
-                checker.require(
-                    isDeleted == (keys.deleted[sequence] != nil),
-                    "removed",
-                    "\(machine.name) treats message \(sequence) of topic keys as"
-                        + " \(isDeleted == true ? "deleted" : "present")"
                 )
             }
         }

@@ -313,6 +313,7 @@ final class SafetyChecker {
             let limit = view.name == "keys" ? world.settings.keysMax : nil
             let problem = world.history.counted(view.name, chunk, limit: limit)
             require(problem == nil, "statistics", problem ?? "")
+            checkRelocation(chunk, view, world)
             consumers.committed(chunk, view, world)
             for sequence in world.history.topic(view.name).expired {
                 expiry.checkExpired(sequence, of: view.name, world)

@@ -16,6 +16,8 @@ package struct Statistics: Sendable {
     package var diskDeaths = 0
     /// The number of installed snapshots.
     package var snapshots = 0
+    /// The number of committed entries with relocated messages.
+    package var relocations = 0
     /// The number of completed membership changes.
     package var membershipChanges = 0
     /// The number of conditions that stored publishes had to meet.

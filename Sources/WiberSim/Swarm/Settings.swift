@@ -155,6 +155,8 @@ struct Settings {
             cleanup.checkpointBytes = 512 << Int(seed % 4)
             cleanup.trashDelay = .milliseconds(seed % 5 * 100)
         }
+        // In the other seeds, dead segments stay long enough to be compacted and repaired.
+        if seed % 7 < 5 { log.relocationGainMin = 1 }
         // In these seeds, the scrubber starts early enough to work during the run.
         if seed % 13 == 7 {
             limits.scrubDelay = .seconds(3)

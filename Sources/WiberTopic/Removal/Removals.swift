@@ -27,6 +27,8 @@ struct Removals {
     private var queuedErasures: Set<Sequence> = []
     /// The committed erasures, which each replica carries out itself.
     private(set) var erasures = Erasures()
+    /// The applied relocations, which replace the removals in the segments that they release.
+    var relocations = RelocationTable()
     private var queue = RingBuffer<Row>()
     /// The removals caused by rollups in the open chunk.
     ///
@@ -196,6 +198,7 @@ struct Removals {
     // MARK: Following the log
 
     mutating func appended(_ chunk: Chunk) {
+        if let relocation = Relocation(chunk) { adoptGaps(of: relocation, chunk.header) }
         guard chunk.header.removalCount > 0 else { return }
         counted = Counted()
         let removals = chunk.removals
@@ -205,6 +208,10 @@ struct Removals {
 
     /// Replays a chunk that is known to be committed.
     mutating func recovered(_ chunk: Chunk) {
+        if let relocation = Relocation(chunk) {
+            adoptGaps(of: relocation, chunk.header)
+            relocations.add(relocation, at: chunk.header.index)
+        }
         for removal in chunk.removals {
             committed.insert(removal)
             if Mutant.eraseForgottenAtStart.isOn { continue }
@@ -213,13 +220,30 @@ struct Removals {
         committed.drop(before: chunk.header.firstSequence)
     }
 
+    /// Learns the deletions that a relocation implies, and whose entries this log no longer has.
+    ///
+    /// Those entries precede the start of the log. They are therefore committed, even if the
+    /// relocation is not.
+    private mutating func adoptGaps(of relocation: Relocation, _ header: ChunkHeader) {
+        if Mutant.relocationGapsIgnored.isOn { return }
+        for gap in relocation.gaps where gap.upperBound > header.firstSequence {
+            committed.insert(max(gap.lowerBound, header.firstSequence)..<gap.upperBound)
+        }
+        let range = relocation.range
+        for run in sealed.runs(from: range.lowerBound, to: range.upperBound, most: .max) {
+            committed.remove(run)
+        }
+    }
+
     mutating func truncated(from index: LogIndex) {
         while let last = inLog.last, last.index >= index { inLog.popLast() }
         _ = discard()
     }
 
     /// Commits the removals up to this chunk, and returns whether there were any.
-    mutating func applied(_ header: ChunkHeader) -> Bool {
+    mutating func applied(_ chunk: Chunk) -> Bool {
+        let header = chunk.header
+        if let relocation = Relocation(chunk) { relocations.add(relocation, at: header.index) }
         var hasGone = false
         while let entry = inLog.first, entry.index <= header.index {
             inLog.popFirst()

@@ -1,163 +1,100 @@
 import WiberBase
 
-/// A set of mostly clustered sequences, stored as bitmaps of 4,096 sequences each.
+/// A set of mostly clustered sequences, in blocks of 4,096.
 ///
-/// A block that is completely full needs no bitmap.
+/// Only a block that is partly filled has a bitmap. Full blocks are kept as ranges, so a run of any
+/// length takes constant memory and time.
 struct SequenceSet {
-    fileprivate struct Block {
-        /// The bitmap, which is empty if the block is empty or full.
-        var words: [UInt64] = []
-        var count = 0
-
-        func contains(_ bit: Int) -> Bool {
-            words.isEmpty ? count > 0 : words[bit / 64] & (1 << (bit % 64)) != 0
-        }
-
-        /// The first bit from `bit` on that has the wanted value, or `nil` if the block has none.
-        func first(from bit: Int, isMember: Bool = true) -> Int? {
-            guard !words.isEmpty else { return (count > 0) == isMember ? bit : nil }
-            let flip = isMember ? 0 : UInt64.max
-            var wordIndex = bit / 64
-            var word = (words[wordIndex] ^ flip) & (.max << (bit % 64))
-            while word == 0 {
-                wordIndex += 1
-                guard wordIndex < words.count else { return nil }
-                word = words[wordIndex] ^ flip
-            }
-            return wordIndex * 64 + word.trailingZeroBitCount
-        }
-
-        mutating func insert(_ bit: Int) -> Bool {
-            guard !contains(bit) else { return false }
-            if words.isEmpty { words = Array(repeating: 0, count: SequenceSet.size / 64) }
-            words[bit / 64] |= 1 << (bit % 64)
-            count += 1
-            if count == SequenceSet.size { words = [] }
-            return true
-        }
-
-        mutating func remove(_ bit: Int) {
-            if words.isEmpty { words = Array(repeating: .max, count: SequenceSet.size / 64) }
-            words[bit / 64] &= ~(1 << (bit % 64))
-            count -= 1
-        }
-    }
-
     private static let shift: UInt64 = 12
     fileprivate static let size = 1 << 12
-    private var blocks: [UInt64: Block] = [:]
+
+    /// The blocks that are neither empty nor full, by number.
+    private var partial: [UInt64: Bitmap] = [:]
+    /// The numbers of the full blocks.
+    private var full = Ranges()
     /// The set contains no sequence before this one.
     private var floor = Sequence.zero
     private(set) var count: UInt64 = 0
 
     var isEmpty: Bool { count == 0 }
     /// The approximate memory in use, in bytes.
-    var byteCount: Int { blocks.count * (64 + Self.size / 8) }
+    var byteCount: Int { partial.count * (64 + Self.size / 8) + full.count * 16 }
 
     func contains(_ sequence: Sequence) -> Bool {
-        guard !isEmpty, let block = blocks[sequence.rawValue >> Self.shift] else { return false }
-        return block.contains(Self.bit(sequence))
+        guard !isEmpty else { return false }
+        let key = sequence.rawValue >> Self.shift
+        return partial[key]?.contains(Self.bit(sequence.rawValue)) ?? full.contains(key)
     }
 
     /// Adds a sequence, and returns whether it is new.
     @discardableResult
     mutating func insert(_ sequence: Sequence) -> Bool {
         guard sequence >= floor else { return false }
-        let key = sequence.rawValue >> Self.shift
-        let isNew = blocks[key, default: Block()].insert(Self.bit(sequence))
-        if isNew { count += 1 }
-        return isNew
+        let before = count
+        setInBlock(sequence.rawValue..<sequence.rawValue + 1, isMember: true)
+        return count > before
     }
 
-    mutating func insert(_ removal: Removal) {
-        var next = max(removal.first.rawValue, floor.rawValue)
-        let end = removal.end.rawValue
-        while next < end {
-            let key = next >> Self.shift
-            let blockEnd = (key + 1) << Self.shift
-            if next & UInt64(Self.size - 1) == 0, end >= blockEnd {
-                count += UInt64(Self.size - (blocks[key]?.count ?? 0))
-                blocks[key] = Block(words: [], count: Self.size)
-                next = blockEnd
-            } else {
-                insert(Sequence(next))
-                next += 1
-            }
-        }
+    mutating func insert(_ removal: Removal) { insert(removal.first..<removal.end) }
+
+    mutating func insert(_ range: Range<Sequence>) {
+        guard range.upperBound > floor else { return }
+        set(max(range.lowerBound, floor).rawValue..<range.upperBound.rawValue, isMember: true)
     }
 
     mutating func remove(_ sequence: Sequence) {
         guard contains(sequence) else { return }
-        let key = sequence.rawValue >> Self.shift
-        blocks[key, default: Block()].remove(Self.bit(sequence))
-        count -= 1
-        if blocks[key]?.count == 0 { blocks[key] = nil }
+        setInBlock(sequence.rawValue..<sequence.rawValue + 1, isMember: false)
     }
 
-    mutating func remove(_ removal: Removal) {
-        var next = removal.first.rawValue
-        let end = removal.end.rawValue
-        while next < end, !isEmpty {
-            let key = next >> Self.shift
-            let blockEnd = (key + 1) << Self.shift
-            guard let block = blocks[key] else {
-                next = blockEnd
-                continue
-            }
-            if next & UInt64(Self.size - 1) == 0, end >= blockEnd {
-                count -= UInt64(block.count)
-                blocks[key] = nil
-                next = blockEnd
-            } else {
-                remove(Sequence(next))
-                next += 1
-            }
-        }
+    mutating func remove(_ removal: Removal) { remove(removal.first..<removal.end) }
+
+    mutating func remove(_ range: Range<Sequence>) {
+        guard !isEmpty else { return }
+        set(range.lowerBound.rawValue..<range.upperBound.rawValue, isMember: false)
     }
 
     /// Removes the sequences before `first`, and ignores later attempts to insert them.
     mutating func drop(before first: Sequence) {
         guard first > floor else { return }
-        defer { floor = first }
-        guard !isEmpty else { return }
-        let key = first.rawValue >> Self.shift
-        if key > floor.rawValue >> Self.shift {
-            for old in blocks.keys where old < key {
-                count -= UInt64(blocks[old]?.count ?? 0)
-                blocks[old] = nil
-            }
-        }
-        guard blocks[key] != nil else { return }
-        for value in max(floor.rawValue, key << Self.shift)..<first.rawValue {
-            remove(Sequence(value))
-        }
+        remove(floor..<first)
+        floor = first
     }
 
     /// The first sequence from `start` on that is not in the set.
     func firstAbsent(from start: Sequence) -> Sequence {
+        guard !isEmpty else { return start }
         var value = start.rawValue
-        while let block = blocks[value >> Self.shift] {
-            let blockStart = value - value % UInt64(Self.size)
-            if let bit = block.first(from: Self.bit(Sequence(value)), isMember: false) {
-                return Sequence(blockStart + UInt64(bit))
+        while true {
+            let key = value >> Self.shift
+            if let bitmap = partial[key] {
+                if let bit = bitmap.first(from: Self.bit(value), isMember: false) {
+                    return Sequence(key << Self.shift | UInt64(bit))
+                }
+                value = (key + 1) << Self.shift
+            } else if let keys = full.range(containing: key) {
+                value = keys.upperBound << Self.shift
+            } else {
+                return Sequence(value)
             }
-            value = blockStart + UInt64(Self.size)
         }
-        return Sequence(value)
     }
 
     /// The first `most` ranges of consecutive members within `start..<end`, in order.
     func runs(from start: Sequence, to end: Sequence, most: Int) -> [Range<Sequence>] {
+        guard !isEmpty, start < end else { return [] }
+        let keys = Self.keys(start, end)
+        let firstOfFull = full.overlapping(keys).map { max($0.lowerBound, keys.lowerBound) }
         var runs: [Range<Sequence>] = []
         var next = start.rawValue
-        for key in blocks.keys.sorted() where key >= start.rawValue >> Self.shift {
+        for key in (partialKeys(in: keys) + firstOfFull).sorted() {
             next = max(next, key << Self.shift)
-            while next < end.rawValue, next >> Self.shift == key,
-                let bit = blocks[key]?.first(from: Self.bit(Sequence(next)))
-            {
-                guard runs.count < most else { return runs }
+            while next < end.rawValue, next >> Self.shift == key {
+                let from = Self.bit(next)
+                guard let bit = partial[key].map({ $0.first(from: from, isMember: true) }) ?? from
+                else { break }
                 let first = Sequence(key << Self.shift | UInt64(bit))
-                guard first < end else { return runs }
+                guard runs.count < most, first < end else { return runs }
                 let after = min(end, firstAbsent(from: first))
                 runs.append(first..<after)
                 next = after.rawValue
@@ -169,39 +106,188 @@ struct SequenceSet {
     /// The number of members in `start..<end`.
     func count(from start: Sequence, to end: Sequence) -> UInt64 {
         guard !isEmpty, start < end else { return 0 }
+        let (keys, wanted) = (Self.keys(start, end), start.rawValue..<end.rawValue)
         var found: UInt64 = 0
-        var value = start.rawValue
-        while value < end.rawValue {
-            let blockEnd = min(end.rawValue, ((value >> Self.shift) + 1) << Self.shift)
-            if let block = blocks[value >> Self.shift] {
-                found +=
-                    block.count == Self.size
-                    ? blockEnd - value : block.ones(from: value, to: blockEnd)
-            }
-            value = blockEnd
+        for blocks in full.overlapping(keys) {
+            let values = Self.values(of: blocks).clamped(to: wanted)
+            found += values.upperBound - values.lowerBound
+        }
+        for key in partialKeys(in: keys) {
+            let values = Self.values(of: key..<key + 1).clamped(to: wanted)
+            found += UInt64(partial[key]?.count(in: Self.bits(values)) ?? 0)
         }
         return found
     }
 
-    private static func bit(_ sequence: Sequence) -> Int {
-        Int(sequence.rawValue & UInt64(size - 1))
+    // MARK: Changing blocks
+
+    private mutating func set(_ values: Range<UInt64>, isMember: Bool) {
+        guard !values.isEmpty else { return }
+        let (first, last) = (values.lowerBound >> Self.shift, (values.upperBound - 1) >> Self.shift)
+        guard first < last else { return setInBlock(values, isMember: isMember) }
+        setInBlock(values.lowerBound..<(first + 1) << Self.shift, isMember: isMember)
+        setBlocks(first + 1..<last, isMember: isMember)
+        setInBlock(last << Self.shift..<values.upperBound, isMember: isMember)
+    }
+
+    /// Adds or removes values that all lie in one block.
+    private mutating func setInBlock(_ values: Range<UInt64>, isMember: Bool) {
+        let key = values.lowerBound >> Self.shift
+        var position = partial.index(forKey: key)
+        if position == nil {
+            let isFull = full.contains(key)
+            guard isFull != isMember else { return }
+            if isFull { full.remove(key..<key + 1) }
+            partial[key] = Bitmap(isFull: isFull)
+            position = partial.index(forKey: key)
+        }
+        guard let position else { return }
+        let changed = UInt64(partial.values[position].set(Self.bits(values), isMember: isMember))
+        if isMember { count += changed } else { count -= changed }
+        let members = partial.values[position].count
+        if members == 0 || members == Self.size { partial[key] = nil }
+        if members == Self.size { full.insert(key..<key + 1) }
+    }
+
+    /// Adds or removes whole blocks.
+    private mutating func setBlocks(_ keys: Range<UInt64>, isMember: Bool) {
+        guard !keys.isEmpty else { return }
+        let values = Self.values(of: keys)
+        count -= count(from: Sequence(values.lowerBound), to: Sequence(values.upperBound))
+        for key in partialKeys(in: keys) { partial[key] = nil }
+        guard isMember else { return full.remove(keys) }
+        full.insert(keys)
+        count += values.upperBound - values.lowerBound
+    }
+
+    // MARK: Block numbers
+
+    /// The numbers of the partly filled blocks among `keys`, in any order.
+    private func partialKeys(in keys: Range<UInt64>) -> [UInt64] {
+        keys.upperBound - keys.lowerBound > UInt64(partial.count)
+            ? partial.keys.filter { keys.contains($0) } : keys.filter { partial[$0] != nil }
+    }
+
+    private static func keys(_ start: Sequence, _ end: Sequence) -> Range<UInt64> {
+        start.rawValue >> shift..<(end.rawValue - 1) >> shift + 1
+    }
+
+    private static func values(of keys: Range<UInt64>) -> Range<UInt64> {
+        keys.lowerBound << shift..<keys.upperBound << shift
+    }
+
+    private static func bit(_ value: UInt64) -> Int { Int(value & UInt64(size - 1)) }
+
+    private static func bits(_ values: Range<UInt64>) -> Range<Int> {
+        bit(values.lowerBound)..<bit(values.lowerBound) + values.count
     }
 }
 
-extension SequenceSet.Block {
-    /// The number of members in `start..<end`, which must lie within this block.
-    fileprivate func ones(from start: UInt64, to end: UInt64) -> UInt64 {
-        var found: UInt64 = 0
-        var value = start
-        while value < end {
-            let bit = Int(value & UInt64(SequenceSet.size - 1))
-            let wordEnd = min(end, (value | 63) + 1)
-            var word = words[bit / 64] >> (bit % 64)
-            let length = wordEnd - value
-            if length < 64 { word &= (1 << length) - 1 }
-            found += UInt64(word.nonzeroBitCount)
-            value = wordEnd
+/// The members of one block.
+private struct Bitmap {
+    private var words: [UInt64]
+    private(set) var count: Int
+
+    init(isFull: Bool) {
+        words = Array(repeating: isFull ? .max : 0, count: SequenceSet.size / 64)
+        count = isFull ? SequenceSet.size : 0
+    }
+
+    func contains(_ bit: Int) -> Bool { words[bit / 64] & (1 << (bit % 64)) != 0 }
+
+    /// The first bit from `bit` on that has the wanted value, or `nil` if the block has none.
+    func first(from bit: Int, isMember: Bool) -> Int? {
+        let flip = isMember ? 0 : UInt64.max
+        var wordIndex = bit / 64
+        var word = (words[wordIndex] ^ flip) & (.max << (bit % 64))
+        while word == 0 {
+            wordIndex += 1
+            guard wordIndex < words.count else { return nil }
+            word = words[wordIndex] ^ flip
         }
+        return wordIndex * 64 + word.trailingZeroBitCount
+    }
+
+    func count(in bits: Range<Int>) -> Int {
+        guard bits.count < SequenceSet.size else { return count }
+        var found = 0
+        Self.forEachWord(bits) { index, mask in found += (words[index] & mask).nonzeroBitCount }
         return found
+    }
+
+    /// Sets or clears bits, and returns how many have changed.
+    mutating func set(_ bits: Range<Int>, isMember: Bool) -> Int {
+        var changed = 0
+        Self.forEachWord(bits) { index, mask in
+            let flipped = (isMember ? ~words[index] : words[index]) & mask
+            words[index] ^= flipped
+            changed += flipped.nonzeroBitCount
+        }
+        count += isMember ? changed : -changed
+        return changed
+    }
+
+    private static func forEachWord(_ bits: Range<Int>, _ visit: (Int, _ mask: UInt64) -> Void) {
+        var bit = bits.lowerBound
+        while bit < bits.upperBound {
+            let end = min(bits.upperBound, (bit | 63) + 1)
+            visit(bit / 64, (UInt64.max >> (64 - (end - bit))) << (bit % 64))
+            bit = end
+        }
+    }
+}
+
+/// A set of numbers, stored as sorted ranges that do not touch.
+private struct Ranges {
+    private var list: [Range<UInt64>] = []
+
+    /// The number of ranges.
+    var count: Int { list.count }
+
+    func contains(_ value: UInt64) -> Bool { range(containing: value) != nil }
+
+    func range(containing value: UInt64) -> Range<UInt64>? {
+        let position = position { $0.upperBound <= value }
+        return position < list.count && list[position].lowerBound <= value ? list[position] : nil
+    }
+
+    func overlapping(_ range: Range<UInt64>) -> ArraySlice<Range<UInt64>> {
+        let start = position { $0.upperBound <= range.lowerBound }
+        return list[start..<position { $0.lowerBound < range.upperBound }]
+    }
+
+    mutating func insert(_ range: Range<UInt64>) {
+        let start = position { $0.upperBound < range.lowerBound }
+        let end = position { $0.lowerBound <= range.upperBound }
+        guard start < end else { return list.insert(range, at: start) }
+        let lower = min(range.lowerBound, list[start].lowerBound)
+        let upper = max(range.upperBound, list[end - 1].upperBound)
+        list.replaceSubrange(start..<end, with: [lower..<upper])
+    }
+
+    mutating func remove(_ range: Range<UInt64>) {
+        let positions = overlapping(range).indices
+        guard let first = positions.first, let last = positions.last else { return }
+        let (lower, upper) = (list[first].lowerBound, list[last].upperBound)
+        var rest: [Range<UInt64>] = []
+        if lower < range.lowerBound { rest.append(lower..<range.lowerBound) }
+        if upper > range.upperBound { rest.append(range.upperBound..<upper) }
+        list.replaceSubrange(positions, with: rest)
+    }
+
+    private func position(after isBefore: (Range<UInt64>) -> Bool) -> Int {
+        list.partitionPoint(isBefore)
+    }
+}
+
+extension Array {
+    /// The position of the first element for which `isBefore` is false, in a sorted array.
+    func partitionPoint(_ isBefore: (Element) -> Bool) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if isBefore(self[middle]) { low = middle + 1 } else { high = middle }
+        }
+        return low
     }
 }

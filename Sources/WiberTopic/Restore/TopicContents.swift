@@ -10,6 +10,8 @@ public struct TopicContents {
     public let liveMessages: UInt64
     /// The total size of their bodies, in bytes.
     public let liveBytes: UInt64
+    /// The entries that hold relocated messages.
+    public let relocations: RelocationTable
     private let removed: SequenceSet
 
     init(_ topic: TopicState) {
@@ -17,6 +19,7 @@ public struct TopicContents {
         nextSequence = topic.appliedNextSequence
         liveMessages = topic.liveMessages
         liveBytes = topic.liveBytes
+        relocations = topic.relocations
         removed = topic.removals.committed
     }
 

@@ -80,7 +80,7 @@ extension TopicState {
         head.drop(before: committed.firstSequence)
         head.dropAhead(before: committed.nextSequence)
         unfinishedRollups.committed(chunk.header)
-        let hasGone = removals.applied(chunk.header)
+        let hasGone = removals.applied(chunk)
         if hasGone, chunk.header.kind == .trim { subjects.index?.goneFromWithin() }
         if hasGone || committed.firstSequence > first {
             sweepSubjectsAgain()

@@ -22,6 +22,8 @@ enum Settings {
     static let evidence = ProcessInfo.processInfo.environment["WIBER_EVIDENCE"]
     /// Timed failovers of each kind.
     static let failovers = number("WIBER_FAILOVERS") ?? 3
+    /// Updates in the history benchmarks, in place of their defaults.
+    static let updates = number("WIBER_UPDATES")
     /// Whether to enforce timing limits that only an idle machine can meet.
     static let isStrict = number("WIBER_STRICT") == 1
     /// Whether the benchmarks run at full size.

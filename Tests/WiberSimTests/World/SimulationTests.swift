@@ -68,6 +68,13 @@ struct SimulationTests {
         #expect(report.statistics.metaCheckpoints > 5 && report.statistics.snapshots > 0)
     }
 
+    @Test func `the removals scenario relocates messages`() {
+        let isReached = [1, 2, 3, 4, 7, 8].contains { seed in
+            Simulation.run(seed: seed, SimulationOptions(.removals)).statistics.relocations > 0
+        }
+        #expect(isReached)
+    }
+
     @Test func `skipped faults are not injected`() {
         var options = SimulationOptions()
         options.faultsUntil = 0

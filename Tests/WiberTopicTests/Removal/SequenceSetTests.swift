@@ -24,7 +24,7 @@ struct SequenceSetTests {
             case 6..<8:
                 let removal = Removal(
                     first: Sequence(value),
-                    count: UInt32.random(in: 1...500, using: &random)
+                    count: UInt32.random(in: 1...(step % 4 == 0 ? 13_000 : 500), using: &random)
                 )
                 set.remove(removal)
                 plain.subtract(value..<value + UInt64(removal.count))
@@ -73,5 +73,16 @@ struct SequenceSetTests {
         #expect(set.count == 1 << 20)
         #expect(set.firstAbsent(from: Sequence(4_096)) == Sequence(4_096 + 1 << 20))
         #expect(set.byteCount < 256 << 10)
+    }
+
+    @Test func `memory and time depend on the gaps, and not on the length of the runs`() {
+        var set = SequenceSet()
+        let (gap, end) = (Sequence(1 << 50), Sequence(1 << 60))
+        set.insert(Sequence(2)..<end)
+        set.remove(gap)
+        #expect(set.byteCount < 2_000)
+        #expect(set.firstAbsent(from: Sequence(2)) == gap)
+        #expect(set.count(from: .zero, to: end) == end.rawValue - 3)
+        #expect(set.runs(from: .zero, to: end, most: 5) == [Sequence(2)..<gap, gap.next..<end])
     }
 }

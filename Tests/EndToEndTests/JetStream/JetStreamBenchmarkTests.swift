@@ -62,6 +62,39 @@ extension EndToEnd {
             withExtendedLifetime(servers) {}
         }
 
+        /// Clients connect to any node, so both the leader and a follower are measured.
+        @Test func `a bucket takes puts twice as fast as on nats-server, and gets as fast`() throws
+        {
+            let servers = try Contestants(nodes: 3)
+            let (keys, count) = Settings.isBench ? (100_000, 300_000) : (200, 200)
+            func rate(_ verb: [String], _ port: Int) throws -> Double {
+                let arguments = ["kv"] + verb + ["--keys", "\(keys)", "--messages"]
+                return Double(count) / (try seconds(count, arguments, port))
+            }
+            let leaders = try servers.ports.map { ports in
+                _ = try rate(["put", "--replicas", "3"], ports[0])
+                return try leader(of: "KV_bench", ports)
+            }
+            print(Self.heading)
+            for (verb, factor) in [("put", 2.0), ("get", 1.0)] {
+                for (offset, node) in ["the leader", "a follower"].enumerated() {
+                    var rates: [[Double]] = [[], []]
+                    for _ in 0..<(Settings.isBench ? 3 : 1) {
+                        for (index, ports) in servers.ports.enumerated() {
+                            rates[index].append(
+                                try rate([verb], ports[(leaders[index] + offset) % 3])
+                            )
+                        }
+                    }
+                    let (their, our) = (median(rates[0]), median(rates[1]))
+                    let figures = String(format: "%.0f | %.0f | %.1f", their, our, our / their)
+                    print("| key-value \(verb) through \(node) | \(figures) | \(Int(factor)) |")
+                    if Settings.isBench { #expect(our >= factor * their, "\(verb), \(node)") }
+                }
+            }
+            withExtendedLifetime(servers) {}
+        }
+
         /// Each node gets a new cluster, so that no round inherits the topics of another.
         @Test(arguments: Settings.isBench ? [0, 1, 2] : [0])
         func `streams are created quickly through any node`(node: Int) throws {
@@ -102,13 +135,18 @@ extension EndToEnd {
             let client = try JetStreamClient(port: ports[0])
             try client.createStream(#""num_replicas":\#(ports.count)"#)
             _ = try seconds(count, ["topic", "s.a", "--messages"], ports[0])
-            guard ports.count > 1 else { return ports[0] }
+            return ports[ports.count > 1 ? try leader(of: "S", ports) : 0]
+        }
+
+        /// Returns the position of a stream's leader among the ports.
+        private func leader(of stream: String, _ ports: [Int]) throws -> Int {
+            let client = try JetStreamClient(port: ports[0])
             return try obtain("a leader whose followers are current") {
-                let info: StreamInfo = try client.call("STREAM.INFO.S")
+                let info: StreamInfo = try client.call("STREAM.INFO.\(stream)")
                 guard let group = info.cluster,
                     group.replicas?.allSatisfy(\.current) == true
                 else { return nil }
-                return ports.indices.first { group.leader == "n\($0 + 1)" }.map { ports[$0] }
+                return ports.indices.first { group.leader == "n\($0 + 1)" }
             }
         }
 

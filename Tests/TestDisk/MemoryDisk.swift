@@ -31,6 +31,7 @@ package final class MemoryDisk: Disk {
         var syncs = 0
         var writes = 0
         var bytesRead = 0
+        var topicBytesRead = 0
         var directorySyncs = 0
         var faultAt: Int?
         var fault = Fault.crash
@@ -57,6 +58,8 @@ package final class MemoryDisk: Disk {
     package var writes: Int { state.withLock { $0.writes } }
     /// The total number of bytes that reads have requested.
     package var bytesRead: Int { state.withLock { $0.bytesRead } }
+    /// The part of ``bytesRead`` that came from the directories of topics.
+    package var topicBytesRead: Int { state.withLock { $0.topicBytesRead } }
     package var directorySyncs: Int { state.withLock { $0.directorySyncs } }
     package var paths: [String] { state.withLock { $0.names.keys.sorted() } }
 
@@ -171,6 +174,7 @@ package final class MemoryDisk: Disk {
             guard let node = state.names[path], !state.isUnreadable else { return nil }
             let cache = state.nodes[node].cache
             state.bytesRead += count
+            if path.hasPrefix("topics/") { state.topicBytesRead += count }
             return Array(cache[min(offset, cache.count)..<min(offset + count, cache.count)])
         }
         guard let bytes else { throw Self.failure("read", path) }

@@ -13,7 +13,8 @@ extension CommitQueue {
     private static let badSubjectText =
         "Nats-Expected-Last-Subject-Sequence-Subject must be a valid subject, and requires"
         + " Nats-Expected-Last-Subject-Sequence. At most \(TopicState.wildcardSubjectsMax)"
-        + " subjects may start with the tokens before its first wildcard. The message was not stored."
+        + " subjects may start with the tokens before a wildcard in that header, or in the subject"
+        + " of a rollup. The message was not stored."
 
     private static let invalidTimeToLiveText =
         "Invalid Nats-TTL: use whole seconds, a duration such as 1h30m, or `never`. The"

@@ -271,7 +271,9 @@ final class PublishAdmission {
         _ slot: Int
     ) -> Admission {
         let group = groups[slot]
-        let digest = groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
+        let digest =
+            conditions.isDeleteMarker
+            ? nil : groups.withTopic(slot) { $0.digest(of: body, shard.digester) }
         let previous = republisher.previousSequence(of: body, slot)
         let admission = group.topic.admit(body, digest: digest, wall: time, conditions: conditions)
         guard case .accepted(let sequence, let timestamp) = admission else { return admission }

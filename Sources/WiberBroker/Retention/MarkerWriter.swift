@@ -16,6 +16,7 @@ final class MarkerWriter {
     private let groups: GroupTable
     private let clocks: TopicClocks
     private let commits: CommitQueue
+    private let admission: PublishAdmission
 
     /// The maximum number of messages that one step checks.
     private static let stepMax = 16_384
@@ -26,13 +27,14 @@ final class MarkerWriter {
     private var reading: Set<GroupID> = []
     private(set) var writtenCount: UInt64 = 0
 
-    init(_ lower: BrokerDependencies, _ commits: CommitQueue) {
+    init(_ lower: BrokerDependencies, _ commits: CommitQueue, _ admission: PublishAdmission) {
         shard = lower.shard
         log = lower.storage.log
         diskReads = lower.storage.diskReads
         groups = lower.replicas.groups
         clocks = lower.replicas.clocks
         self.commits = commits
+        self.admission = admission
     }
 
     /// Checks expired messages, until one has to be read from disk or the topic must wait.
@@ -121,15 +123,7 @@ final class MarkerWriter {
             if !groups.withTopic(slot, { $0.fits(length: body.encodedLength, wall: now) }) {
                 commits.seal(slot)
             }
-            let admission = groups[slot].topic.admit(
-                body,
-                digest: nil,
-                wall: now,
-                conditions: conditions
-            )
-            guard case .accepted(_, let timestamp) = admission else { return }
-            shard.clock.merge(LogicalTime(hlc: timestamp, lamport: 0))
-            clocks.updatedClock(slot)
+            guard case .accepted = admission.append(body, conditions, at: now, slot) else { return }
             groups.markDirty(slot)
             writtenCount += 1
         }

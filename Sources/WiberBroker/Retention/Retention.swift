@@ -58,7 +58,8 @@ package final class Retention {
         _ commits: CommitQueue,
         _ consumerLog: ConsumerLog,
         _ backups: Backups,
-        _ archiver: Archiver
+        _ archiver: Archiver,
+        _ markers: MarkerWriter
     ) {
         shard = lower.shard
         log = lower.storage.log
@@ -72,7 +73,7 @@ package final class Retention {
         self.consumerLog = consumerLog
         self.backups = backups
         self.archiver = archiver
-        markers = MarkerWriter(lower, commits)
+        self.markers = markers
     }
 
     // MARK: - Expiring messages

@@ -19,9 +19,7 @@ extension TopicState {
     /// - Precondition: ``rollupsNeed()`` names a message of this chunk, or no message lies between.
     public mutating func finishRollups(in chunk: Chunk, isRollup: (MessageBody) -> Bool) {
         chunk.forEachMessage { message in
-            if isRollup(message.body), let number = number(of: message.body) {
-                rollUp(number, before: min(message.sequence, floor))
-            }
+            if isRollup(message.body) { rollUp(message.body, before: min(message.sequence, floor)) }
             return true
         }
         skipRollups(to: chunk.header.nextSequence)

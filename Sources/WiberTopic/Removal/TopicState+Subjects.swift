@@ -117,12 +117,14 @@ extension TopicState {
         return rows.count == most
     }
 
-    /// Queues the removal of all messages of a subject before `sequence`.
-    mutating func rollUp(_ number: Int, before sequence: Sequence) {
-        let rows = decide { index, isGone in
-            index.oldest(number, before: sequence, keep: 0, most: .max, isGone: isGone)
+    /// Queues the removal of the messages before `sequence` that the rollup `body` deletes.
+    mutating func rollUp(_ body: MessageBody, before sequence: Sequence) {
+        for number in subjects.rolledUp(by: body) ?? [] {
+            let rows = decide { index, isGone in
+                index.oldest(number, before: sequence, keep: 0, most: .max, isGone: isGone)
+            }
+            for row in rows { removals.addRolledUp(row) }
         }
-        for row in rows { removals.addRolledUp(row) }
     }
 
     /// Lets `choose` select messages from the index, with a test that includes pending deletions.

@@ -168,6 +168,21 @@ struct TopicSubjects {
         return walk.isDone ? found : nil
     }
 
+    /// The subjects whose messages a rollup deletes, or `nil` if more than `most` must be checked.
+    ///
+    /// As in nats-server, wildcards in the message's subject select all subjects that match.
+    func rolledUp(by body: MessageBody, most: Int = .max) -> [Int]? {
+        guard let subject = body.subject, !Subject.isLiteral(subject), Subject.isValid(subject)
+        else { return number(of: body).map { [$0] } ?? [] }
+        var walk = SubjectWalk(pattern: Array(subject))
+        var numbers: [Int] = []
+        index?.advance(&walk, most: most) { number in
+            numbers.append(number)
+            return true
+        }
+        return walk.isDone ? numbers : nil
+    }
+
     // MARK: Sweeping
 
     /// Schedules a sweep of all subjects.

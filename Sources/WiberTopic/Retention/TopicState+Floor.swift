@@ -29,7 +29,10 @@ extension TopicState {
         switch rollup {
         case nil: false
         case .all: openNext > floor
-        case .subject: newestSequence(of: body) >= floor
+        case .subject:
+            (subjects.rolledUp(by: body) ?? []).contains { number in
+                subjects.newest(number) { !isLive($0) } >= floor
+            }
         }
     }
 }

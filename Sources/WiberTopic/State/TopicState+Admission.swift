@@ -76,7 +76,7 @@ extension TopicState {
         let row = MessageIndex.Row(sequence: sequence, length: length)
         guard let number = subjects.add(body.subject, row, isNew: true) else { return }
         if rollup == .subject {
-            rollUp(number, before: sequence)
+            rollUp(body, before: sequence)
         } else {
             limit(number, most: Self.excessMax)
         }
@@ -108,6 +108,11 @@ extension TopicState {
         if let expected = conditions.lastID {
             guard knowsLastID else { return .refused(.lastIDUnknown) }
             if !openID.is(expected) { return .otherID(actual: openNext.previous) }
+        }
+        if conditions.rollup == .subject,
+            subjects.rolledUp(by: body, most: Self.wildcardSubjectsMax) == nil
+        {
+            return .refused(.wildcardTooCostly)
         }
         return reachesFloor(conditions.rollup, body) ? .refused(.kept) : nil
     }

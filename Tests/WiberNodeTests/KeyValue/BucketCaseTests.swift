@@ -74,6 +74,14 @@ struct BucketCaseTests {
         #expect(list.pushed == ["s6/p0"])
     }
 
+    @Test func `purging a key with a wildcard purges all keys that match`() {
+        let harness = NodeHarness.keyValueBucket(history: 5)
+        harness.upload(["s.a", "s.a.x", "s.a.y", "s.a.y", "s.a.y.z"], size: 1)
+        _ = harness.publish(harness.natsClient(0), "s.a.*", "KV-Operation: PURGE", "Nats-Rollup: sub")
+        #expect(harness.extent() == "3 of 1...6")
+        #expect(harness.revision(of: "s.a.y") == nil && harness.revision(of: "s.a.y.z") == 5)
+    }
+
     @Test func `a full bucket refuses new keys, keeps its keys and accepts updates`() {
         let harness = NodeHarness.keyValueBucket(#""max_bytes":\#(40 * 2_050)"#)
         harness.upload((10..<50).map { "s.\($0)" }, size: 2_000)

@@ -41,13 +41,12 @@ struct SubjectSummaryTests {
         } ?? false
     }
 
-    /// Restarts the node, checks its index, and returns the bytes that it has read.
+    /// Restarts the node, checks its index, and returns the bytes that it has read of the topic.
     private func bytesReadByRestart(_ harness: NodeHarness) -> Int {
         harness.kill(0)
-        let before = harness.machines[0].disk.bytesRead
         harness.start(0)
         #expect(harness.run(within: .seconds(2)) { hasIndex(harness) })
-        let count = harness.machines[0].disk.bytesRead - before
+        let count = harness.machines[0].disk.topicBytesRead
         let subjects = harness.streams("INFO.S", #"{"subjects_filter":">"}"#)
         #expect(subjects.number(of: "s.C.one") == 50 && subjects.number(of: "s.C.secret") == 50)
         #expect(subjects.number(of: "s.brief") == 1)

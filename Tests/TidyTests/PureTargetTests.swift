@@ -22,7 +22,7 @@ struct PureTargetTests {
         PureTarget("WiberLog", ["WiberBase"]),
         PureTarget("WiberSubject", ["WiberBase"]),
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
-        PureTarget("WiberMeta", ["WiberBase"]),
+        PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
         PureTarget("WiberWire", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),

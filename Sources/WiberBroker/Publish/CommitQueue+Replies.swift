@@ -34,11 +34,8 @@ extension CommitQueue {
         case .stored: return .stored(first: outcome.first, count: count)
         case .duplicate: return .duplicate(first: outcome.first, count: count)
         case .sealed:
-            return .failed(
-                .sealed,
-                "Topic \(name) is sealed, and accepts no messages.",
-                count: count
-            )
+            let text = "Topic \(name) is sealed, and accepts no messages."
+            return .failed(.sealed, text, count: count)
         case .overSizeLimit: return .failed(.messageSize, sizeLimitText(slot), count: count)
         case .rollupInvalid:
             return .failed(.rollup, "rollup value invalid: \"\(outcome.detail)\"", count: count)
@@ -87,9 +84,7 @@ extension CommitQueue {
                 + " Nats-Expected-Stream. The message was not stored."
             return .failed(.wrongTopic, text, count: count)
         case .mirror:
-            let text =
-                "Topic \(name) is a mirror, and accepts no messages. Publish to its origin."
-            return .failed(.copy, text, count: count)
+            return .failed(.copy, "Topic \(name) is a mirror. Publish to its origin.", count: count)
         case .restoring:
             let text =
                 "Topic \(name) is being restored from a backup. The message was not stored."

@@ -72,7 +72,7 @@ public struct RelocationTable {
         }
     }
 
-    /// What each run that ends by `last` releases, if the topic starts at `first`; oldest first.
+    /// The releases of the runs that end by `last`, oldest first, if the topic starts at `first`.
     ///
     /// A run has every message from `first` to its end, so older segments need not keep them.
     public func releases(from first: Sequence, through last: LogIndex) -> [Release] {

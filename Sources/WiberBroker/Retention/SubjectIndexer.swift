@@ -153,13 +153,20 @@ package final class SubjectIndexer {
             disk.fullDisk == nil
         else { return }
         states[slot].summarized = segment.indices.lowerBound
-        if groups[slot].topic.liveCount(from: segment.baseSequence, to: segment.nextSequence) > 0 {
+        if groups[slot].topic.liveCount(from: segment.baseSequence, to: segment.nextSequence) > 0
+            || groups[slot].topic.relocations.hasEntry(in: segment.indices)
+        {
             log.summarize(id, at: segment.indices.lowerBound)
         }
     }
 
     /// Reads the summary page that lists `next`, and falls back to the bodies if there is none.
-    private func readSummary(_ plan: ReadPlan, of segment: LogIndex, from next: Sequence, _ slot: Int) {
+    private func readSummary(
+        _ plan: ReadPlan,
+        of segment: LogIndex,
+        from next: Sequence,
+        _ slot: Int
+    ) {
         let id = groups[slot].id
         let token = diskReads.start(plan.forSummary) { [unowned self] event in
             guard case .done(let pages, let token) = event else { return handle(event, of: id) }

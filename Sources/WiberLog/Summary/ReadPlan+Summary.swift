@@ -19,7 +19,8 @@ extension ReadPlan {
     }
 
     func summaryPage(on disk: any Disk) -> [Chunk] {
-        guard case .sequence(let sequence) = start else { return [] }
+        var sequence = relocated?.first ?? .zero
+        if case .sequence(let first) = start { sequence = first }
         return summary?.page(of: sequence, on: disk).map { [$0] } ?? []
     }
 }

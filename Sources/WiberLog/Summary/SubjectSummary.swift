@@ -6,7 +6,8 @@ import WiberBase
 /// again from the segment. It belongs to one segment file, and is zeroed and deleted with that file.
 /// Only the flush thread changes either, so a summary cannot outlive an erasure.
 ///
-/// The file is a series of ``SummaryPage``s that together cover the segment's sequences.
+/// The file is a series of ``SummaryPage``s. They cover the segment's own sequences, and those of
+/// the messages that were relocated to it (decision 38).
 struct SubjectSummary: Sendable {
     /// A summary may take this share of its segment's size, because the disk quota ignores it.
     private static let shareMax = 4
@@ -38,8 +39,7 @@ struct SubjectSummary: Sendable {
         guard let size = try? disk.size(path) else { return nil }
         var offset = 0
         while offset < size, let header = header(at: offset, on: disk) {
-            guard header.baseSequence <= sequence else {
-                guard header.kind == .state, header.firstSequence <= sequence else { return nil }
+            if header.firstSequence <= sequence, sequence < header.baseSequence {
                 return page(at: offset, header, on: disk)
             }
             offset += Int(header.storedLength)
@@ -49,15 +49,12 @@ struct SubjectSummary: Sendable {
 
     private func isIntact(on disk: any Disk) -> Bool {
         guard let size = try? disk.size(path) else { return false }
-        var (offset, next) = (0, trailer.baseSequence)
-        while offset < size {
-            guard let header = header(at: offset, on: disk), header.firstSequence == next,
-                page(at: offset, header, on: disk) != nil
-            else { return false }
+        var offset = 0
+        while let header = header(at: offset, on: disk), page(at: offset, header, on: disk) != nil {
             offset += Int(header.storedLength)
-            next = header.baseSequence
+            if header.kind == .noOp { return offset == size }
         }
-        return next == trailer.nextSequence
+        return false
     }
 
     /// Returns the unverified header of a page that claims to belong to this segment.
@@ -98,36 +95,56 @@ struct SubjectSummary: Sendable {
     private func encode(from disk: any Disk) throws(LogError) -> [UInt8] {
         var reader = try SegmentReader.open(segment, on: disk)
         var position = ChunkPosition(try reader.header())
-        var page = SummaryPage(from: trailer.baseSequence)
+        var own = SummaryPage(from: trailer.baseSequence)
+        var relocated = SummaryPage(from: Sequence(1))
         var bytes: [UInt8] = []
         while position.offset < Int(trailer.chunksEnd) {
             let chunk = try reader.chunk(position, of: trailer.group)
             position = position.after(chunk.header)
-            chunk.forEachMessage { message in
-                if page.rows.count >= SummaryPage.bytesTarget {
-                    bytes += frame(page, end: page.next)
-                    page = SummaryPage(from: page.next)
+            if let relocation = Relocation(chunk) {
+                if relocation.range.lowerBound != relocated.next {
+                    close(&relocated, into: &bytes)
+                    relocated = SummaryPage(from: relocation.range.lowerBound)
                 }
-                page.append(message)
-                return true
+                for run in relocation.chunks() { add(run, to: &relocated, &bytes) }
+                relocated.skip(to: relocation.range.upperBound)
+            } else {
+                add(chunk, to: &own, &bytes)
             }
-            if bytes.count + page.rows.count > reader.storedSize / Self.shareMax {
-                // The bodies are so small that reading them costs little more.
-                let rest = SummaryPage(from: page.start)
-                return bytes + frame(rest, end: trailer.nextSequence, kind: .noOp)
-            }
+            // Bodies that are small enough to reach the limit cost little more to read.
+            let size = bytes.count + own.rows.count + relocated.rows.count
+            guard size <= reader.storedSize / Self.shareMax else { return bytes + lastPage }
         }
-        return bytes + frame(page, end: trailer.nextSequence)
+        own.skip(to: trailer.nextSequence)
+        close(&own, into: &bytes)
+        close(&relocated, into: &bytes)
+        return bytes + lastPage
     }
 
-    private func frame(_ page: SummaryPage, end: Sequence, kind: ChunkKind = .state) -> [UInt8] {
+    private func add(_ chunk: Chunk, to page: inout SummaryPage, _ bytes: inout [UInt8]) {
+        chunk.forEachMessage { message in
+            if page.rows.count >= SummaryPage.bytesTarget { close(&page, into: &bytes) }
+            page.append(message)
+            return true
+        }
+    }
+
+    /// Appends a page unless it covers nothing, and starts the next one.
+    private func close(_ page: inout SummaryPage, into bytes: inout [UInt8]) {
+        if page.start < page.next { bytes += frame(page, kind: .state) }
+        page = SummaryPage(from: page.next)
+    }
+
+    private var lastPage: [UInt8] { frame(SummaryPage(from: Sequence(1)), kind: .noOp) }
+
+    private func frame(_ page: SummaryPage, kind: ChunkKind) -> [UInt8] {
         var header = ChunkHeader()
         header.kind = kind
         header.group = trailer.group
         header.index = trailer.baseIndex
         header.previousChecksum = trailer.lastChecksum
         header.firstSequence = page.start
-        header.baseSequence = end
+        header.baseSequence = page.next
         return Chunk.control(header, bytes: page.rows).bytes
     }
 }

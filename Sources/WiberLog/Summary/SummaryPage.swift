@@ -5,7 +5,7 @@ public import WiberBase
 /// A page is framed as a control chunk, which gives it a checksum. Its header has these values:
 ///
 ///     field             value
-///     kind              state; noOp for a last page that lists none of its messages
+///     kind              state; noOp for the empty page that ends the file
 ///     group, index      those of the segment's first entry
 ///     previousChecksum  the checksum of the segment's last entry
 ///     firstSequence     the first sequence that the page covers
@@ -30,17 +30,23 @@ public struct SummaryPage {
     /// The first sequence that the page covers.
     let start: Sequence
     private(set) var rows: [UInt8] = []
-    /// The sequence after the last row.
+    /// The sequence after the last one that the page covers.
     private(set) var next: Sequence
+    /// The sequence after the last row.
+    private var afterRow: Sequence
     private var subject: [UInt8] = []
 
     init(from start: Sequence) {
         self.start = start
         next = start
+        afterRow = start
     }
 
+    /// Covers the sequences before `end`, which have no messages.
+    mutating func skip(to end: Sequence) { next = max(next, end) }
+
     mutating func append(_ message: Message) {
-        let (body, isNext) = (message.body, message.sequence == next)
+        let (body, isNext) = (message.body, message.sequence == afterRow)
         var flags = isNext ? 0 : Self.sequenceFlag
         if body.subject != nil { flags |= Self.subjectFlag }
         if body.timeToLive != nil { flags |= Self.timeToLiveFlag }
@@ -63,6 +69,7 @@ public struct SummaryPage {
             rows.appendInteger(timeToLive)
         }
         next = message.sequence.next
+        afterRow = next
     }
 
     /// Calls `visit` with each message of a page that ``ReadPlan/forSummary`` has read.

@@ -1,14 +1,22 @@
 import Testing
 import WiberBase
 
-/// What the clients of key-value and object stores send, on the stream `S`.
+/// The requests of key-value and object store clients, on the stream `S`.
 extension NodeHarness {
     /// A settled cluster in which `S` has the settings of a bucket, and these further ones.
-    static func keyValueBucket(nodes: Int = 1, history: Int = 1, _ settings: String = "") -> NodeHarness {
+    static func keyValueBucket(
+        nodes: Int = 1,
+        history: Int = 1,
+        _ settings: String = ""
+    ) -> NodeHarness {
         let bucket =
             #""max_msgs_per_subject":\#(history),"discard":"new","allow_rollup_hdrs":true,"#
             + #""allow_direct":true,"deny_delete":true"#
-        return stream(nodes: nodes, replicas: nodes, bucket + (settings.isEmpty ? "" : ",") + settings)
+        return stream(
+            nodes: nodes,
+            replicas: nodes,
+            bucket + (settings.isEmpty ? "" : ",") + settings
+        )
     }
 
     /// The number of messages in `S` with its first and last sequence, such as `1 of 8...9`.
@@ -66,7 +74,8 @@ extension TestClient {
     /// The stream sequence and the number of pending messages of each delivery, such as `s2/p4`.
     var pushed: [String] {
         (messages + replies.filter { $0.hasPrefix("HMSG") }).compactMap { line in
-            guard let subject = line.split(separator: " ").first(where: { $0.hasPrefix("$JS.ACK.") })
+            guard
+                let subject = line.split(separator: " ").first(where: { $0.hasPrefix("$JS.ACK.") })
             else { return nil }
             let tokens = subject.split(separator: ".")
             return "s\(tokens[5])/p\(tokens[8])"

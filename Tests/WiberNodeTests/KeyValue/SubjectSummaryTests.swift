@@ -63,6 +63,29 @@ struct SubjectSummaryTests {
         #expect(harness.streams("INFO.S").number(of: "bytes") == 50 * size)
     }
 
+    @Test func `summaries also list relocated messages`() throws {
+        var options = NodeHarness.Options()
+        options.nodes = 1
+        options.log.segmentSize = 128 << 10
+        options.log.relocationGainMin = 1
+        let harness = NodeHarness(options)
+        #expect(harness.becomesReady(0))
+        _ = harness.configure("CREATE", Self.objectStore)
+        harness.upload(Array(repeating: "s.kept", count: 40), size: 30_000)
+        harness.upload(Array(repeating: "s.gone", count: 170), size: 30_000)
+        let first = try #require(harness.segments("S", 0).first)
+        _ = harness.streams("PURGE.S", #"{"filter":"s.gone"}"#)
+        try #require(
+            harness.run(within: .seconds(40)) { !harness.segments("S", 0).contains(first) }
+        )
+        harness.run(for: .seconds(5))
+        harness.kill(0)
+        harness.start(0)
+        #expect(harness.run { hasIndex(harness) })
+        #expect(harness.machines[0].disk.topicBytesRead < 40 * 30_000)
+        #expect(harness.streams("INFO.S", #"{"subjects_filter":">"}"#).number(of: "s.kept") == 40)
+    }
+
     @Test func `missing and damaged summaries are ignored and written again`() throws {
         let harness = store()
         let (paths, disk) = (summaries(harness), harness.machines[0].disk)
@@ -87,7 +110,11 @@ struct SubjectSummaryTests {
             let segments = Set(harness.segments("S", 0).map { $0.dropLast(3) })
             return summaries(harness).allSatisfy { segments.contains($0.dropLast(3)) }
         }
-        #expect(harness.run(within: .seconds(40)) { summaries(harness).count { $0.hasSuffix("z.sum") } > 20 })
+        #expect(
+            harness.run(within: .seconds(40)) {
+                summaries(harness).count { $0.hasSuffix("z.sum") } > 20
+            }
+        )
         #expect(areAllPaired())
         _ = bytesReadByRestart(harness)
         _ = harness.streams("PURGE.S")

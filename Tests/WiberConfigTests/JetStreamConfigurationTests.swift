@@ -27,7 +27,10 @@ struct JetStreamConfigurationTests {
         ("jetstream: {domain: ACK}", "$JS.ACK are reserved"),
         ("jetstream: {default_replicas: 3}", "from 1 to 2"),
         ("topics: [{name: a, retention: {policy: workqueue}}]", "Invalid retention.policy"),
-        ("topics: [{name: a, keep_from: 1, retention: {policy: interest}}]", "cannot have keep_from"),
+        (
+            "topics: [{name: a, keep_from: 1, retention: {policy: interest}}]",
+            "cannot have keep_from"
+        ),
         ("consumer_memory: 1KiB", "at least 1MiB"),
     ])
     func `an invalid setting is reported with its position`(yaml: String, words: String) {

@@ -11,7 +11,12 @@ package final class OutputFile {
     /// Creates the file under a temporary name, which must not exist yet.
     ///
     /// - Throws: ``ClientError/file(path:reason:)``
-    package init(_ name: String, in folder: String, temporarySuffix: String, mode: UInt32 = 0o600) throws {
+    package init(
+        _ name: String,
+        in folder: String,
+        temporarySuffix: String,
+        mode: UInt32 = 0o600
+    ) throws {
         self.folder = folder
         self.name = name
         temporary = folder + "/" + name + temporarySuffix
@@ -37,7 +42,8 @@ package final class OutputFile {
     package func discard() { unlink(temporary) }
 
     /// Writes all bytes, and continues after short or interrupted writes.
-    package static func write(_ bytes: ArraySlice<UInt8>, to descriptor: Int32, path: String) throws {
+    package static func write(_ bytes: ArraySlice<UInt8>, to descriptor: Int32, path: String) throws
+    {
         var rest = bytes
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }

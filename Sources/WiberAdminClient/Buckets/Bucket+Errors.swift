@@ -38,7 +38,7 @@ extension Bucket {
                     + " `wiber topic edit \(stream) --message-ttl`."
             case Refusal.storeFailed where error.text.hasPrefix("maximum"):
                 "ERR FULL The \(self) is full. Raise its limit with"
-                    + " `\(command) edit \(name) --max-bucket-size SIZE`."
+                    + " `\(command) edit \(name) --max-bucket-size SIZE`, or remove data."
             case _ where error.status == 503 || error.status == 429:
                 throw ClientError.unavailable(
                     "The \(self) is unavailable: \(reason). Check the nodes with"

@@ -14,7 +14,8 @@ enum DeleteMarker {
         let hours = seconds >= 3_600 ? "\(seconds / 3_600)h" : ""
         let minutes = seconds >= 60 ? "\(seconds / 60 % 60)m" : ""
         let lines = [
-            "NATS/1.0", "Nats-Marker-Reason: MaxAge", "Nats-TTL: \(hours)\(minutes)\(seconds % 60)s",
+            "NATS/1.0", "Nats-Marker-Reason: MaxAge",
+            "Nats-TTL: \(hours)\(minutes)\(seconds % 60)s",
             "Nats-Rollup: sub", "", "",
         ]
         return Array(lines.joined(separator: "\r\n").utf8)
@@ -24,7 +25,8 @@ enum DeleteMarker {
     static func isMarker(_ body: MessageBody) -> Bool {
         guard let headers = body.headers else { return false }
         return NATSHeaders.value(of: "Nats-Marker-Reason", in: headers) != nil
-            || NATSHeaders.value(of: "KV-Operation", in: headers)?.elementsEqual("PURGE".utf8) == true
+            || NATSHeaders.value(of: "KV-Operation", in: headers)?.elementsEqual("PURGE".utf8)
+                == true
     }
 
     /// Returns the headers with `Nats-TTL` raised to the markers' lifetime, or `nil` if they stay.

@@ -77,7 +77,10 @@ struct BucketActions {
         let configuration: [DetailSection.Row] = [
             ("Bucket", bucket.name),
             ("Description", bucket.description.isEmpty ? nil : bucket.description),
-            ("History", hasKeys && bucket.history > 0 ? Units.count(bucket.history, "revision") : nil),
+            (
+                "History",
+                hasKeys && bucket.history > 0 ? Units.count(bucket.history, "revision") : nil
+            ),
             ("TTL", duration(bucket.timeToLive) ?? "none"),
             ("Marker TTL", duration(bucket.markerTimeToLive)),
             ("Maximum size", size(bucket.sizeMax) ?? "none"),

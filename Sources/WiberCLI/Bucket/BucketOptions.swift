@@ -8,7 +8,10 @@ struct BucketOptions: ParsableArguments {
     @Option(help: "Delete entries older than this, such as 24h, or none.", transform: Self.duration)
     var ttl: UInt64?
     @Option(
-        help: ArgumentHelp("Refuse writes beyond this size, such as 1GiB, or none.", valueName: "size"),
+        help: ArgumentHelp(
+            "Refuse writes beyond this size, such as 1GiB, or none.",
+            valueName: "size"
+        ),
         transform: Self.size
     )
     var maxBucketSize: UInt64?

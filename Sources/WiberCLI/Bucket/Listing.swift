@@ -15,7 +15,9 @@ struct Listing {
         namesOnly: Bool = false,
         as format: OutputFormat
     ) {
-        if format == .json { return Terminal.printJSON(list: namesOnly ? rows.map { $0[0] } : json()) }
+        if format == .json {
+            return Terminal.printJSON(list: namesOnly ? rows.map { $0[0] } : json())
+        }
         guard !namesOnly else {
             let lines = rows.map { Terminal.safe($0[0]) + "\n" }
             return MessagePrinter.write(lines.joined().utf8)

@@ -62,7 +62,9 @@ extension KeyValueCommand {
         @OptionGroup var client: ClientOptions
 
         func run() throws {
-            try client.write(name) { try $0.update(name.key, Array(value.utf8), revision: revision) }
+            try client.write(name) {
+                try $0.update(name.key, Array(value.utf8), revision: revision)
+            }
         }
     }
 
@@ -165,7 +167,10 @@ extension KeyValueCommand {
         )
         @OptionGroup var bucket: BucketName
         @Option(
-            help: ArgumentHelp("Keep the markers that are younger. (default: 30m)", valueName: "age"),
+            help: ArgumentHelp(
+                "Keep the markers that are younger. (default: 30m)",
+                valueName: "age"
+            ),
             transform: BucketOptions.duration
         )
         var keepMarkers: UInt64?

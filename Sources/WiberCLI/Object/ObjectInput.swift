@@ -29,7 +29,9 @@ final class ObjectInput {
         guard poll(&request, 1, 100) > 0 else { return [] }
         var bytes = [UInt8](repeating: 0, count: Self.readLength)
         let count = read(descriptor, &bytes, Self.readLength)
-        guard count >= 0 || errno == EINTR || errno == EAGAIN else { throw OutputFile.failure(path) }
+        guard count >= 0 || errno == EINTR || errno == EAGAIN else {
+            throw OutputFile.failure(path)
+        }
         bytes.removeLast(Self.readLength - max(0, count))
         return count == 0 ? nil : bytes
     }

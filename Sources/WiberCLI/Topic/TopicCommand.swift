@@ -20,7 +20,7 @@ struct TopicCommand: ParsableCommand {
             """,
         subcommands: [
             List.self, Info.self, Create.self, Update.self, Delete.self, View.self, Get.self,
-            Purge.self, Remove.self, Removed.self, Move.self, Replicas.self,
+            Purge.self, Remove.self, Removed.self, Move.self, Replicas.self, Promote.self,
         ],
         aliases: ["stream"]
     )

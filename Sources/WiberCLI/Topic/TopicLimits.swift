@@ -102,7 +102,8 @@ struct TopicLimits: ParsableArguments {
         var retention: [String: Any] = [:]
         if let policy = self.retention {
             // The `nats` CLI has other names for a work queue.
-            retention["policy"] = ["work", "workq", "workqueue"].contains(policy) ? "work-queue" : policy
+            retention["policy"] =
+                ["work", "workq", "workqueue"].contains(policy) ? "work-queue" : policy
         }
         for (key, value) in [
             ("max_age", maxAge), ("max_bytes", maxBytes), ("max_messages", maxMessages),

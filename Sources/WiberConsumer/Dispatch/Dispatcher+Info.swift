@@ -55,7 +55,7 @@ extension Dispatcher {
             if most > 0, info.ackPending >= most { return .ackPendingFull }
             if info.pending == 0 { return .caughtUp(nextRedelivery: nextRedelivery(host.now)) }
             if stop == .memoryFull { return .memoryFull }
-            if keys != nil, stop == .caughtUp || stop == .committing, keys?.next == nil {
+            if areKeysBusy(host) {
                 return .keysBusy(held: UInt64(tracker.progress.open.heldCount))
             }
             if stop == .caughtUp, order?.next == nil { return .reordering(held: info.pending) }

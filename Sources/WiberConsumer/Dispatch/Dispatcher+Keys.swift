@@ -23,19 +23,30 @@ extension Dispatcher {
             if let position { return .resume(tracker.progress.open[position]) }
             keys?.finishResuming()
         }
-        while let sequence = keys?.next {
-            if let position = tracker.progress.open.position(of: sequence),
-                tracker.progress.open[position].deliveries == 0
-            {
-                return .deliverOpen(position)
-            }
-            keys?.removeNext()
-        }
+        if let position = nextUnblocked() { return .deliverOpen(position) }
         let heldCount = tracker.progress.open.heldCount
         if heldCount < KeyOrder.heldMax, let sequence = nextUnread(run, host) {
             return .hold(sequence)
         }
         if heldCount > 0, blockedKeyCount > 0 { return .stop(.committing) }
         return .stop(heldCount < KeyOrder.heldMax ? catchUp(run) : .caughtUp)
+    }
+
+    /// Whether a client would get nothing, because all known messages wait for their keys.
+    mutating func areKeysBusy(_ host: any DispatchHost) -> Bool {
+        guard keys != nil, keys?.resumeFrom == nil, nextUnblocked() == nil else { return false }
+        return unreadCount(host) == 0 || tracker.progress.open.heldCount >= KeyOrder.heldMax
+    }
+
+    private mutating func nextUnblocked() -> Int? {
+        while let sequence = keys?.next {
+            if let position = tracker.progress.open.position(of: sequence),
+                tracker.progress.open[position].deliveries == 0
+            {
+                return position
+            }
+            keys?.removeNext()
+        }
+        return nil
     }
 }

@@ -59,6 +59,7 @@ package final class ConsumerRunner: Job {
     var cursor: Sequence { dispatcher.progress.cursor }
     var scanPosition: Sequence? { dispatcher.scanPosition }
     var urgency: LogUrgency { dispatcher.urgency }
+    var hasNewDefinition: Bool { dispatcher.hasNewDefinition }
 
     /// Returns the consumer's settings and state, which may not be committed yet.
     package func info() -> ConsumerInfo {

@@ -65,6 +65,11 @@ final class StateWriter: Job {
         context.scheduler.wake(self)
     }
 
+    /// Whether a consumer was created, updated or deleted, and no entry says so yet.
+    var hasUnwrittenDefinitions: Bool {
+        !deleted.isEmpty || changed.contains(where: \.hasNewDefinition)
+    }
+
     /// Schedules an entry for a consumer's changes.
     func noteChanges(of consumer: ConsumerRunner) {
         if !consumer.isListedAsChanged { changed.append(consumer) }

@@ -78,6 +78,15 @@ package final class TopicConsumers {
         return lastFound
     }
 
+    /// Whether the next command must wait until the last one is on its way into the log.
+    ///
+    /// The changes of one batch are not logged in order, and the log may end between them. A work
+    /// queue could then be left with two consumers whose filters overlap.
+    package var holdsCommands: Bool {
+        groups[slot].configuration.stream.retentionPolicy == .workQueue
+            && writer?.hasUnwrittenDefinitions == true
+    }
+
     /// Whether the node has memory for another consumer.
     package var hasMemory: Bool { context.hasMemory }
 

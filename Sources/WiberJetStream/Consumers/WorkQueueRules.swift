@@ -32,7 +32,9 @@ public enum WorkQueueRules {
             )
         }
         for filters in others
-        where filters.isEmpty || filters.contains(where: { own.contains(where: SubjectPattern($0).overlaps) }) {
+        where filters.isEmpty
+            || filters.contains(where: { own.contains(where: SubjectPattern($0).overlaps) })
+        {
             throw APIError(400, 10_100, "filtered consumer not unique on workqueue stream")
         }
     }

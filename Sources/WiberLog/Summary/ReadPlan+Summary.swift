@@ -5,9 +5,7 @@ extension ReadPlan {
     var summary: SubjectSummary? { trailer.map { SubjectSummary(segment: path, trailer: $0) } }
 
     /// The first index of the planned segment if it is closed, and may thus have a summary.
-    ///
-    /// A summary does not list relocated messages.
-    public var closedSegmentStart: LogIndex? { relocated == nil ? trailer?.baseIndex : nil }
+    public var closedSegmentStart: LogIndex? { trailer?.baseIndex }
 
     /// A plan that reads the ``SummaryPage`` for this plan's sequence, and never fails.
     ///

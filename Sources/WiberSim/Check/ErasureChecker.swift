@@ -12,8 +12,7 @@ extension World {
         let search = PatternSearch(bodies)
         for machine in healthyMachines
         where !machine.isDamaged && machine.core?.inspector.erasures == 0 {
-            for path in machine.disk.paths
-            where path.hasPrefix("wal/") || path.hasPrefix("topics/") {
+            for path in machine.disk.paths where settings.scenario.erases(path) {
                 guard let file = machine.disk.file(path) else { continue }
                 let found = search.first(in: file.bytes)
                 checker.require(
@@ -24,6 +23,16 @@ extension World {
                 )
             }
         }
+    }
+}
+
+extension Scenario {
+    /// Whether an erasure in the topic `keys` must leave no trace in this file.
+    ///
+    /// Mirrors and sources keep the message, in their segments and in the shared WAL.
+    fileprivate func erases(_ path: String) -> Bool {
+        guard self == .copies else { return path.hasPrefix("wal/") || path.hasPrefix("topics/") }
+        return path.hasPrefix("topics/") && path.contains("-keys/")
     }
 }
 

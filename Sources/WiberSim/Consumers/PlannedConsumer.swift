@@ -35,7 +35,11 @@ final class PlannedConsumer {
         let topic = policy == .limits ? Self.drawTopic(&random) : RemovalChecker.topic
         var settings = ConsumerConfiguration()
         (settings.name, settings.isDurable) = (name, true)
-        settings.filterSubjects = Self.drawFilters(topic, isExclusive: policy == .workQueue, &random)
+        settings.filterSubjects = Self.drawFilters(
+            topic,
+            isExclusive: policy == .workQueue,
+            &random
+        )
         if random.chance(perMille: 250) { settings.push.subject = "push.\(name)" }
         settings.ackPolicy = random.pick([.explicit, .explicit, .explicit, .all, .none]) ?? .all
         if policy == .workQueue { settings.ackPolicy = .explicit }
@@ -127,7 +131,11 @@ final class PlannedConsumer {
         random.pick(["keys", "keys", "keys", "short", "short", OrderedSubscription.topic]) ?? "keys"
     }
 
-    static func drawFilters(_ topic: String, isExclusive: Bool = false, _ random: inout RandomSource) -> [String] {
+    static func drawFilters(
+        _ topic: String,
+        isExclusive: Bool = false,
+        _ random: inout RandomSource
+    ) -> [String] {
         if isExclusive, random.chance(perMille: 950) {
             return ["keys.\(random.draw(0...Settings.subjects - 1))"]
         }

@@ -162,7 +162,7 @@ package final class LeaderRequests: RequestHandler {
     }
 
     private func isReady(_ waiting: Waiting, _ slot: Int) -> Bool {
-        publisher.mayPerformRequests(slot)
+        publisher.mayPerformRequests(slot) && consumers[slot]?.holdsCommands != true
             && (consumers[slot] != nil || groups[slot].configuration.isRestoring)
             && groups.withTopic(slot) { $0.appliedNextSequence } >= waiting.horizon
             && groups[slot].applied >= waiting.fence

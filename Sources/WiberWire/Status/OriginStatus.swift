@@ -26,12 +26,12 @@ public struct OriginStatus: Sendable, Equatable {
         /// An explanation that says what to do.
         public var text: String {
             switch self {
-            case .missing: "The origin does not exist. Copying starts when it is created."
+            case .missing: "The origin does not exist. Create it, or remove it from this topic."
             case .unavailable:
                 "The origin has no leader or cannot be read. Check `wiber cluster status`."
             case .recreated:
                 "The origin was recreated, and its sequences no longer continue the mirror's."
-                    + " Recreate the mirror, or remove its mirror setting."
+                    + " Recreate the mirror, or run `wiber topic promote`."
             case .full: "This topic is full. Raise its limits or delete messages."
             case .tooLarge:
                 "The next message or its subject is too large for this topic. Raise"

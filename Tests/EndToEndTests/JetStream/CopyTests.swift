@@ -32,6 +32,10 @@ extension EndToEnd {
                 let output = try node.wiber("topic", "info", "copy").output
                 return !output.contains("never") && !output.contains("Error")
             }
+            _ = try node.wiber("topic", "rm", "news", "--yes")
+            try shows("copying has stopped")
+            #expect(try node.wiber("topic", "promote", "copy").output.hasPrefix("Promoted copy."))
+            #expect(try !node.wiber("topic", "info", "copy").output.contains("Mirror of"))
         }
     }
 }

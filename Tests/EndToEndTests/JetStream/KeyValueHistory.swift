@@ -73,7 +73,8 @@ struct KeyValueHistory {
         for refusal in all where refusal.kind == .refused && refusal.revision == refusal.expected {
             found.append("\(refusal) had the right revision")
         }
-        return found + realTimeViolations(stored + all.filter { [.read, .refused].contains($0.kind) })
+        return found
+            + realTimeViolations(stored + all.filter { [.read, .refused].contains($0.kind) })
     }
 
     /// No operation may see less than one that had ended before it began, and a write sees more.
@@ -86,7 +87,8 @@ struct KeyValueHistory {
                 if next.revision >= newest?.revision ?? 0 { newest = next }
                 ended.removeFirst()
             }
-            if let newest, operation.revision < newest.revision + (operation.kind == .write ? 1 : 0) {
+            if let newest, operation.revision < newest.revision + (operation.kind == .write ? 1 : 0)
+            {
                 found.append("\(operation) began after \(newest) had ended")
             }
         }

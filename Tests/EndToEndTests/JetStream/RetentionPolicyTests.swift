@@ -36,7 +36,8 @@ extension EndToEnd {
             #expect(try succeed("topic info S", on: others[0]).contains("work-queue"))
         }
 
-        @Test func `a restore that would delete the messages changes the policy to limits`() throws {
+        @Test func `a restore that would delete the messages changes the policy to limits`() throws
+        {
             let cluster = try Cluster.started(nodes: 1)
             let node = cluster.nodes[0]
             let backup = cluster.folder.appending(path: "backup").path

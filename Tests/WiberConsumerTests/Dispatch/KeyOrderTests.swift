@@ -44,6 +44,13 @@ import WiberBase
         #expect(pull() == ["s2"])
     }
 
+    @Test func `busy keys are reported while no client asks`() {
+        rig.publish("a", "a", "b")
+        rig.pull(2)
+        rig.run()
+        #expect(rig.info.condition == .keysBusy(held: 1))
+    }
+
     @Test func `deleted messages leave their key's queue`() throws {
         rig.publish("a", "a", "a", "a")
         #expect(pull() == ["s1"])

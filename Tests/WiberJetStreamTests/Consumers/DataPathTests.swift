@@ -73,7 +73,10 @@ struct DataPathTests {
         ("many", #"{"batch":1}"#), ("9223372036854775808", #"{"batch":1}"#),
         (#"{"batch":0,"max_bytes":-1,"idle_heartbeat":-1,"expires":null}"#, #"{"batch":1}"#),
         (#"{"expires":-1}"#, #"{"batch":1,"expires":1}"#),
-        (#"{"group":"g","id":"","min_pending":0,"priority":9,"x":[{}]}"#, #"{"batch":1,"group":"g","priority":9}"#),
+        (
+            #"{"group":"g","id":"","min_pending":0,"priority":9,"x":[{}]}"#,
+            #"{"batch":1,"group":"g","priority":9}"#
+        ),
         (#"{"id":"a","min_ack_pending":2}"#, #"{"batch":1,"id":"0","min_ack_pending":2}"#),
         (
             #"{ "idle_heartbeat": 5, "no_wait": true, "expires": 10, "max_bytes": 3, "batch": 2 }"#,

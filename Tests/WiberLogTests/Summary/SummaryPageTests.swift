@@ -23,7 +23,9 @@ struct SummaryPageTests {
                 var body = MessageBody(payload: subject)
                 (body.subject, body.timeToLive) = (row.subject.map { _ in subject }, row.timeToLive)
                 let sequence = Sequence(row.sequence)
-                page.append(Message(sequence: sequence, time: .zero, lamport: 0, length: 1, body: body))
+                page.append(
+                    Message(sequence: sequence, time: .zero, lamport: 0, length: 1, body: body)
+                )
             }
         }
         return page.rows
@@ -36,7 +38,11 @@ struct SummaryPageTests {
         _ = try SummaryPage.forEachMessage(in: Chunk.control(header, bytes: bytes)) { message in
             let subject = message.body.subject.map { String(decoding: $0, as: UTF8.self) }
             found.append(
-                Row(sequence: message.sequence.rawValue, subject: subject, timeToLive: message.body.timeToLive)
+                Row(
+                    sequence: message.sequence.rawValue,
+                    subject: subject,
+                    timeToLive: message.body.timeToLive
+                )
             )
         }
         return found

@@ -11,7 +11,9 @@ struct BucketCaseTests {
     func `a watch lists all keys`(storage: String) {
         let harness = NodeHarness.keyValueBucket(history: 5, #""storage":"\#(storage)""#)
         harness.store(letters: "aabcde")
-        let watcher = harness.watcher(#""deliver_policy":"last_per_subject","filter_subject":"s.>""#)
+        let watcher = harness.watcher(
+            #""deliver_policy":"last_per_subject","filter_subject":"s.>""#
+        )
         #expect(watcher.replies.joined().number(of: "num_pending") == 5)
         #expect(watcher.pushed == ["s2/p4", "s3/p3", "s4/p2", "s5/p1", "s6/p0"])
     }
@@ -47,7 +49,13 @@ struct BucketCaseTests {
         let harness = NodeHarness.keyValueBucket(#""subject_delete_marker_ttl":1000000000"#)
         harness.store(letters: "aaaabbbb")
         let client = harness.natsClient(0)
-        _ = harness.publish(client, "s.a", "KV-Operation: PURGE", "Nats-Rollup: sub", "Nats-TTL: 1s")
+        _ = harness.publish(
+            client,
+            "s.a",
+            "KV-Operation: PURGE",
+            "Nats-Rollup: sub",
+            "Nats-TTL: 1s"
+        )
         for _ in 0..<2 {
             harness.run(for: .seconds(3))
             #expect(harness.extent() == "1 of 8...9")
@@ -77,7 +85,12 @@ struct BucketCaseTests {
     @Test func `purging a key with a wildcard purges all keys that match`() {
         let harness = NodeHarness.keyValueBucket(history: 5)
         harness.upload(["s.a", "s.a.x", "s.a.y", "s.a.y", "s.a.y.z"], size: 1)
-        _ = harness.publish(harness.natsClient(0), "s.a.*", "KV-Operation: PURGE", "Nats-Rollup: sub")
+        _ = harness.publish(
+            harness.natsClient(0),
+            "s.a.*",
+            "KV-Operation: PURGE",
+            "Nats-Rollup: sub"
+        )
         #expect(harness.extent() == "3 of 1...6")
         #expect(harness.revision(of: "s.a.y") == nil && harness.revision(of: "s.a.y.z") == 5)
     }

@@ -10,7 +10,10 @@ struct DeleteMarkerTests {
         (#""subject_delete_marker_ttl":-1"#, "TTL must not be negative"),
         (#""subject_delete_marker_ttl":999999999"#, "TTL must be at least 1 second"),
         (minute + #","pedantic":true"#, "cannot be set if message TTLs are disabled"),
-        (minute + #","pedantic":true,"allow_msg_ttl":true"#, "cannot be set if roll-ups are disabled"),
+        (
+            minute + #","pedantic":true,"allow_msg_ttl":true"#,
+            "cannot be set if roll-ups are disabled"
+        ),
     ])
     func `invalid settings are refused`(settings: String, text: String) {
         let reply = NodeHarness.stream().configure("UPDATE", settings)
@@ -19,7 +22,9 @@ struct DeleteMarkerTests {
 
     @Test func `markers turn on TTLs, rollups and purges`() {
         let info = NodeHarness.stream(Self.minute + #","deny_purge":true"#).streams("INFO.S")
-        let implied = [#""allow_msg_ttl":true"#, #""allow_rollup_hdrs":true"#, #""deny_purge":false"#]
+        let implied = [
+            #""allow_msg_ttl":true"#, #""allow_rollup_hdrs":true"#, #""deny_purge":false"#,
+        ]
         for setting in implied + [Self.minute] { #expect(info.contains(setting)) }
     }
 
@@ -47,11 +52,16 @@ struct DeleteMarkerTests {
     }
 
     @Test func `a TTL leaves a marker only if the subject has no other message`() {
-        let harness = NodeHarness.keyValueBucket(history: 5, #""subject_delete_marker_ttl":2500000000"#)
+        let harness = NodeHarness.keyValueBucket(
+            history: 5,
+            #""subject_delete_marker_ttl":2500000000"#
+        )
         let (client, watcher) = (harness.natsClient(0), harness.watcher())
         let short = "Nats-TTL: 1s"
         _ = harness.publish(client, "s.older")
-        for key in ["older", "newer", "both", "both"] { _ = harness.publish(client, "s.\(key)", short) }
+        for key in ["older", "newer", "both", "both"] {
+            _ = harness.publish(client, "s.\(key)", short)
+        }
         _ = harness.publish(client, "s.newer")
         harness.run(for: .milliseconds(1_500))
         // With a history, a TTL is raised to that of the markers, in whole seconds.
@@ -66,7 +76,9 @@ struct DeleteMarkerTests {
 
     /// nats-server 2.15 cannot store this marker, and keeps the expired message.
     @Test func `a full bucket stores a marker that is larger than the expired message`() {
-        let harness = NodeHarness.keyValueBucket(Self.minute + #","max_bytes":100,"max_msg_size":30"#)
+        let harness = NodeHarness.keyValueBucket(
+            Self.minute + #","max_bytes":100,"max_msg_size":30"#
+        )
         _ = harness.publish(harness.natsClient(0), "s.a", "Nats-TTL: 1s")
         harness.run(for: .seconds(2))
         #expect(harness.extent() == "1 of 2...2")
@@ -84,9 +96,16 @@ struct DeleteMarkerTests {
     }
 
     @Test(arguments: [false, true], [0, 40, 90] as [UInt64])
-    func `each key on disk gets exactly one marker when the leader fails`(byAge: Bool, delay: UInt64) throws {
+    func `each key on disk gets exactly one marker when the leader fails`(
+        byAge: Bool,
+        delay: UInt64
+    ) throws {
         let age = byAge ? #","max_age":10000000000"# : ""
-        let harness = NodeHarness.keyValueBucket(nodes: 3, history: byAge ? 5 : 1, Self.minute + age)
+        let harness = NodeHarness.keyValueBucket(
+            nodes: 3,
+            history: byAge ? 5 : 1,
+            Self.minute + age
+        )
         let keys = (0..<40).map { "s.\($0)" }
         harness.upload(keys, size: 2_000, headers: byAge ? "" : "Nats-TTL: 10\r\n")
         let leader = try #require(harness.leader("S"))

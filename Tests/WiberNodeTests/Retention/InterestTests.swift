@@ -15,7 +15,9 @@ struct InterestTests {
         harness.addConsumer(more: #""filter_subjects":["s.a","s.b"]"#)
         harness.store(letters: "abc")
         #expect(harness.contents() == [2, 2, 4])
-        #expect(harness.addConsumer(more: #""filter_subject":"s.a""#).number(of: "num_pending") == 1)
+        #expect(
+            harness.addConsumer(more: #""filter_subject":"s.a""#).number(of: "num_pending") == 1
+        )
         #expect(harness.contents() == [1, 2, 4])
     }
 

@@ -43,6 +43,8 @@ extension Worker {
 
     /// The deliveries as `s<sequence>/c<consumer sequence>/d<count>/p<pending>`.
     var deliveries: [String] {
-        ackSubjects.map { $0.split(separator: ".") }.map { "s\($0[5])/c\($0[6])/d\($0[4])/p\($0[8])" }
+        ackSubjects.map { $0.split(separator: ".") }.map {
+            "s\($0[5])/c\($0[6])/d\($0[4])/p\($0[8])"
+        }
     }
 }

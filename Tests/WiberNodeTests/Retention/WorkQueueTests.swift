@@ -39,8 +39,12 @@ struct WorkQueueTests {
     @Test func `consumers may not overlap, and must take and acknowledge every message`() {
         let harness = NodeHarness.stream(Self.policy)
         func code(_ name: String, _ more: String, ack: String = "explicit") -> UInt64? {
-            harness.addConsumer(name, #""durable_name":"\#(name)","ack_policy":"\#(ack)""#, more: more)
-                .number(of: "err_code")
+            harness.addConsumer(
+                name,
+                #""durable_name":"\#(name)","ack_policy":"\#(ack)""#,
+                more: more
+            )
+            .number(of: "err_code")
         }
         #expect(code("A", #""filter_subject":"s.a.b""#) == nil)
         #expect(code("B", #""filter_subject":"s.a.*""#) == 10_100)
@@ -94,7 +98,9 @@ struct WorkQueueTests {
         worker.send(subjects.dropFirst().map { "PUB \($0) 0\r\n\r\n" }.joined())
         harness.run(for: .milliseconds(200))
         #expect(harness.applied("S", 0)?.rawValue == before + 2)
-        worker.send("PUB \(subjects[0]) 0\r\n\r\n" + String(repeating: "PUB s.a 0\r\n\r\n", count: 300))
+        worker.send(
+            "PUB \(subjects[0]) 0\r\n\r\n" + String(repeating: "PUB s.a 0\r\n\r\n", count: 300)
+        )
         harness.slowReads = nil
         harness.run(for: .milliseconds(200))
         #expect(harness.contents() == [300, 301, 600])
@@ -104,7 +110,9 @@ struct WorkQueueTests {
         let (harness, worker) = queue("aa")
         let subjects = worker.take(2)
         worker.send("PUB \(subjects[0]) 0\r\n\r\n" + worker.request("$JS.API.STREAM.INFO.S"))
-        func count() -> UInt64? { worker.client.replies.lazy.compactMap { $0.number(of: "messages") }.first }
+        func count() -> UInt64? {
+            worker.client.replies.lazy.compactMap { $0.number(of: "messages") }.first
+        }
         #expect(harness.run { count() != nil } && count() == 1)
     }
 
@@ -152,7 +160,8 @@ struct WorkQueueTests {
         let harness = NodeHarness.stream(Self.policy)
         var (policy, hold) = (TopicChanges(), TopicChanges())
         (policy.retentionPolicy, hold.keepFrom) = (.limits, 1)
-        for (changes, text) in [(policy, "to or from work-queue"), (hold, "cannot have keep_from")] {
+        for (changes, text) in [(policy, "to or from work-queue"), (hold, "cannot have keep_from")]
+        {
             let outcome = harness.administer(at: 0, .updateTopic(name: "S", changes))
             #expect("\(String(describing: outcome))".contains(text))
         }

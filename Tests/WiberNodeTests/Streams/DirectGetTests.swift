@@ -79,13 +79,13 @@ struct DirectGetTests {
         let reader = DirectClient(harness, on: 0)
         #expect(reader.get(tail: ".s.a") == "s1=x")
         #expect(
-            reader.client.replies[3...7]
+            reader.client.replies[4...8]
                 == [
                     "NATS/1.0", "Colour: red", "Nats-Stream: S", "Nats-Subject: s.a",
                     "Nats-Sequence: 1",
                 ]
         )
-        #expect(reader.client.replies[8].hasPrefix("Nats-Time-Stamp: 2026-01-01T00:00:"))
+        #expect(reader.client.replies[9].hasPrefix("Nats-Time-Stamp: 2026-01-01T00:00:"))
         reader.send(#"{"no_hdr":true}"#, tail: ".s.a")
         #expect(harness.run { reader.client.messages == ["MSG ack.\(reader.client.name) 1 1"] })
     }

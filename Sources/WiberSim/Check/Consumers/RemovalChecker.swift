@@ -76,7 +76,9 @@ struct RemovalChecker {
 
     /// The messages that exist, although every consumer is done with them or ignores them.
     private var unneeded: [UInt64] {
-        let all = state.all.map { ($0.progress, SubjectSet(filters: $0.definition.configuration.filters)) }
+        let all = state.all.map {
+            ($0.progress, SubjectSet(filters: $0.definition.configuration.filters))
+        }
         return messages.live(in: 0..<UInt64.max, of: SubjectSet(filters: [])).filter { sequence in
             all.allSatisfy { progress, subjects in
                 sequence < progress.cursor.rawValue

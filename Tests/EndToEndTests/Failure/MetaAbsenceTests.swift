@@ -24,11 +24,15 @@ extension EndToEnd {
             }
             try succeed(node.run("topic add new"))
             try succeed(node.run("pub new young"))
-            // Large entries soon fill the first file of the write-ahead log.
-            let description = String(repeating: "x", count: 60_000)
+            // Large entries make a checkpoint due, which is synced once a WAL file is reused.
+            let padding = String(repeating: "x", count: 60_000)
+            for _ in 0..<8 {
+                try JetStreamClient(node).createStream(#""metadata":{"padding":"\#(padding)"}"#)
+                try succeed(node.run("topic rm S --force"))
+            }
+            try succeed(node.run("topic add filler"))
             try eventually("the meta log is shortened", within: .seconds(120)) {
-                try succeed(node.wiber("topic", "add", "brief", "--description", description))
-                try succeed(node.run("topic rm brief --force"))
+                try succeed(node.run("bench topic filler --messages 32 --size 500000 --window 4"))
                 return try !cluster.others(than: away).contains(where: startsAtFirstEntry)
             }
 

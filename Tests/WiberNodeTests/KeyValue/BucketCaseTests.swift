@@ -44,7 +44,7 @@ struct BucketCaseTests {
         #expect(harness.revision(of: "s.k") == 2)
     }
 
-    /// See #8505. After the crash, nats-server 2.15 brings the key back.
+    /// After the crash, nats-server 2.15 brings the key back (#8505).
     @Test func `a purged key stays purged after a crash`() {
         let harness = NodeHarness.keyValueBucket(#""subject_delete_marker_ttl":1000000000"#)
         harness.store(letters: "aaaabbbb")

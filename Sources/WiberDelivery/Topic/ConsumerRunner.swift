@@ -81,7 +81,9 @@ package final class ConsumerRunner: Job {
     /// Serves a pull request, which waits if it cannot be filled at once.
     package func pull(_ request: PullRequest, inbox: [UInt8]) {
         dispatcher.pull(request, inbox: inbox, horizon: topic.horizon, host)
-        if context.scheduler.hasBudget { run() } else { context.scheduler.wake(self) }
+        // Requests that arrive in the same turn must compete by priority, not by arrival.
+        let isRanked = dispatcher.configuration.priority.policy == .prioritized
+        if context.scheduler.hasBudget, !isRanked { run() } else { context.scheduler.wake(self) }
     }
 
     /// Applies an acknowledgement, and confirms it to `reply` once it is committed.

@@ -1,4 +1,4 @@
-"""Checks order by key and a pinned priority group through the Python client.
+"""Checks order by key and priority groups through the Python client.
 
     shared_consumer.py URL URL ...
 
@@ -86,10 +86,25 @@ async def pinned_client(connections):
     assert (await pull(first, id=pin))["Status"] == "423"
 
 
+async def prioritized(connection):
+    """Of two requests that arrive together, the later one goes first if its priority is lower."""
+    config = {"durable_name": "ranked", "priority_policy": "prioritized", "priority_groups": ["g"]}
+    body = json.dumps({"stream_name": "S", "config": config}).encode()
+    await connection.request("$JS.API.CONSUMER.CREATE.S.ranked", body, TIMEOUT)
+    inboxes = [await connection.subscribe(connection.new_inbox()) for _ in range(2)]
+    # The client sends both in one write, because it does not flush in between.
+    for inbox, priority in zip(inboxes, [5, 0]):
+        body = json.dumps({"group": "g", "priority": priority}).encode()
+        await connection.publish("$JS.API.CONSUMER.MSG.NEXT.S.ranked", body, inbox.subject)
+    sequences = [(await inbox.next_msg(TIMEOUT)).metadata.sequence.stream for inbox in inboxes]
+    assert sequences == [2, 1], sequences
+
+
 async def main(urls):
     connections = [await nats.connect(url) for url in urls]
     await order_by_key(connections)
     await pinned_client(connections)
+    await prioritized(connections[0])
 
 
 asyncio.run(main(sys.argv[1:]))

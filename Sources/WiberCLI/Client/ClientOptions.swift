@@ -46,15 +46,30 @@ struct ClientOptions: ParsableArguments {
     func guarded(_ body: () throws -> Void) throws {
         do {
             try body()
-        } catch let error as ClientError {
-            switch output {
-            case .text: Terminal.printError("wiber: \(error)")
-            case .json:
-                var fields = ["error": "\(error)"]
-                fields["code"] = error.code
-                Terminal.printJSON(fields)
-            }
-            throw ExitCode(1)
+        } catch {
+            throw reported(error)
         }
+    }
+
+    /// Runs an asynchronous command, and reports a failure in the same way.
+    func guarded(_ body: () async throws -> Void) async throws {
+        do {
+            try await body()
+        } catch {
+            throw reported(error)
+        }
+    }
+
+    /// Prints the failure of a client, and returns the error that ends the command.
+    private func reported(_ error: any Error) -> any Error {
+        guard let error = error as? ClientError else { return error }
+        switch output {
+        case .text: Terminal.printError("wiber: \(error)")
+        case .json:
+            var fields = ["error": "\(error)"]
+            fields["code"] = error.code
+            Terminal.printJSON(fields)
+        }
+        return ExitCode(1)
     }
 }

@@ -1,7 +1,8 @@
 // swift-tools-version:6.2
 import PackageDescription
 
-let settings: [SwiftSetting] = [
+/// The settings of the client library, which has no unsafe flags.
+let librarySettings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
     // A fresh clone resolves the newest minor releases. Their deprecations must not break the
     // build.
@@ -9,9 +10,10 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
-    // Only this package needs `@testable`. Dependencies compile faster without it.
-    .unsafeFlags(["-enable-testing"], .when(traits: ["Testable"])),
 ]
+
+// Only this package needs `@testable`. Dependencies compile faster without it.
+let settings = librarySettings + [.unsafeFlags(["-enable-testing"], .when(traits: ["Testable"]))]
 
 /// Optimizes a target in debug builds, and keeps the debug checks.
 ///
@@ -70,6 +72,7 @@ let package = Package(
             // Link zstd statically, so that the binary needs no library except libc.
             linkerSettings: [.linkedLibrary(":libzstd.a")]
         ),
+        .target(name: "WiberNATSProtocol", swiftSettings: librarySettings),
         pure("WiberBase", ["CWiber"]),
         pure("WiberTime", ["WiberBase"]),
         pure("WiberRaft", ["WiberBase"]),
@@ -221,7 +224,7 @@ let package = Package(
             name: "WiberAdminClient",
             dependencies: [
                 "WiberBackup", "WiberBase", "WiberConfig", "WiberConsumer", "WiberJetStream",
-                "WiberSubject", "WiberTopic", "WiberWire",
+                "WiberNATSProtocol", "WiberSubject", "WiberTopic", "WiberWire",
                 .product(name: "Crypto", package: "swift-crypto"),
             ],
             swiftSettings: settings
@@ -229,7 +232,7 @@ let package = Package(
         .target(
             name: "WiberBench",
             dependencies: [
-                "WiberAdminClient", "WiberBase", "WiberWire",
+                "WiberAdminClient", "WiberBase", "WiberNATSProtocol", "WiberWire",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
             swiftSettings: settings
@@ -331,6 +334,7 @@ let package = Package(
             exclude: ["Traces"]
         ),
         tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
+        tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
         tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),

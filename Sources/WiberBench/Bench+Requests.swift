@@ -1,5 +1,6 @@
 import Synchronization
 import WiberAdminClient
+import WiberNATSProtocol
 import WiberWire
 
 extension Bench {

@@ -16,6 +16,7 @@ struct PureTarget: CustomTestStringConvertible {
 struct PureTargetTests {
     /// The pure targets of ARCHITECTURE.md that are not layers of a shard.
     static let otherTargets = [
+        PureTarget("WiberNATSProtocol", []),
         PureTarget("WiberBase", ["CWiber"]),
         PureTarget("WiberTime", ["WiberBase"]),
         PureTarget("WiberRaft", ["WiberBase"]),

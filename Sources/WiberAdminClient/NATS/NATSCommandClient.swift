@@ -1,6 +1,6 @@
 import Foundation
 import WiberBase
-import WiberWire
+import WiberNATSProtocol
 
 /// A received NATS message that owns its bytes.
 package struct NATSMessage: Sendable, Equatable {

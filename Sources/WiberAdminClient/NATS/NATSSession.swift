@@ -1,6 +1,6 @@
 import Glibc
 import WiberConfig
-package import WiberWire
+package import WiberNATSProtocol
 
 /// A fast, single-threaded connection to any NATS server.
 ///

@@ -1,4 +1,5 @@
 package import WiberAdminClient
+import WiberNATSProtocol
 import WiberWire
 
 extension Bench {

@@ -1,6 +1,7 @@
 import Synchronization
 import WiberAdminClient
 import WiberBase
+import WiberNATSProtocol
 import WiberWire
 
 /// The requests of a key-value benchmark.

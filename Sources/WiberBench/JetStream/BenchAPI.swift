@@ -1,5 +1,6 @@
 import Foundation
 import WiberAdminClient
+import WiberNATSProtocol
 import WiberWire
 
 /// A connection for requests to the JetStream API of any NATS server.

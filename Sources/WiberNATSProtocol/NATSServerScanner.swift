@@ -1,5 +1,3 @@
-import WiberBase
-
 /// A message that a server delivers; byte ranges are borrowed from its bytes.
 public struct NATSDelivery {
     /// The subject to which the message was published.
@@ -51,8 +49,6 @@ public enum NATSServerStep {
 }
 
 /// Finds the operations in a NATS server's byte stream, however that stream is split.
-///
-/// This is the client's counterpart of ``NATSScanner``.
 public enum NATSServerScanner {
     /// The maximum size of a line in bytes, enough for an INFO that lists many servers.
     public static let lineMax = 64 << 10
@@ -82,7 +78,7 @@ public enum NATSServerScanner {
 
     private static func line(_ bytes: UnsafeRawBufferPointer) -> NATSServerStep {
         let longest = UnsafeRawBufferPointer(rebasing: bytes.prefix(lineMax))
-        guard let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: longest, from: 0) else {
+        guard let end = longest.firstIndex(of: UInt8(ascii: "\n")) else {
             return bytes.count < lineMax ? .needMore : .failed
         }
         let hasReturn = end > 0 && bytes[end - 1] == UInt8(ascii: "\r")
@@ -147,10 +143,13 @@ public enum NATSServerScanner {
     }
 
     private static func number(_ bytes: UnsafeRawBufferPointer, _ word: Range<Int>) -> Int? {
-        guard let number = NATSScanner.number(UnsafeRawBufferPointer(rebasing: bytes[word])),
-            number <= UInt64(messageMax)
-        else { return nil }
-        return Int(number)
+        guard word.count <= 9 else { return nil }
+        var number = 0
+        for byte in bytes[word] {
+            guard byte >= UInt8(ascii: "0"), byte <= UInt8(ascii: "9") else { return nil }
+            number = number * 10 + Int(byte - UInt8(ascii: "0"))
+        }
+        return number <= messageMax ? number : nil
     }
 
     /// Splits a control line at runs of spaces.

@@ -1,7 +1,6 @@
 import Testing
 import WiberBase
-
-@testable import WiberWire
+import WiberNATSProtocol
 
 @Suite("Operations in a NATS server's bytes")
 struct NATSServerScannerTests {

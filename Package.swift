@@ -45,7 +45,10 @@ func tests(
 
 let package = Package(
     name: "wiber",
-    products: [.executable(name: "wiber", targets: ["wiber"])],
+    products: [
+        .executable(name: "wiber", targets: ["wiber"]),
+        .library(name: "WiberEmbedded", targets: ["WiberEmbedded"]),
+    ],
     traits: [
         .trait(name: "Mutants", description: "Deliberate bugs, one at a time, for ./dev mutants."),
         .trait(name: "Testable", description: "An optimized build that tests can import."),
@@ -277,10 +280,19 @@ let package = Package(
         .target(
             name: "WiberDropIn",
             dependencies: [
-                "CWiber", "WiberBase", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
+                "WiberBase", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
                 "WiberShard", "WiberWire",
             ],
             swiftSettings: settings
+        ),
+        .target(
+            name: "WiberEmbedded",
+            dependencies: [
+                "WiberConfig", "WiberLog", "WiberNIO", "WiberServer", "WiberShard",
+                "WiberWire",
+                .product(name: "Logging", package: "swift-log"),
+            ],
+            swiftSettings: settings + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]
         ),
         .target(
             name: "WiberCLI",
@@ -444,6 +456,13 @@ let package = Package(
             "WiberDropInTests",
             [
                 "WiberBase", "WiberConfig", "WiberDropIn", "WiberShard",
+            ]
+        ),
+        tests(
+            "WiberEmbeddedTests",
+            [
+                "WiberAdminClient", "WiberEmbedded",
+                .product(name: "Logging", package: "swift-log"),
             ]
         ),
         tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),

@@ -7,6 +7,8 @@ import Yams
 /// Converts a YAML tree into a ``ClusterConfiguration``.
 struct ConfigurationParser {
     var reader = ConfigurationReader()
+    /// Whether the text describes an embedded node, whose program sets its address and directory.
+    var isEmbedded = false
     /// The tags of the nodes that were read, by id.
     private var tags: [String: [String]] = [:]
 
@@ -19,7 +21,8 @@ struct ConfigurationParser {
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
             "topics",
         ]
-        let keys = known + Self.clientLimitKeys
+        let excluded = isEmbedded ? ["nodes", "data_dir", "archive"] : []
+        let keys = known.filter { !excluded.contains($0) } + Self.clientLimitKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
         }
@@ -41,11 +44,12 @@ struct ConfigurationParser {
         configuration.clock = parseClock(fields["clock"])
         configuration.http = parseHTTP(fields["http"])
         configuration.lameDuck = parseLameDuck(fields["lame_duck"])
-        configuration.nodes = parseNodes(fields["nodes"], root)
+        configuration.nodes =
+            isEmbedded ? ClusterConfiguration.single().nodes : parseNodes(fields["nodes"], root)
         configuration.tags = tags
         configuration.advertisesNodes = reader.flag(fields["no_advertise"], "no_advertise") != true
         // Without a usable list of nodes, replica counts are checked only against the upper limit.
-        let count = fields["nodes"]?.sequence?.count ?? 0
+        let count = isEmbedded ? 1 : fields["nodes"]?.sequence?.count ?? 0
         let nodeCount = count == 0 ? 15 : min(count, 15)
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)

@@ -112,11 +112,15 @@ package struct ClusterConfiguration: Sendable {
     }
 
     /// Parses and validates YAML; `path` appears only in error messages.
+    ///
+    /// With `isEmbedded`, the text describes ``single(port:)`` and must not list nodes or directories.
     package static func parse(
         _ data: Data,
-        path: String
+        path: String,
+        isEmbedded: Bool = false
     ) throws(ConfigurationError) -> ClusterConfiguration {
         var parser = ConfigurationParser()
+        parser.isEmbedded = isEmbedded
         let root: Node
         do throws(ConfigurationError) {
             root = try Self.root(of: data, path: path)

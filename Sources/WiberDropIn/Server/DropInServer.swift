@@ -76,9 +76,10 @@ package struct DropInServer {
             return try await body(path + "/wiber")
         }
         let parent = FileManager.default.temporaryDirectory.path
-        let store = try TemporaryStore(in: parent)
+        let prefix = "wiber-nats-server-"
+        let store = try TemporaryStore(in: parent, prefix: prefix)
         defer { store.remove() }
-        Thread.detachNewThread { TemporaryStore.removeAbandoned(in: parent) }
+        Thread.detachNewThread { TemporaryStore.removeAbandoned(in: parent, prefix: prefix) }
         try await body(store.path)
     }
 

@@ -70,6 +70,15 @@ public final class DataDirectory: Sendable {
     /// Deletes `wiber.pid`, as the last step of an orderly shutdown.
     public func removeProcessID() { unlink(path + "/wiber.pid") }
 
+    /// Deletes `wiber.pid` and frees the directory for another node, in a process that goes on.
+    ///
+    /// Closing the lock's descriptor is not enough while a starting child process has a copy of it.
+    public func release() {
+        removeProcessID()
+        while disk.files.closeOldest() {}
+        flock(lock, LOCK_UN)
+    }
+
     /// The process ID in a directory's `wiber.pid`, which may be stale, or `nil` if there is none.
     public static func processID(in path: String) -> Int? {
         guard let bytes = try? PosixDisk(root: path).read("wiber.pid", at: 0, count: 32) else {

@@ -44,12 +44,15 @@ public struct ListenAddress: Sendable, CustomStringConvertible {
 public struct ListenError: Error, CustomStringConvertible {
     /// The address that could not be bound.
     public var address: ListenAddress
+    /// The cause alone, such as "Address already in use".
+    public var reason: String
     /// The cause, with advice for the operator.
     public var description: String
 
     /// Explains the error that binding `address` has thrown.
     public init(address: ListenAddress, cause: any Error) {
         self.address = address
+        reason = (cause as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(cause)"
         let key = address.purpose.key
         description =
             switch (cause as? IOError)?.errnoCode {

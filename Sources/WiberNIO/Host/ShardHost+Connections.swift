@@ -31,7 +31,7 @@ extension ShardHost {
             .childChannelOption(Self.tcp(TCP_KEEPINTVL), value: 15)
             .childChannelOption(Self.tcp(TCP_KEEPCNT), value: 4)
             .childChannelOption(.allowRemoteHalfClosure, value: origin == .client)
-            .childChannelOption(.writeBufferWaterMark, value: Self.clientWaterMark)
+            .childChannelOption(.writeBufferWaterMark, value: SocketBuffers.clientWaterMark)
             .childChannelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try self.accept(channel, origin) }
@@ -53,15 +53,6 @@ extension ShardHost {
             throw ListenError(address: address, cause: error)
         }
     }
-
-    private static let clientWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
-        low: 256 << 10,
-        high: 1 << 20
-    )
-    private static let linkWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
-        low: 4 << 20,
-        high: 16 << 20
-    )
 
     private static func tcp(_ option: Int32) -> ChannelOptions.Types.SocketOption {
         ChannelOptions.Types.SocketOption(
@@ -142,7 +133,7 @@ extension ShardHost {
             .channelOption(.socketOption(.so_keepalive), value: 1)
             .channelOption(Self.tcp(TCP_KEEPIDLE), value: 2)
             .channelOption(Self.tcp(TCP_KEEPINTVL), value: 2)
-            .channelOption(.writeBufferWaterMark, value: Self.linkWaterMark)
+            .channelOption(.writeBufferWaterMark, value: SocketBuffers.linkWaterMark)
             .channelOption(.recvAllocator, value: SocketBuffers.receiveAllocator)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -188,7 +179,7 @@ extension ShardHost {
     func received(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) {
         loop.assertInEventLoop()
         var rest = bytes
-        while !rest.isEmpty, connections[connection] != nil {
+        while !rest.isEmpty, connections[connection] != nil, failure == nil {
             let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(Self.pieceBytes))
             rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst(piece.count))
             core.receive(connection, piece, at: clock.time)

@@ -7,7 +7,7 @@ import WiberShard
 /// Runs the shard's blocking jobs on dedicated threads.
 extension ShardHost {
     func run(_ job: LogJob) {
-        logThread.submit { state in
+        threads.log.submit { state in
             guard state == .active else { return }
             do throws(DiskError) {
                 try job.run(on: self.disk)
@@ -19,7 +19,7 @@ extension ShardHost {
     }
 
     func run(_ job: FlushJob) {
-        flushThread.submit { state in
+        threads.flush.submit { state in
             guard state == .active else { return }
             do throws(DiskError) {
                 try job.run(on: self.disk)
@@ -31,7 +31,7 @@ extension ShardHost {
     }
 
     func run(_ job: MarkJob) {
-        markThread.submit { state in
+        threads.mark.submit { state in
             guard state == .active else { return }
             do throws(DiskError) {
                 try job.run(on: self.disk)
@@ -43,7 +43,7 @@ extension ShardHost {
     }
 
     func run(_ plan: ReadPlan, token: UInt64) {
-        readThread.submit { state in
+        threads.read.submit { state in
             guard state == .active else { return }
             let result = Result { () throws(LogError) in try plan.run(on: self.disk) }
             self.loop.execute { self.handle(.readCompleted(token: token, result)) }
@@ -51,7 +51,7 @@ extension ShardHost {
     }
 
     func run(_ plan: GroupRecovery, token: UInt64) {
-        readThread.submit { state in
+        threads.read.submit { state in
             guard state == .active else { return }
             let result = Result { () throws(LogError) in try plan.run(on: self.disk) }
             self.loop.execute { self.handle(.recoveryCompleted(token: token, result)) }
@@ -76,13 +76,13 @@ extension ShardHost {
     }
 
     private func end(because error: DiskError) {
-        callbacks.fatal(
+        fail(
             "\(error). The node is stopping because the state of its files is unknown."
                 + " Check the disk, then restart the node."
         )
     }
 
-    /// Retries after a full disk, and otherwise exits (docs/invariants.md, "Write errors").
+    /// Retries after a full disk, and otherwise halts (docs/invariants.md, "Write errors").
     private func failed(
         _ error: DiskError,
         _ job: DiskJob?,

@@ -1,12 +1,14 @@
 import NIOCore
 import NIOPosix
+import Synchronization
 import WiberBase
 public import WiberLog
 public import WiberNode
 public import WiberShard
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
-// `stop`, `close` and `inspect` hop there first. The threads use only `disk` and `callbacks`.
+// `stop`, `close` and `inspect` hop there first. The threads use only `disk`, `callbacks` and
+// `firstFailure`.
 /// Runs a shard on one event loop, with its sockets, its timer and its disk threads.
 public final class ShardHost: @unchecked Sendable {
     /// Handlers for the shard's log events and lifecycle.
@@ -15,7 +17,9 @@ public final class ShardHost: @unchecked Sendable {
         public var trace: @Sendable (TraceEvent) -> Void
         /// Whether to log each connection that opens or closes.
         public var tracesConnections: Bool
-        /// Receives the reason why the process must exit, on any thread.
+        /// Receives the reason why the shard has halted for good, on any thread.
+        ///
+        /// The receiver must end the process or call ``ShardHost/close(drainTime:)``.
         public var fatal: @Sendable (String) -> Void
         /// Called when an orderly shutdown is complete.
         public var stopped: @Sendable () -> Void
@@ -63,10 +67,7 @@ public final class ShardHost: @unchecked Sendable {
     let clock: SystemClock
     /// The maximum number of client connections.
     public let clientsMax: Int
-    let logThread = NIOThreadPool(numberOfThreads: 1)
-    let flushThread = NIOThreadPool(numberOfThreads: 1)
-    let markThread = NIOThreadPool(numberOfThreads: 1)
-    let readThread = NIOThreadPool(numberOfThreads: 1)
+    let threads = DiskThreads()
     let archive: ArchiveThreads?
     var connections: [ConnectionID: ConnectionHandler] = [:]
     /// Outgoing connections that are not open yet.
@@ -77,6 +78,7 @@ public final class ShardHost: @unchecked Sendable {
     var peerCount = 0
     let refusals = Refusals()
     let watchdog: Watchdog
+    private let firstFailure = AtomicLazyReference<ShardFailure>()
     var listeners: [any Channel] = []
     var clientListeners: [any Channel] = []
     var nextConnection: UInt64 = 2
@@ -129,7 +131,7 @@ public final class ShardHost: @unchecked Sendable {
         client: ListenAddress,
         peer: ListenAddress?
     ) async throws(ListenError) -> Ports {
-        startThreads()
+        threads.start()
         var ports = Ports(client: 0, peer: nil)
         if let peer { ports.peer = try await listen(peer, .peer) }
         ports.client = try await listen(client, .client)
@@ -148,7 +150,7 @@ public final class ShardHost: @unchecked Sendable {
         isDualStack: Bool,
         whenReadyOrAfter limit: Duration
     ) async throws(ListenError) -> Ports {
-        startThreads()
+        threads.start()
         startTurns()
         let deadline = ContinuousClock.now + limit
         while ContinuousClock.now < deadline,
@@ -162,10 +164,6 @@ public final class ShardHost: @unchecked Sendable {
             _ = try? await listen(ipv6, .client, isIPv6Only: true)
         }
         return Ports(client: try await listen(client, .client), peer: nil)
-    }
-
-    private func startThreads() {
-        for thread in [logThread, flushThread, markThread, readThread] { thread.start() }
     }
 
     private func startTurns() {
@@ -206,10 +204,7 @@ public final class ShardHost: @unchecked Sendable {
         }
         try? await all.get()
         timeout.cancel()
-        try? await logThread.shutdownGracefully()
-        try? await flushThread.shutdownGracefully()
-        try? await markThread.shutdownGracefully()
-        try? await readThread.shutdownGracefully()
+        await threads.stop()
         try? await group.shutdownGracefully()
     }
 
@@ -226,10 +221,20 @@ public final class ShardHost: @unchecked Sendable {
         return handlers.compactMap(\.channel)
     }
 
+    /// The reason why the shard has halted, or `nil` if it has not.
+    public var failure: ShardFailure? { firstFailure.load() }
+
+    /// Halts the shard from any thread, so that it gets no more events and has no more effects.
+    func fail(_ reason: String) {
+        _ = firstFailure.storeIfNil(ShardFailure(reason))
+        callbacks.fatal(reason)
+    }
+
     // MARK: Turns
 
     func handle(_ event: ShardEvent) {
         loop.preconditionInEventLoop()
+        guard failure == nil else { return abandonCommands() }
         core.handle(event, at: clock.time)
         scheduleTurn()
     }
@@ -248,11 +253,11 @@ public final class ShardHost: @unchecked Sendable {
 
     /// Ends the turn now and performs its effects, unless the host is closing.
     func runTurn() {
-        guard !isEnding else { return }
+        guard !isEnding, failure == nil else { return }
         isInTurn = true
         defer { isInTurn = false }
         core.endTurn(at: clock.time, effects: &effects)
-        for effect in effects { perform(effect) }
+        for effect in effects where failure == nil { perform(effect) }
         effects.removeAll(keepingCapacity: true)
         buffers.endTurn()
         for handler in unflushed { handler.flush() }
@@ -317,7 +322,7 @@ public final class ShardHost: @unchecked Sendable {
         case .runArchive(let token, let job): run(job, token: token)
         case .adminDone(let token, let outcome): commandDone(token, outcome)
         case .trace(let event): callbacks.trace(event)
-        case .fatal(let reason): callbacks.fatal(reason)
+        case .fatal(let reason): fail(reason)
         case .stopped: callbacks.stopped()
         }
     }

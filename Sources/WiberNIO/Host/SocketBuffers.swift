@@ -50,6 +50,14 @@ final class SocketBuffers {
         initial: 1_024,
         maximum: 256 << 10
     )
+    static let clientWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
+        low: 256 << 10,
+        high: 1 << 20
+    )
+    static let linkWaterMark = ChannelOptions.Types.WriteBufferWaterMark(
+        low: 4 << 20,
+        high: 16 << 20
+    )
     /// The most bytes that large receive buffers take together.
     private static let receiveBytesMax = 8 << 20
 

@@ -14,7 +14,7 @@ final class Watchdog: Sendable {
         /// Gets an event for the shard, on its event loop.
         var event: @Sendable (ShardEvent) -> Void
         var trace: @Sendable (TraceEvent) -> Void
-        /// Gets an error after which the process must end.
+        /// Gets an error after which the node must stop.
         var failure: @Sendable (DiskError) -> Void
     }
 
@@ -97,7 +97,8 @@ final class Watchdog: Sendable {
                 prober.async { self.probe(disk) }
             }
         }
-        ticker.asyncAfter(deadline: .now() + interval) { self.tick() }
+        // A stopped watchdog must not keep the disk's files open until its next tick.
+        ticker.asyncAfter(deadline: .now() + interval) { [weak self] in self?.tick() }
     }
 
     /// Sets a flag, and returns whether it was clear.

@@ -3,6 +3,7 @@ import Glibc
 import Synchronization
 import WiberBase
 import WiberHTTP
+import WiberShard
 
 /// Writes a node's log lines to standard error and to `console.log`.
 ///
@@ -51,6 +52,17 @@ final class LogSink: Sendable {
 
     /// The number of lines dropped because they could not be written fast enough.
     var droppedLines: UInt64 { (errors?.droppedLines ?? 0) + file.droppedLines }
+
+    /// ``droppedLines`` as a metric.
+    var droppedLinesMetric: Metric {
+        Metric(
+            name: "wiber_log_lines_dropped_total",
+            help: "Log lines dropped because the log output could not keep up.",
+            kind: .counter,
+            labels: [],
+            value: Double(droppedLines)
+        )
+    }
 
     /// Writes a line to both outputs.
     func write(_ line: String) {

@@ -4,6 +4,7 @@ import Logging
 import UnixSignals
 import WiberBase
 package import WiberConfig
+import WiberHTTP
 package import WiberLog
 import WiberNIO
 import WiberNode
@@ -121,25 +122,7 @@ package struct NodeRunner: Sendable {
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
         logStart(logger)
         do {
-            let events = AsyncStream<NodeEvent>.makeStream()
-            let clientsMax = FileLimit.raise().clients
-            if clientsMax < limits.connections {
-                logger.info(
-                    "client connections limited by `ulimit -n`",
-                    metadata: ["most": "\(clientsMax)"]
-                )
-            }
-            let (address, configuration) = resolveListenAddress(logger)
-            let core = try openShard(configuration, data.disk, logger, clientsMax)
-            let node = RunningNode(
-                address: address,
-                listeners: listeners,
-                host: makeHost(core, sink, logger, data, events.continuation, clientsMax),
-                sink: sink,
-                logger: logger,
-                settings: http,
-                version: configuration.version
-            )
+            let node = try open(data, in: ownProcess(sink, logger, data))
             let reloader = Reloader(
                 path: configurationPath,
                 read: readConfiguration,
@@ -154,10 +137,10 @@ package struct NodeRunner: Sendable {
                 for await _ in started.stream { await reloader.serve(maintenance, limits: limits) }
             }
             defer { reloading.cancel() }
-            try await node.run(until: stops, events) { ports in
-                started.continuation.yield()
-                ready(ports)
-            }
+            let ports = try await node.start()
+            started.continuation.yield()
+            ready(ports)
+            try await node.serve(until: stops)
         } catch {
             // The command prints the error to standard error.
             sink.writeToFile(format.fatalLine("\(error)"))
@@ -165,7 +148,32 @@ package struct NodeRunner: Sendable {
         }
     }
 
-    private func logStart(_ logger: Logger) {
+    /// Adjusts the process to the node, which is its only user and ends it after a failure.
+    private func ownProcess(
+        _ sink: LogSink,
+        _ logger: Logger,
+        _ data: DataDirectory
+    ) -> NodeSurroundings {
+        // A turn's buffers total a few megabytes at most. Returning them to the kernel costs a page
+        // fault per page on reuse, which lowers client-to-client throughput from 2.4 to 1.5 million
+        // messages per second.
+        wiber_keep_buffers(8 << 20)
+        return NodeSurroundings(
+            logger: logger,
+            files: FileLimit.raise(),
+            recentLines: sink.recent,
+            metrics: { ProcessMetrics.current + [sink.droppedLinesMetric] },
+            fatal: { reason in
+                ExitDeadline.set(seconds: 3)
+                sink.write(logFormat.fatalLine(reason))
+                sink.flush()
+                data.removeProcessID()
+                _exit(1)  // Without exit handlers: other threads still run.
+            }
+        )
+    }
+
+    func logStart(_ logger: Logger) {
         let file = configurationPath.map { Self.absolute($0) } ?? "none"
         logger.info(
             "starting wiber",
@@ -224,20 +232,22 @@ package struct NodeRunner: Sendable {
             )
     }
 
-    private func makeHost(
-        _ core: sending ShardCore,
-        _ sink: LogSink,
-        _ logger: Logger,
-        _ data: DataDirectory,
-        _ events: AsyncStream<NodeEvent>.Continuation,
-        _ clientsMax: Int
-    ) -> ShardHost {
-        // A turn's buffers total a few megabytes at most. Returning them to the kernel costs a page
-        // fault per page on reuse, which lowers client-to-client throughput from 2.4 to 1.5 million
-        // messages per second.
-        wiber_keep_buffers(8 << 20)
-        return ShardHost(
-            core: core,
+    // MARK: The data directory
+
+    /// Recovers the data, which blocks, and returns a node that has not started yet.
+    func open(_ data: DataDirectory, in surroundings: NodeSurroundings) throws -> RunningNode {
+        let logger = surroundings.logger
+        let events = AsyncStream<NodeEvent>.makeStream()
+        let clientsMax = surroundings.files.clients
+        if clientsMax < limits.connections {
+            logger.info(
+                "client connections limited by `ulimit -n`",
+                metadata: ["most": "\(clientsMax)"]
+            )
+        }
+        let (address, configuration) = resolveListenAddress(logger)
+        let host = ShardHost(
+            core: try openShard(configuration, data.disk, logger, clientsMax),
             disk: data.disk,
             archive: archive.map { DirectoryArchive($0) },
             clientsMax: clientsMax,
@@ -246,18 +256,22 @@ package struct NodeRunner: Sendable {
                 trace: { logger.log($0) },
                 tracesConnections: isVerbose,
                 fatal: { reason in
-                    ExitDeadline.set(seconds: 3)
-                    sink.write(logFormat.fatalLine(reason))
-                    sink.flush()
-                    data.removeProcessID()
-                    _exit(1)  // Without exit handlers: other threads still run.
+                    surroundings.fatal(reason)
+                    events.continuation.yield(.failed)
                 },
-                stopped: { events.yield(.stopped) }
+                stopped: { events.continuation.yield(.stopped) }
             )
         )
+        return RunningNode(
+            address: address,
+            listeners: listeners,
+            host: host,
+            surroundings: surroundings,
+            settings: http,
+            version: configuration.version,
+            events: events
+        )
     }
-
-    // MARK: The data directory
 
     private func openShard(
         _ configuration: NodeConfiguration,

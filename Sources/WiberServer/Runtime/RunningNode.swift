@@ -19,6 +19,7 @@ enum StopRequest: Sendable {
 enum NodeEvent: Sendable {
     case stopAsked(StopRequest)
     case stopped
+    case failed
     case overdue
 }
 
@@ -31,8 +32,9 @@ struct NodePorts: Sendable {
 }
 
 /// The node did not stop within its time limit.
-struct StopError: Error, CustomStringConvertible {
-    var description: String {
+package struct StopError: Error, CustomStringConvertible {
+    /// The cause and its consequences.
+    package var description: String {
         "The node could not shut down cleanly within 10 s because its disk is not"
             + " responding. Acknowledged messages are safe. The next start may take longer."
     }
@@ -46,42 +48,47 @@ struct RunningNode: Sendable {
     let address: NodeAddress
     let listeners: ListenerSettings
     let host: ShardHost
-    let sink: LogSink
-    let logger: Logger
+    let surroundings: NodeSurroundings
     let settings: HTTPSettings
     let version: String
+    let events: (stream: AsyncStream<NodeEvent>, continuation: AsyncStream<NodeEvent>.Continuation)
+    let http = HTTPServer()
 
-    /// Serves until `stops` yields a request, then shuts down.
+    private var logger: Logger { surroundings.logger }
+
+    /// Starts the shard and opens the ports.
+    ///
+    /// - Throws: `ListenError`, after which the node is closed.
+    func start() async throws -> NodePorts {
+        do {
+            return try await listen()
+        } catch {
+            await close()
+            throw error
+        }
+    }
+
+    /// Serves until `stops` yields a request or the shard fails, then shuts down and closes.
     ///
     /// In lame duck mode, the shutdown takes the configured duration.
     ///
-    /// - Throws: `ListenError`, or ``StopError``.
-    func run(
-        until stops: AsyncStream<StopRequest>,
-        _ events: (
-            stream: AsyncStream<NodeEvent>, continuation: AsyncStream<NodeEvent>.Continuation
-        ),
-        _ ready: @Sendable (NodePorts) -> Void
-    ) async throws {
-        let http = HTTPServer()
-        do {
-            ready(try await listen(http))
-            try await serve(until: stops, events)
-        } catch let error as StopError {
-            throw error  // Closing would wait for the hung disk.
-        } catch {
-            await http.stop()
-            await host.close()
-            throw error
-        }
+    /// - Throws: `ShardFailure`, or ``StopError``, after which the node is not closed.
+    func serve(until stops: AsyncStream<StopRequest>) async throws {
+        try await waitForEnd(stops)
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
-        await http.stop()
-        await host.close(drainTime: listeners.drainTime)
+        await close()
+        if let failure = host.failure { throw failure }
         logger.info("stopped")
     }
 
-    private func listen(_ http: HTTPServer) async throws -> NodePorts {
+    /// Closes the ports and connections, and waits for the threads to end.
+    func close() async {
+        await http.stop()
+        await host.close(drainTime: listeners.drainTime)
+    }
+
+    private func listen() async throws -> NodePorts {
         let ports = try await startHost()
         let httpHost: String? =
             switch listeners.http {
@@ -133,16 +140,12 @@ struct RunningNode: Sendable {
             ),
             settings: settings,
             version: version,
-            log: sink.recent
-        ) { [sink] in ProcessMetrics.current + [Self.droppedLines(sink)] }
+            log: surroundings.recentLines,
+            extraMetrics: surroundings.metrics
+        )
     }
 
-    private func serve(
-        until stops: AsyncStream<StopRequest>,
-        _ events: (
-            stream: AsyncStream<NodeEvent>, continuation: AsyncStream<NodeEvent>.Continuation
-        )
-    ) async throws {
+    private func waitForEnd(_ stops: AsyncStream<StopRequest>) async throws {
         let waiting = Task {
             for await request in stops { events.continuation.yield(.stopAsked(request)) }
         }
@@ -151,7 +154,7 @@ struct RunningNode: Sendable {
         defer { deadline?.cancel() }
         for await event in events.stream {
             switch event {
-            case .stopped: return
+            case .stopped, .failed: return
             case .overdue: throw StopError()
             case .stopAsked(.lameDuck): host.leave()
             case .stopAsked(.now):
@@ -163,15 +166,5 @@ struct RunningNode: Sendable {
                 }
             }
         }
-    }
-
-    private static func droppedLines(_ sink: LogSink) -> Metric {
-        Metric(
-            name: "wiber_log_lines_dropped_total",
-            help: "Log lines dropped because the log output could not keep up.",
-            kind: .counter,
-            labels: [],
-            value: Double(sink.droppedLines)
-        )
     }
 }

@@ -142,7 +142,7 @@ struct ShardHostTests {
         await test.host.close()
     }
 
-    @Test func `any other disk error ends the process with a one-line message`() async throws {
+    @Test func `any other disk error halts the shard with a one-line message`() async throws {
         let test = try await TestHost()
         let client = try test.client()
         try client.send("PUB notes a\n")
@@ -156,7 +156,14 @@ struct ShardHostTests {
         }
         #expect(reason.contains("Cannot write") && reason.contains("restart the node"))
         #expect(!reason.contains("\n"))
+        #expect(test.host.failure?.description == reason)
+
+        // A halted shard answers nothing, even if the disk works again.
+        test.disk.fail(with: nil)
+        try client.send("PING\n")
+        #expect(try await test.host.administer(.confirmState) != .done)
         await test.host.close()
+        #expect((try? client.line()) == nil)
     }
 
     @Test func `a client that quits and ends its input gets all of a long reply`() async throws {

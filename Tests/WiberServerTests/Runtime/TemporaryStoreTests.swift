@@ -1,7 +1,6 @@
 import Foundation
 import Testing
-
-@testable import WiberDropIn
+import WiberServer
 
 @Suite("Temporary store directories")
 struct TemporaryStoreTests {
@@ -19,10 +18,10 @@ struct TemporaryStoreTests {
             atPath: parent + "/wiber-nats-server-link",
             withDestinationPath: parent + "/other"
         )
-        let running = try TemporaryStore(in: parent)
+        let running = try TemporaryStore(in: parent, prefix: "wiber-nats-server-")
         try files.createDirectory(atPath: running.path + "/n1", withIntermediateDirectories: false)
 
-        TemporaryStore.removeAbandoned(in: parent)
+        TemporaryStore.removeAbandoned(in: parent, prefix: "wiber-nats-server-")
         #expect(files.fileExists(atPath: running.path + "/n1"))
         #expect(files.fileExists(atPath: parent + "/other/n1"))
         running.remove()

@@ -5,18 +5,23 @@ import Foundation
 ///
 /// The server holds a lock on the directory while it runs. A killed server cannot remove its
 /// directory, so a later server does that, once the lock is free.
-struct TemporaryStore {
-    private static let prefix = "wiber-nats-server-"
+package struct TemporaryStore: Sendable {
+    /// A failure to create the directory.
+    package struct Failure: Error, CustomStringConvertible {
+        /// The cause, with advice.
+        package let description: String
+    }
 
-    let path: String
+    /// The directory's absolute path.
+    package let path: String
     private let lock: Int32
 
-    /// Creates and locks an empty directory in `parent`.
-    init(in parent: String) throws(OptionError) {
-        path = "\(parent)/\(Self.prefix)\(UUID().uuidString)"
+    /// Creates and locks an empty directory in `parent`, whose name starts with `prefix`.
+    package init(in parent: String, prefix: String) throws(Failure) {
+        path = "\(parent)/\(prefix)\(UUID().uuidString)"
         guard mkdir(path, 0o700) == 0, let lock = Self.lock(path) else {
-            throw OptionError(
-                "Cannot create a temporary directory in \(parent):"
+            throw Failure(
+                description: "Cannot create a temporary directory in \(parent):"
                     + " \(String(cString: strerror(errno))). Set TMPDIR to a writable directory."
             )
         }
@@ -24,10 +29,10 @@ struct TemporaryStore {
     }
 
     /// Deletes the directory, after which the value must not be used.
-    func remove() { Self.remove(path, unlocking: lock) }
+    package func remove() { Self.remove(path, unlocking: lock) }
 
     /// Deletes the directories that killed servers of this user have left in `parent`.
-    static func removeAbandoned(in parent: String) {
+    package static func removeAbandoned(in parent: String, prefix: String) {
         func names(in path: String) -> [String] {
             (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
         }

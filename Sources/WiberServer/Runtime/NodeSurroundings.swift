@@ -1,0 +1,17 @@
+import Logging
+import WiberHTTP
+import WiberNIO
+import WiberShard
+
+/// The services that differ between a node that owns its process and a ``GuestNode``.
+struct NodeSurroundings: Sendable {
+    let logger: Logger
+    /// The node's shares of the limit on open files.
+    let files: FileLimit
+    /// The log lines that the console shows.
+    let recentLines: RecentLines
+    /// The metrics that the shard does not count.
+    let metrics: @Sendable () -> [Metric]
+    /// Receives the reason why the shard has halted, on any thread.
+    let fatal: @Sendable (String) -> Void
+}

@@ -1,0 +1,74 @@
+import Foundation
+import Testing
+import WiberEmbedded
+
+@Suite("The options of an embedded node", .timeLimit(.minutes(1)))
+struct OptionsTests {
+    @Test func `a port in use is an error`() async throws {
+        try await withWiberNode(.init(host: "0.0.0.0", httpPort: 0)) { node in
+            #expect(node.url == "nats://127.0.0.1:\(node.port)")
+            let client = try await startError(.init(port: node.port))
+            #expect(client.code == .cannotListen)
+            #expect(client.message.contains(":\(node.port): Address already in use"))
+            #expect(client.message.contains("`port`"))
+
+            let httpPort = try #require(node.httpURL.flatMap { URL(string: $0)?.port })
+            let http = try await startError(.init(httpPort: httpPort))
+            #expect(http.code == .cannotListen)
+            #expect(http.message.contains("`httpPort`"))
+        }
+    }
+
+    @Test func `a node listens on the given host and port`() async throws {
+        try await withWiberNode { other in
+            try await withWiberNode(.init(host: "127.0.0.2", port: other.port)) { node in
+                #expect(node.url == "nats://127.0.0.2:\(other.port)")
+            }
+        }
+    }
+
+    @Test func `a directory in use is an error that does not disturb its node`() async throws {
+        try await withWiberNode { node in
+            let error = try await startError(.init(directory: node.directory))
+            #expect(error.code == .directoryInUse)
+            #expect(error.message.contains("in use by a node in process \(getpid())"))
+            #expect(exists(node.directory + "/n1/wiber.pid"))
+            #expect(try await node.storeNote() == 1)
+        }
+    }
+
+    @Test func `a directory that cannot be created is an error`() async throws {
+        let error = try await startError(.init(directory: "/dev/null/data"))
+        #expect(error.code == .storageFailed)
+        #expect(error.message.contains("/dev/null/data"))
+    }
+
+    @Test func `a node that is not ready in time is an error, and frees its directory`()
+        async throws
+    {
+        try await withDirectory { path throws in
+            var options = EmbeddedNode.Options(directory: path)
+            options.configuration = "{disk_reserve: 1000TiB, topics: [{name: notes}]}"
+            options.readyTimeout = .zero
+            #expect(try await startError(options).code == .notReady)
+            #expect(
+                try await withWiberNode(.init(directory: path)) { try await $0.storeNote() } == 1
+            )
+        }
+    }
+
+    @Test(arguments: [
+        (EmbeddedNode.Options(port: 65_536), "Invalid `port` 65536"),
+        (EmbeddedNode.Options(httpPort: -1), "Invalid `httpPort` -1"),
+        (EmbeddedNode.Options(directory: ""), "`directory` is empty"),
+        (EmbeddedNode.Options(configuration: "\nmax_payload: big"), "configuration:2:14:"),
+        (EmbeddedNode.Options(configuration: "nodes: []"), "nodes"),
+        (EmbeddedNode.Options(configuration: "data_dir: data"), "data_dir"),
+        (EmbeddedNode.Options(configuration: "topics: [{name: a, replicas: 3}]"), "replicas"),
+    ])
+    func `an invalid option is named`(options: EmbeddedNode.Options, text: String) async throws {
+        let error = try await startError(options)
+        #expect(error.code == .invalidOptions)
+        #expect(error.message.contains(text), "\(error)")
+    }
+}

@@ -1,0 +1,38 @@
+import Foundation
+import Testing
+import WiberAdminClient
+import WiberEmbedded
+
+/// Runs `body` with the path of a directory that does not exist yet, and deletes it afterwards.
+func withDirectory(_ body: (String) async throws -> Void) async throws {
+    let path = FileManager.default.temporaryDirectory.path + "/wiber-test-\(UUID().uuidString)"
+    defer { try? FileManager.default.removeItem(atPath: path) }
+    try await body(path)
+}
+
+/// Starts a node that must not start, and returns the error.
+func startError(_ options: EmbeddedNode.Options) async throws -> EmbeddedNodeError {
+    let error = await #expect(throws: EmbeddedNodeError.self) {
+        try await withWiberNode(options) { _ in _ = Issue.record("the body ran") }
+    }
+    return try #require(error)
+}
+
+/// Returns once the task is cancelled.
+func cancellation() async {
+    let never = AsyncStream<Void>.makeStream()
+    for await _ in never.stream {}
+    never.continuation.finish()
+}
+
+func exists(_ path: String) -> Bool { FileManager.default.fileExists(atPath: path) }
+
+extension EmbeddedNode {
+    /// Stores a message in the topic `notes`, and returns its sequence.
+    func storeNote() async throws -> UInt64 {
+        let client = try Connection(ServerAddress(host: "127.0.0.1", port: port))
+        _ = try client.line()
+        try client.send(Array("PUB notes hello\n".utf8))
+        return try #require(UInt64(try client.line().dropFirst(3)))
+    }
+}

@@ -47,6 +47,7 @@ let package = Package(
     name: "wiber",
     products: [
         .executable(name: "wiber", targets: ["wiber"]),
+        .library(name: "WiberClient", targets: ["WiberClient"]),
         .library(name: "WiberEmbedded", targets: ["WiberEmbedded"]),
     ],
     traits: [
@@ -213,6 +214,20 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ],
             swiftSettings: settings
+        ),
+        .target(
+            name: "WiberClient",
+            dependencies: [
+                "WiberNATSProtocol",
+                .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ],
+            // Calls stay on the caller's actor, so a publish from the main actor costs no hop.
+            swiftSettings: librarySettings + [
+                .enableUpcomingFeature("NonisolatedNonsendingByDefault")
+            ]
         ),
         .target(name: "CConsole", cSettings: [.unsafeFlags(["-std=c23", "-Wall", "-Werror"])]),
         .target(

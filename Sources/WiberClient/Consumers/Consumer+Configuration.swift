@@ -1,0 +1,185 @@
+extension Consumer {
+    /// The settings of a consumer.
+    ///
+    /// `nil` selects the server's default.
+    public struct Configuration: Sendable, Equatable {
+        /// The acknowledgements that a consumer needs.
+        public enum AckPolicy: String, Sendable {
+            /// One for each message.
+            case explicit
+            /// One that also covers all earlier messages.
+            case all
+            /// None, so a message is delivered at most once.
+            case none
+        }
+
+        /// The part of a message that is its key.
+        public enum Key: Sendable, Hashable {
+            /// The whole subject.
+            case subject
+            /// One token of the subject, counting from 1.
+            case subjectToken(Int)
+            /// The value of the header with this name.
+            case header(String)
+        }
+
+        /// The rules for sharing messages among the workers of a priority group.
+        public enum PriorityPolicy: String, Sendable {
+            /// A worker can ask to get messages only while there is a backlog.
+            case overflow
+            /// One worker gets all messages, until it stops asking for them.
+            case pinnedClient = "pinned_client"
+            /// The waiting worker with the lowest priority number gets the messages.
+            case prioritized
+        }
+
+        var fields: JSON
+
+        init(fields: JSON) { self.fields = fields }
+
+        /// Creates the settings of a consumer that starts at the oldest message and needs acks.
+        ///
+        /// A consumer with a name is durable. One without gets a random name, and is deleted once
+        /// it has been unused for ``inactiveThreshold``.
+        public init(name: String? = nil, filters: [String] = []) {
+            fields = [
+                "name": JSON(name ?? UniqueID.make()), "durable_name": JSON(name),
+                "ack_policy": "explicit", "deliver_policy": "all",
+            ]
+            self.filters = filters
+            if name == nil { inactiveThreshold = .seconds(30) }
+        }
+
+        /// The consumer's name, which is unique in its topic.
+        public var name: String { fields["name"].text ?? fields["durable_name"].text ?? "" }
+
+        /// A description for people.
+        public var description: String? {
+            get { fields["description"].text }
+            set { fields["description"] = JSON(newValue) }
+        }
+
+        /// The subject patterns to deliver, which must not overlap; empty for all subjects.
+        public var filters: [String] {
+            get { fields["filter_subject"].text.map { [$0] } ?? fields["filter_subjects"].texts }
+            set {
+                fields["filter_subject"] = JSON(newValue.count == 1 ? newValue.first : nil)
+                fields["filter_subjects"] = JSON(newValue.count > 1 ? newValue : [])
+            }
+        }
+
+        /// The first message to deliver, which cannot change.
+        public var start: StartPosition {
+            get { StartPosition(fields) }
+            set { newValue.write(to: &fields) }
+        }
+
+        /// The acknowledgements that the consumer needs, which cannot change.
+        public var ackPolicy: AckPolicy {
+            get { fields["ack_policy"].text.flatMap(AckPolicy.init) ?? .none }
+            set { fields["ack_policy"] = JSON(newValue.rawValue) }
+        }
+
+        /// The time after which a message without an answer comes again; the default is 30 s.
+        public var ackWait: Duration? {
+            get { fields["ack_wait"].duration }
+            set { fields["ack_wait"] = JSON(newValue) }
+        }
+
+        /// The ack waits of the first, second and later deliveries, in place of ``ackWait``.
+        public var backoff: [Duration] {
+            get { fields["backoff"].elements.compactMap(\.duration) }
+            set { fields["backoff"] = newValue.isEmpty ? .null : .array(newValue.map { JSON($0) }) }
+        }
+
+        /// The number of deliveries after which the consumer gives up; by default, it never does.
+        public var maxDeliveries: Int? {
+            get { fields["max_deliver"].limit }
+            set { fields["max_deliver"] = JSON(newValue) }
+        }
+
+        /// The number of unacknowledged messages at which delivery pauses; the default is 1,000.
+        public var maxAckPending: Int? {
+            get { fields["max_ack_pending"].limit }
+            set { fields["max_ack_pending"] = JSON(newValue) }
+        }
+
+        /// The time without use after which the consumer is deleted.
+        public var inactiveThreshold: Duration? {
+            get { fields["inactive_threshold"].duration }
+            set { fields["inactive_threshold"] = JSON(newValue) }
+        }
+
+        /// Whether messages come without their payloads, and with the header `Nats-Msg-Size`.
+        public var headersOnly: Bool {
+            get { fields["headers_only"].flag ?? false }
+            set { fields["headers_only"] = JSON(newValue) }
+        }
+
+        /// The names of the priority groups, which need a ``priorityPolicy``.
+        public var priorityGroups: [String] {
+            get { fields["priority_groups"].texts }
+            set { fields["priority_groups"] = JSON(newValue) }
+        }
+
+        /// The rule for the workers of each priority group.
+        public var priorityPolicy: PriorityPolicy? {
+            get { fields["priority_policy"].text.flatMap(PriorityPolicy.init) }
+            set { fields["priority_policy"] = JSON(newValue?.rawValue) }
+        }
+
+        /// Your own labels, and the `wiber.` keys behind the following properties.
+        public var metadata: [String: String] {
+            get { fields["metadata"].fields.compactMapValues(\.text) }
+            set { fields["metadata"] = .object(newValue.mapValues(JSON.text)) }
+        }
+
+        // MARK: Only in Wiber
+
+        /// The topic that gets a copy of each message that the consumer gives up on.
+        ///
+        /// Only Wiber has this setting.
+        public var deadLetterTopic: String? {
+            get { metadata["wiber.dlq"] }
+            set { metadata["wiber.dlq"] = newValue }
+        }
+
+        /// The key by which messages are ordered: each waits until the last with its key is done.
+        ///
+        /// Only Wiber has this setting, and it cannot change.
+        public var keyOrder: Key? {
+            get {
+                guard let text = metadata["wiber.key"] else { return nil }
+                if text.hasPrefix("header:") { return .header(String(text.dropFirst(7))) }
+                return Int(text.dropFirst("subject:".count)).map(Key.subjectToken) ?? .subject
+            }
+            set {
+                metadata["wiber.key"] =
+                    switch newValue {
+                    case nil: nil
+                    case .subject: "subject"
+                    case .subjectToken(let position): "subject:\(position)"
+                    case .header(let name): "header:\(name)"
+                    }
+            }
+        }
+
+        /// How long to hold messages to sort them by event time, from 1 ms to 1 hour.
+        ///
+        /// With `nil`, they come in the order of their sequences. Only Wiber has this setting, and
+        /// it cannot change.
+        public var eventTimeWindow: Duration? {
+            get {
+                guard metadata["wiber.order"] == "event-time" else { return nil }
+                return metadata["wiber.order.window"].flatMap(Duration.init(settingText:))
+                    ?? .milliseconds(250)
+            }
+            set {
+                metadata["wiber.order"] = newValue == nil ? nil : "event-time"
+                metadata["wiber.order.window"] = newValue?.settingText
+            }
+        }
+
+        var needsWiber: Bool { metadata.keys.contains { $0.hasPrefix("wiber.") } }
+    }
+}

@@ -1,0 +1,176 @@
+import Synchronization
+
+/// A position in a topic that the server keeps, from which workers take and acknowledge messages.
+///
+/// Any number of workers can share a consumer. Each message goes to one of them, and comes again
+/// unless it is acknowledged in time.
+///
+/// ```swift
+/// for try await message in consumer.messages() {
+///     try await charge(message.payload.decode(Order.self))
+///     try await message.ack()
+/// }
+/// ```
+public struct Consumer: Sendable {
+    /// A worker's place in a priority group.
+    public struct Priority: Sendable {
+        /// The group's name; by default, the consumer's first group.
+        public var group: String?
+        /// With the policy `prioritized`, a number from 0 (first) to 9 (last).
+        public var level: Int?
+        /// With the policy `overflow`, the number of undelivered messages from which to get some.
+        public var minPending: Int?
+        /// With the policy `overflow`, the number of unacknowledged messages from which to get some.
+        public var minAckPending: Int?
+
+        /// Creates a priority, by default that of an ordinary worker.
+        public init(
+            group: String? = nil,
+            level: Int? = nil,
+            minPending: Int? = nil,
+            minAckPending: Int? = nil
+        ) {
+            self.group = group
+            self.level = level
+            self.minPending = minPending
+            self.minAckPending = minAckPending
+        }
+    }
+
+    /// The facts that all copies of one handle share.
+    final class Shared: Sendable {
+        let topic: Topic
+        let configuration: Configuration
+        let needsAnswers: Bool
+        /// The IDs under which the server has pinned this worker, by group.
+        let pins = Mutex<[String: String]>([:])
+
+        init(_ topic: Topic, _ configuration: Configuration) {
+            self.topic = topic
+            self.configuration = configuration
+            needsAnswers = configuration.ackPolicy != .none
+        }
+    }
+
+    let shared: Shared
+
+    init(_ topic: Topic, _ configuration: Configuration) { shared = Shared(topic, configuration) }
+
+    /// The topic that the consumer reads.
+    public var topic: Topic { shared.topic }
+    /// The settings at the time when this handle was made.
+    public var configuration: Configuration { shared.configuration }
+    /// The consumer's name.
+    public var name: String { configuration.name }
+
+    var needsAnswers: Bool { shared.needsAnswers }
+    var connection: Connection { topic.jetStream.client.connection }
+    /// The end of the consumer's API subjects.
+    var path: String { "\(topic.name).\(name)" }
+
+    // MARK: Consuming
+
+    /// Returns the messages as they arrive, through reconnects and changes of leader.
+    ///
+    /// The client fetches up to `maxInFlight` messages ahead. Their ack wait is already running, so
+    /// choose a small number for slow work. The sequence ends when the reading task is cancelled or
+    /// the client is closed. It then returns the unread messages, which counts as a delivery.
+    public func messages(
+        maxInFlight: Int = 100,
+        priority: Priority = Priority()
+    ) -> ConsumerMessages {
+        ConsumerMessages(consumer: self, maxInFlight: maxInFlight, priority: priority)
+    }
+
+    /// Waits for the next message; `nil` if none arrives in time.
+    ///
+    /// - Throws: The errors of ``fetch(_:within:priority:)``.
+    public func next(
+        within timeout: Duration = .seconds(5),
+        priority: Priority = Priority()
+    ) async throws -> TopicMessage? {
+        try await fetch(1, within: timeout, priority: priority).first
+    }
+
+    /// Returns `count` messages, or those that have arrived when the time is up.
+    ///
+    /// With a timeout of zero, it returns the messages that are available now. If the server does
+    /// not answer, the call can take two seconds longer than `timeout`.
+    ///
+    /// - Throws: ``WiberError/Code/consumerNotFound``, or a temporary error if the server was
+    ///   unavailable at the end. It does not throw once it has a message.
+    public func fetch(
+        _ count: Int,
+        within timeout: Duration = .seconds(5),
+        priority: Priority = Priority()
+    ) async throws -> [TopicMessage] {
+        guard count > 0 else { return [] }
+        let deadline = ContinuousClock.now + timeout
+        let puller = try Puller(self, priority: priority)
+        var messages: [TopicMessage] = []
+        do {
+            var isCutShort: Bool
+            repeat {
+                await puller.start(count: count - messages.count, expiry: deadline - .now)
+                while puller.isPulling, messages.count < count {
+                    switch await puller.next() {
+                    case .message(let message): messages.append(message)
+                    case .ended: break
+                    case .failed(let error): try await puller.recover(from: error, until: deadline)
+                    }
+                }
+                isCutShort = puller.wasLimited
+            } while messages.count < count && (.now < deadline || isCutShort)
+        } catch  where !messages.isEmpty {
+            // The next call reports a lasting problem.
+        }
+        return messages
+    }
+
+    // MARK: Managing
+
+    /// Returns the settings and the state.
+    ///
+    /// - Throws: ``WiberError/Code/consumerNotFound``
+    public func info() async throws -> Info {
+        let query: JSON = topic.jetStream.client.server.isWiber ? ["wiber_explain": true] : .null
+        return Info(try await topic.jetStream.call("CONSUMER.INFO.\(path)", query, .read))
+    }
+
+    /// Reads the settings, lets `change` edit them, and returns a handle with the stored result.
+    ///
+    /// - Throws: ``WiberError/Code/refused`` if a setting cannot change.
+    @discardableResult
+    public func update(_ change: (inout Configuration) throws -> Void) async throws -> Consumer {
+        var configuration = try await info().configuration
+        try change(&configuration)
+        return Consumer(topic, try await topic.store(configuration, action: "update").configuration)
+    }
+
+    /// Stops deliveries until a time.
+    public func pause(until end: UnixTime) async throws {
+        let query: JSON = ["pause_until": JSON(end)]
+        try await topic.jetStream.call("CONSUMER.PAUSE.\(path)", query, .repeatableWrite)
+    }
+
+    /// Ends a pause.
+    public func resume() async throws {
+        try await topic.jetStream.call("CONSUMER.PAUSE.\(path)", [:], .repeatableWrite)
+    }
+
+    /// Deletes the consumer, and leaves the topic's messages.
+    public func delete() async throws {
+        try await topic.jetStream.delete("CONSUMER.DELETE.\(path)", missing: .consumerNotFound)
+    }
+
+    /// Throws if the server confirms, in one attempt, that the consumer or its topic is gone.
+    func checkExists() async throws {
+        var jetStream = topic.jetStream
+        jetStream.timeout = Puller.grace
+        do {
+            try await jetStream.call("CONSUMER.INFO.\(path)", .null, .read)
+        } catch let error as WiberError where error.isTemporary || error.code == .permissionDenied {
+            return
+        }
+    }
+}

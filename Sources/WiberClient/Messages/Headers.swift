@@ -1,0 +1,87 @@
+/// The headers of a message, in their original order.
+///
+/// Names are case-sensitive, and a name can have several values. A name consists of printable ASCII
+/// without spaces or colons, and a value has no line breaks. A publish checks both rules.
+public struct Headers: Sendable, Hashable, RandomAccessCollection, ExpressibleByDictionaryLiteral {
+    /// One name with one value.
+    public struct Field: Sendable, Hashable {
+        /// The name.
+        public let name: String
+        /// The value.
+        public let value: String
+    }
+
+    private var fields: [Field] = []
+
+    /// Creates empty headers.
+    public init() {}
+
+    /// Creates headers from a literal, in which a name may be repeated.
+    public init(dictionaryLiteral elements: (String, String)...) {
+        fields = elements.map(Field.init)
+    }
+
+    /// The position of the first field.
+    public var startIndex: Int { 0 }
+    /// The position after the last field.
+    public var endIndex: Int { fields.count }
+    /// The field at a position.
+    public subscript(position: Int) -> Field { fields[position] }
+
+    /// The first value of a name; setting it replaces all values of that name.
+    public subscript(name: String) -> String? {
+        get { fields.first { $0.name == name }?.value }
+        set {
+            fields.removeAll { $0.name == name }
+            if let newValue { add(name, newValue) }
+        }
+    }
+
+    /// Returns all values of a name.
+    public func values(for name: String) -> [String] {
+        fields.filter { $0.name == name }.map(\.value)
+    }
+
+    /// Appends a value, and keeps the earlier values of the name.
+    public mutating func add(_ name: String, _ value: String) {
+        fields.append(Field(name: name, value: value))
+    }
+}
+
+extension Headers {
+    /// Parses a header block, and skips its first line and all lines without a name.
+    init(block: [UInt8]) {
+        var rest = block.drop { $0 != 10 }
+        while !rest.isEmpty {
+            var line = rest.dropFirst().prefix { $0 != 10 }
+            rest = rest[line.endIndex...]
+            if line.last == 13 { line.removeLast() }
+            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > line.startIndex else {
+                continue
+            }
+            let value = line[(colon + 1)...].drop { $0 == 32 || $0 == 9 }
+            add(
+                String(decoding: line[..<colon], as: UTF8.self),
+                String(decoding: value, as: UTF8.self)
+            )
+        }
+    }
+
+    /// Encodes the block that precedes a payload.
+    func block() throws -> [UInt8] {
+        var block = Array("NATS/1.0\r\n".utf8)
+        for field in fields {
+            let isName = field.name.utf8.allSatisfy { $0 > 32 && $0 < 127 && $0 != 58 }
+            let isValue = field.value.utf8.allSatisfy { $0 != 10 && $0 != 13 }
+            guard isName, isValue, !field.name.isEmpty else {
+                throw WiberError(
+                    .invalidArgument,
+                    "Invalid header \(field.name.debugDescription): a name has only printable ASCII"
+                        + " without spaces or colons, and a value has no line breaks."
+                )
+            }
+            block += "\(field.name): \(field.value)\r\n".utf8
+        }
+        return block + [13, 10]
+    }
+}

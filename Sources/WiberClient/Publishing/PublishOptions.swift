@@ -1,0 +1,80 @@
+/// The ID, the conditions and the properties of a message for a topic.
+///
+/// If a condition does not hold, the publish fails with ``WiberError/Code/conflict``.
+public struct PublishOptions: Sendable {
+    /// The earlier messages that a message replaces.
+    public enum Rollup: String, Sendable {
+        /// Those on the same subject.
+        case subject = "sub"
+        /// Those of the whole topic.
+        case all
+    }
+
+    /// The ID by which the topic recognizes a duplicate; by default, a random one.
+    ///
+    /// Set it to make a publish safe to repeat after an error, or after a restart of your program.
+    public var id: String?
+    /// Whether the client sends the message again when it cannot know that it was stored.
+    ///
+    /// This relies on the topic's deduplication. With `false`, the client generates no ID.
+    public var retries: Bool
+    /// When the event happened, for consumers with ``Consumer/Configuration/eventTimeWindow``.
+    public var eventTime: UnixTime?
+    /// The age at which the message is deleted, of at least one second.
+    ///
+    /// The topic needs ``Topic/Configuration/allowsMessageTimeToLive``.
+    public var timeToLive: Duration?
+    /// The earlier messages to delete, which needs ``Topic/Configuration/allowsRollup``.
+    public var rollup: Rollup?
+    /// The topic that must capture the subject.
+    public var expectedTopic: String?
+    /// The sequence that the topic's last message must have; 0 for none.
+    public var expectedLastSequence: UInt64?
+    /// The sequence that the last message on the subject must have; 0 for none.
+    public var expectedLastSubjectSequence: UInt64?
+    /// The ID that the topic's last message must have.
+    public var expectedLastID: String?
+
+    /// Creates options, by default those of a message without conditions.
+    public init(
+        id: String? = nil,
+        retries: Bool = true,
+        eventTime: UnixTime? = nil,
+        timeToLive: Duration? = nil,
+        rollup: Rollup? = nil,
+        expectedTopic: String? = nil,
+        expectedLastSequence: UInt64? = nil,
+        expectedLastSubjectSequence: UInt64? = nil,
+        expectedLastID: String? = nil
+    ) {
+        self.id = id
+        self.retries = retries
+        self.eventTime = eventTime
+        self.timeToLive = timeToLive
+        self.rollup = rollup
+        self.expectedTopic = expectedTopic
+        self.expectedLastSequence = expectedLastSequence
+        self.expectedLastSubjectSequence = expectedLastSubjectSequence
+        self.expectedLastID = expectedLastID
+    }
+
+    /// Returns the headers with those that express the options.
+    func applied(to headers: Headers) throws -> Headers {
+        var headers = headers
+        let id = id ?? headers["Nats-Msg-Id"] ?? (retries ? UniqueID.make() : nil)
+        // A server ignores an empty ID, which would make a retry unsafe.
+        guard id?.allSatisfy(\.isWhitespace) != true else {
+            throw WiberError(.invalidArgument, "A message ID must not be empty.")
+        }
+        let values = [
+            ("Nats-Msg-Id", id), ("Nats-Rollup", rollup?.rawValue),
+            ("Nats-TTL", timeToLive?.settingText), ("Nats-Expected-Stream", expectedTopic),
+            ("Nats-Expected-Last-Sequence", expectedLastSequence?.description),
+            ("Nats-Expected-Last-Subject-Sequence", expectedLastSubjectSequence?.description),
+            ("Nats-Expected-Last-Msg-Id", expectedLastID),
+            ("Wiber-Event-Time", eventTime?.description),
+        ]
+        for case (let name, let value?) in values { headers[name] = value }
+        return headers
+    }
+}

@@ -1,0 +1,63 @@
+/// A topic's acknowledgement of a message.
+///
+/// On Wiber, it means that a majority of the replicas has synced the message to disk.
+public struct PublishReceipt: Sendable, Hashable {
+    /// The topic that has stored the message.
+    public let topic: String
+    /// The message's position in the topic, starting at 1.
+    public let sequence: UInt64
+    /// Whether the topic already had the message, which a retry by the client can also cause.
+    public let isDuplicate: Bool
+}
+
+/// A message on its way to a topic.
+struct Publication {
+    private struct Acknowledgement: Decodable {
+        struct Refusal: Decodable {}
+
+        let stream: String?
+        let seq: UInt64?
+        let duplicate: Bool?
+        let hlc: String?
+        let lamport: String?
+        let error: Refusal?
+    }
+
+    let message: Outgoing
+    let isRepeatable: Bool
+    private let client: WiberClient
+
+    init(
+        _ subject: String,
+        _ payload: Payload,
+        _ headers: Headers,
+        _ options: PublishOptions,
+        from client: WiberClient
+    ) throws {
+        try Subjects.validate(subject)
+        message = try client.outgoing(subject, payload, try options.applied(to: headers))
+        isRepeatable = options.retries
+        self.client = client
+    }
+
+    /// Reads an acknowledgement or throws its error; `nil` if a subscriber sent the reply.
+    func receipt(in reply: Message) throws -> PublishReceipt? {
+        guard let ack = try? reply.payload.decode(Acknowledgement.self) else { return nil }
+        if ack.error != nil, let json = JSON(object: reply.payload.bytes),
+            json["error"]["err_code"] != .null,
+            let error = WiberError(response: json, to: "the message on '\(message.subject)'")
+        {
+            if error.serverCode == WiberError.badRequestCode {
+                client.causalClock.forgetIfRefused(error)
+            }
+            throw error.serverCode == WiberError.duplicateInProgressCode
+                ? error.afterSending : error
+        }
+        guard ack.error == nil, let topic = ack.stream, let sequence = ack.seq else { return nil }
+        if let time = ack.hlc.flatMap({ UInt64($0) }) {
+            let lamport = ack.lamport.flatMap { UInt64($0) } ?? 0
+            client.causalClock.merge(CausalPosition(time: time, lamport: lamport))
+        }
+        return PublishReceipt(topic: topic, sequence: sequence, isDuplicate: ack.duplicate ?? false)
+    }
+}

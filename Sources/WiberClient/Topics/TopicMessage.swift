@@ -1,0 +1,137 @@
+/// A message that a topic stores.
+///
+/// If it came from a ``Consumer``, answer it with ``ack(confirmed:)``, ``nak(after:confirmed:)`` or
+/// ``term(reason:confirmed:)``. Otherwise the consumer delivers it again.
+public struct TopicMessage: Sendable {
+    private let message: Message
+    /// The consumer that has delivered the message.
+    let consumer: Consumer?
+    /// Counts the consumer's deliveries, starting at 1.
+    let consumerSequence: UInt64
+
+    /// The name of the topic.
+    public let topic: String
+    /// The message's position in the topic, starting at 1.
+    public let sequence: UInt64
+    /// When the topic stored the message.
+    public let time: UnixTime
+    /// How often the consumer has delivered the message, including this time; 0 without one.
+    public let deliveryCount: UInt64
+    /// The number of later messages that the consumer had not delivered yet; 0 without one.
+    public let pending: UInt64
+
+    init(_ message: Message, in topic: Topic, sequence: UInt64, time: UnixTime) {
+        (self.message, self.topic, self.sequence, self.time) = (message, topic.name, sequence, time)
+        (consumer, consumerSequence, deliveryCount, pending) = (nil, 0, 0, 0)
+        noteReceived(by: topic.jetStream.client)
+    }
+
+    /// Reads the numbers in a delivery's reply subject; `nil` if it has none.
+    ///
+    /// The subject is `$JS.ACK.[domain.account.]topic.consumer.count.sequence.number.time.pending`.
+    init?(_ message: Message, from consumer: Consumer) {
+        guard let replyTo = message.replyTo, replyTo.utf8.starts(with: "$JS.ACK.".utf8),
+            replyTo.utf8.count <= Subjects.lineLengthMax
+        else { return nil }
+        let tokens = replyTo.utf8.split(separator: UInt8(ascii: "."))
+        let numbers = tokens.dropFirst(tokens.count == 9 ? 4 : 6).prefix(5)
+            .compactMap { UInt64(Substring($0)) }
+        guard numbers.count == 5 else { return nil }
+        (self.message, self.consumer, topic) = (message, consumer, consumer.topic.name)
+        (deliveryCount, sequence, consumerSequence) = (numbers[0], numbers[1], numbers[2])
+        (time, pending) = (UnixTime(nanoseconds: numbers[3]), numbers[4])
+        noteReceived(by: consumer.topic.jetStream.client)
+    }
+
+    /// The subject that the message was published to.
+    public var subject: String { message.subject }
+    /// The body.
+    public var payload: Payload { message.payload }
+    /// The headers, which are parsed on each access.
+    public var headers: Headers { message.headers }
+    /// The ID by which the topic recognizes duplicates, if the message has one.
+    public var id: String? { headers["Nats-Msg-Id"] }
+
+    /// When the event happened, if the publisher has set ``PublishOptions/eventTime``.
+    public var eventTime: UnixTime? {
+        headers["Wiber-Event-Time"].flatMap { text in
+            UInt64(text).map(UnixTime.init(nanoseconds:)) ?? UnixTime(rfc3339: text)
+        }
+    }
+
+    /// Whether the message has missed the consumer's ``Consumer/Configuration/eventTimeWindow``.
+    public var isLate: Bool { headers["Wiber-Late"] == "true" }
+
+    /// The origin of the message, if it is in a ``Consumer/Configuration/deadLetterTopic``.
+    public var deadLetter: DeadLetter? { DeadLetter(headers) }
+
+    var size: Int { message.size }
+
+    // MARK: Answering
+
+    /// Tells the consumer that the message is done.
+    ///
+    /// By default, it does not wait for the server, and a failure can cause another delivery. With
+    /// `confirmed`, it returns once the answer is durable.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` if no consumer has delivered the message.
+    public func ack(confirmed: Bool = false) async throws { try await answer("+ACK", confirmed) }
+
+    /// Asks the consumer to deliver the message again, at once or after a delay.
+    ///
+    /// `confirmed` and the errors are those of ``ack(confirmed:)``.
+    public func nak(after delay: Duration? = nil, confirmed: Bool = false) async throws {
+        let options = delay.map { #" {"delay":\#(max(0, $0.wholeNanoseconds))}"# } ?? ""
+        try await answer("-NAK" + options, confirmed)
+    }
+
+    /// Tells the consumer to give up on the message, which then becomes a dead letter.
+    ///
+    /// `confirmed` and the errors are those of ``ack(confirmed:)``.
+    public func term(reason: String? = nil, confirmed: Bool = false) async throws {
+        try await answer("+TERM" + (reason.map { " \($0)" } ?? ""), confirmed)
+    }
+
+    /// Restarts the message's ``Consumer/Configuration/ackWait``, because the work goes on.
+    public func inProgress() async throws { try await answer("+WPI", false) }
+
+    /// Returns a message that the application has not seen, without waiting.
+    func release() {
+        guard let consumer, consumer.needsAnswers, let subject = message.replyTo else { return }
+        // If this fails, the message comes again after its ack wait.
+        _ = try? consumer.connection.enqueue(Outgoing(subject, "-NAK"), replyTo: nil)
+    }
+
+    private func answer(_ text: String, _ isConfirmed: Bool) async throws {
+        guard let consumer, let subject = message.replyTo else {
+            throw WiberError(.invalidArgument, "Only a consumer's messages take an answer.")
+        }
+        guard consumer.needsAnswers else { return }
+        let (answer, jetStream) = (try Outgoing(subject, Payload(text)), consumer.topic.jetStream)
+        let (connection, timeout) = (consumer.connection, consumer.connection.options.timeout)
+        guard isConfirmed else {
+            guard try !connection.enqueue(answer, replyTo: nil) else { return }
+            return try await connection.send(answer, replyTo: nil, until: .now + timeout)
+        }
+        try await jetStream.retrying(.repeatableWrite) { deadline in
+            do {
+                let reply = try await connection.exchange(
+                    answer,
+                    until: deadline,
+                    patience: timeout
+                ) { $0 }
+                guard reply.status != nil else { return }
+                throw WiberError(.unavailable, "The consumer has no leader.").afterSending
+            } catch let error as WiberError where error.code == .noResponders {
+                try await consumer.checkExists()
+                throw WiberError(.unavailable, "The consumer has no leader.")
+            }
+        }
+    }
+
+    private func noteReceived(by client: WiberClient) {
+        guard client.connection.options.keepsCausalOrder else { return }
+        client.causalClock.merge(CausalPosition(time: time.nanoseconds))
+        _ = client.received(message)
+    }
+}

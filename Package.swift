@@ -67,13 +67,14 @@ let package = Package(
             traits: []
         ),
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.0"),
+        .package(url: "https://github.com/swift-server/async-http-client", from: "1.37.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
     targets: [
         .target(
             name: "CWiber",
             cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
-            // Link zstd statically, so that the binary needs no library except libc.
+            // Link zstd statically, so that the binary needs only the C and C++ runtimes.
             linkerSettings: [.linkedLibrary(":libzstd.a")]
         ),
         .target(name: "WiberNATSProtocol", swiftSettings: librarySettings),
@@ -243,7 +244,11 @@ let package = Package(
             dependencies: [
                 "WiberBackup", "WiberBase", "WiberConfig", "WiberConsumer", "WiberJetStream",
                 "WiberNATSProtocol", "WiberSubject", "WiberTopic", "WiberWire",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
             ],
             swiftSettings: settings
         ),
@@ -324,7 +329,13 @@ let package = Package(
             ],
             swiftSettings: settings
         ),
-        .executableTarget(name: "wiber", dependencies: ["WiberCLI"], swiftSettings: settings),
+        .executableTarget(
+            name: "wiber",
+            dependencies: ["WiberCLI"],
+            swiftSettings: settings,
+            // Keeps libz.so.1, which the binary never calls, out of its required libraries.
+            linkerSettings: [.unsafeFlags(["-L", Context.packageDirectory + "/packaging/stubs"])]
+        ),
         .executableTarget(
             name: "mutants",
             dependencies: ["WiberBase", "WiberModelCheck", "WiberSim"],

@@ -24,8 +24,8 @@ package struct BackupRun {
     /// The names of all topics, except those that are lost or being restored.
     ///
     /// - Throws: ``ClientError``, also if the node cannot confirm the list within 10 seconds.
-    package static func allTopics(_ client: LineClient) throws -> [String] {
-        let json = try client.readAll("/api/topics")
+    package static func allTopics(_ client: LineClient) async throws -> [String] {
+        let json = try await client.readAll("/api/topics")
         let list = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [[String: Any]]
         guard let list else { throw ClientError.unexpected(json) }
         return list.filter { $0["restoring"] == nil && $0["lost"] == nil }
@@ -41,31 +41,33 @@ package struct BackupRun {
     package mutating func run(
         _ topics: [String],
         areOptional: Bool = false
-    ) throws -> [ContentsBlock.Entry] {
+    ) async throws -> [ContentsBlock.Entry] {
+        let http = NodeHTTPClient(client.httpAddress, timeout: LineClient.readWait)
         for topic in topics {
-            let stream = try HTTPStream.get("/api/topics/\(topic.inURL)/backup", client.httpAddress)
+            let stream = try await http.follow("/api/topics/\(topic.inURL)/backup")
             guard stream.status == 200 else {
-                let text = try Self.errorMessage(stream.text())
-                guard areOptional, try !Self.allTopics(client).contains(topic) else {
+                let body = try await stream.text()
+                let text = NodeResponse.errorMessage(in: body) ?? String(body.prefix(200))
+                guard areOptional, try await !Self.allTopics(client).contains(topic) else {
                     throw ClientError.refused("Cannot back up topic \(topic). " + text)
                 }
                 deleted.append(topic)
                 continue
             }
             try target.begin(topic)
-            try read(topic, from: stream)
+            try await read(topic, from: stream)
             try target.end()
         }
         try target.finish(ContentsBlock(topics: check.topics))
         return check.topics
     }
 
-    private mutating func read(_ topic: String, from stream: HTTPStream) throws {
+    private mutating func read(_ topic: String, from stream: NodeResponse) async throws {
         var splitter = BlockSplitter()
         var progress = BackupProgress(topic: topic)
         do {
-            while let piece = try stream.next() {
-                splitter.append(piece)
+            while let piece = try await stream.next() {
+                splitter.append(piece[...])
                 while let (block, bytes) = try splitter.next() {
                     observe(try check.take(block), &progress)
                     try target.write(bytes)
@@ -85,11 +87,6 @@ package struct BackupRun {
     private func observe(_ item: BackupItem, _ progress: inout BackupProgress) {
         progress.add(item)
         observer(progress)
-    }
-
-    private static func errorMessage(_ json: String) -> String {
-        let object = try? JSONSerialization.jsonObject(with: Data(json.utf8)) as? [String: Any]
-        return object?["error"] as? String ?? String(json.prefix(200))
     }
 }
 

@@ -50,15 +50,15 @@ package struct BackupSource {
     /// - Throws: ``ClientError`` if the backup is damaged or incomplete, or the error of `visit`.
     package func forEachBlock(
         of topic: String? = nil,
-        _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
-    ) throws {
+        _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
+    ) async throws {
         do {
             switch location {
-            case .folder(let folder): try visitFolder(folder, topic, visit)
-            case .file: try visitFile(visit)
+            case .folder(let folder): try await visitFolder(folder, topic, visit)
+            case .file: try await visitFile(visit)
             case .stream(let descriptor):
                 var check = BackupCheck()
-                try Self.visit(descriptor, path, &check, visit)
+                try await Self.visit(descriptor, path, &check, visit)
                 guard check.isComplete else { throw BackupError.incomplete }
             }
         } catch let error as BackupError {
@@ -67,9 +67,11 @@ package struct BackupSource {
     }
 
     /// Reads a saved stream, or the file of one topic from a backup directory.
-    private func visitFile(_ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void) throws {
+    private func visitFile(
+        _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
+    ) async throws {
         var check = BackupCheck()
-        try Self.open(path) { try Self.visit($0, path, &check, visit) }
+        try await Self.open(path) { try await Self.visit($0, path, &check, visit) }
         if check.isComplete { return }
         guard check.isBetweenTopics, check.topics.count == 1 else { throw BackupError.incomplete }
         // A topic's file has the same bytes as a stream that was interrupted after its first topic.
@@ -90,14 +92,14 @@ package struct BackupSource {
     private func visitFolder(
         _ folder: String,
         _ topic: String?,
-        _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
-    ) throws {
-        let contents = try contents(of: folder)
+        _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
+    ) async throws {
+        let contents = try await contents(of: folder)
         for (index, entry) in contents.topics.enumerated() where topic ?? entry.name == entry.name {
             let path = folder + "/" + BackupFile.name(of: entry.name, index: index)
             do {
                 var check = BackupCheck()
-                try Self.open(path) { try Self.visit($0, path, &check, visit) }
+                try await Self.open(path) { try await Self.visit($0, path, &check, visit) }
                 guard check.isBetweenTopics else { throw BackupError.incomplete }
                 guard check.topics == [entry] else { throw BackupError.otherTopics }
             } catch let error as BackupError {
@@ -106,7 +108,7 @@ package struct BackupSource {
         }
     }
 
-    private func contents(of folder: String) throws -> ContentsBlock {
+    private func contents(of folder: String) async throws -> ContentsBlock {
         let path = folder + "/" + BackupFile.contents
         guard access(path, F_OK) == 0 else {
             throw ClientError.file(
@@ -117,7 +119,7 @@ package struct BackupSource {
             )
         }
         var found: ContentsBlock?
-        try Self.open(path) { descriptor in
+        try await Self.open(path) { descriptor in
             var splitter = BlockSplitter()
             while let piece = try Self.read(descriptor, path) {
                 guard found == nil else { throw BackupError.tooMuch }
@@ -135,23 +137,23 @@ package struct BackupSource {
         _ descriptor: Int32,
         _ path: String,
         _ check: inout BackupCheck,
-        _ visit: (BackupItem, ArraySlice<UInt8>) throws -> Void
-    ) throws {
+        _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
+    ) async throws {
         var splitter = BlockSplitter()
         while let piece = try read(descriptor, path) {
             splitter.append(piece)
             while let (block, bytes) = try splitter.next() {
-                try visit(try check.take(block), bytes)
+                try await visit(try check.take(block), bytes)
             }
         }
         guard !splitter.hasRest else { throw BackupError.incomplete }
     }
 
-    private static func open(_ path: String, _ body: (Int32) throws -> Void) throws {
+    private static func open(_ path: String, _ body: (Int32) async throws -> Void) async throws {
         let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw OutputFile.failure(path) }
         defer { close(descriptor) }
-        try body(descriptor)
+        try await body(descriptor)
     }
 
     private static func read(_ descriptor: Int32, _ path: String) throws -> ArraySlice<UInt8>? {

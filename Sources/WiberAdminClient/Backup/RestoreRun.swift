@@ -58,9 +58,9 @@ package struct RestoreRun {
     /// - Throws: ``ClientError``. Running the restore again resumes it.
     package mutating func run(
         _ source: BackupSource
-    ) throws -> [ContentsBlock.Entry] {
-        try source.forEachBlock(of: changes.topic) { item, bytes in
-            try take(item, bytes)
+    ) async throws -> [ContentsBlock.Entry] {
+        try await source.forEachBlock(of: changes.topic) { item, bytes in
+            try await take(item, bytes)
         }
         guard !done.isEmpty || !alreadyRestored.isEmpty || !refused.isEmpty else {
             let what = changes.topic.map { "topic \($0)" } ?? "any topics"
@@ -72,30 +72,30 @@ package struct RestoreRun {
         return done
     }
 
-    private mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) throws {
+    private mutating func take(_ item: BackupItem, _ bytes: ArraySlice<UInt8>) async throws {
         progress.add(item)
         switch item {
-        case .topic(let topic): try begin(topic, bytes)
+        case .topic(let topic): try await begin(topic, bytes)
         case .messages(let block):
             guard let target else { return }
-            if block.last.rawValue > restored { try post("import", bytes, target) }
+            if block.last.rawValue > restored { try await post("import", bytes, target) }
             observer(progress)
         case .consumers(let block):
             guard let target, !changes.omitsConsumers || block.hasPositions else { return }
-            try post("import", bytes, target)
+            try await post("import", bytes, target)
         case .end(var end, var entry):
             guard let target else { return }
             if changes.omitsConsumers { (end.consumers, entry.consumers) = (0, 0) }
             var writer = BlockWriter()
-            try post("import", writer.block(.end, end.payload)[...], target)
-            try finish(target)
+            try await post("import", writer.block(.end, end.payload)[...], target)
+            try await finish(target)
             entry.name = target
             done.append(entry)
         case .contents: break
         }
     }
 
-    private mutating func begin(_ topic: TopicBlock, _ bytes: ArraySlice<UInt8>) throws {
+    private mutating func begin(_ topic: TopicBlock, _ bytes: ArraySlice<UInt8>) async throws {
         let name = topic.configuration.name
         let isWanted = changes.topic ?? name == name
         target = isWanted ? changes.name ?? name : nil
@@ -103,20 +103,20 @@ package struct RestoreRun {
         progress.add(.topic(topic))
         policy = topic.configuration.stream.retentionPolicy
         guard let name = target else { return }
-        if let existing = try status(of: name), existing.backup == topic.backup.description,
+        if let existing = try await status(of: name), existing.backup == topic.backup.description,
             !existing.isRestoring
         {
             target = nil
             return alreadyRestored.append(name)
         }
         do {
-            try post("restore" + query, bytes, name)
+            try await post("restore" + query, bytes, name)
         } catch ClientError.refused(let text) where changes.topic == nil {
             // Usually another topic has this name. Continue with the remaining topics.
             target = nil
             return refused.append(text)
         }
-        restored = try status(of: name)?.last ?? 0
+        restored = try await status(of: name)?.last ?? 0
     }
 
     private var query: String {
@@ -130,34 +130,34 @@ package struct RestoreRun {
     }
 
     /// Ends the restore and opens the topic to clients.
-    private func finish(_ topic: String) throws {
+    private func finish(_ topic: String) async throws {
         // Retention deletes messages as soon as the restore ends, so change it first. Without its
         // consumers, an interest topic would delete all of them.
         if changes.keepsAll || changes.omitsConsumers && policy == .interest {
             let hold = changes.keepsAll ? #","keep_from":1"# : ""
             let json = #"{"retention":{"policy":"limits"}\#(hold)}"#
-            try withRetries { client in
+            try await withRetries { client in
                 let path = "/api/topics/\(topic.inURL)"
-                _ = try client.post(path, json: json, method: "PATCH")
+                _ = try await client.post(path, json: json, method: "PATCH")
             }
         }
         do {
-            try withRetries { client in
-                _ = try client.post("/api/topics/\(topic.inURL)/restored", json: "{}")
+            try await withRetries { client in
+                _ = try await client.post("/api/topics/\(topic.inURL)/restored", json: "{}")
             }
         } catch ClientError.refused(let text) {
             // The refusal may answer a retry of a request whose reply was lost.
-            guard let status = try status(of: topic), !status.isRestoring else {
+            guard let status = try await status(of: topic), !status.isRestoring else {
                 throw ClientError.refused(text)
             }
         }
     }
 
     /// A topic's status on one node; `nil` if the topic does not exist.
-    private func status(of topic: String) throws -> Status? {
+    private func status(of topic: String) async throws -> Status? {
         var found: Status?
-        try withRetries { client in
-            let json = try client.get("/api/topics/\(topic.inURL)")
+        try await withRetries { client in
+            let json = try await client.get("/api/topics/\(topic.inURL)")
             let object = try? JSONSerialization.jsonObject(with: Data(json.utf8))
             guard let fields = object as? [String: Any] else {
                 throw ClientError.unexpected(json)
@@ -179,19 +179,14 @@ package struct RestoreRun {
         var isRestoring: Bool
     }
 
-    private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) throws {
-        try withRetries { client in
+    private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
+        try await withRetries { client in
             let path = "/api/topics/\(topic.inURL)/\(what)"
-            let address = client.httpAddress
-            let answer = try HTTPClient.post(
-                path,
-                bytes: Array(bytes),
-                host: address.host,
-                port: address.port
-            )
+            let answer = try await NodeHTTPClient(client.httpAddress)
+                .send("POST", path, body: Array(bytes), type: "application/octet-stream")
+            let body = try await answer.text()
             guard answer.status != 200 else { return }
-            let object = try? JSONSerialization.jsonObject(with: Data(answer.body))
-            let text = (object as? [String: Any])?["error"] as? String
+            let text = NodeResponse.errorMessage(in: body)
             guard answer.status == 400 || answer.status == 404 else {
                 throw ClientError.unexpected(text ?? "HTTP \(answer.status)")
             }
@@ -204,17 +199,17 @@ package struct RestoreRun {
     /// Retries `body` until a node answers.
     ///
     /// Every request of a restore is idempotent.
-    private func withRetries(_ body: (LineClient) throws -> Void) throws {
+    private func withRetries(_ body: (LineClient) async throws -> Void) async throws {
         let start = ContinuousClock.now
         while true {
             do {
-                return try body(try LineClient(servers: servers))
+                return try await body(try LineClient(servers: servers))
             } catch let error as ClientError {
                 if case .refused = error { throw error }
                 guard (ContinuousClock.now - start) / .seconds(1) < Self.retrySeconds else {
                     throw error
                 }
-                Thread.sleep(forTimeInterval: 0.2)
+                try await Task.sleep(for: .milliseconds(200))
             }
         }
     }

@@ -197,26 +197,6 @@ package final class Connection {
         offset = 0
     }
 
-    /// Reads until the server closes the connection.
-    package func rest() throws -> [UInt8] {
-        while true {
-            guard buffer.count <= Self.lineLengthMax else {
-                throw ClientError.unexpected("more than \(Self.lineLengthMax) bytes")
-            }
-            do { try fill() } catch ClientError.closed { return Array(buffer[offset...]) }
-        }
-    }
-
-    /// Waits for at least one byte, and returns all buffered bytes.
-    func some() throws -> ArraySlice<UInt8> {
-        while offset == buffer.count { try fill() }
-        defer {
-            buffer = []
-            offset = 0
-        }
-        return buffer[offset...]
-    }
-
     private func fill() throws {
         if timeout > 0, !canRead(within: Int32(clamping: timeout * 1_000)) {
             throw ClientError.timeout(address: "\(address)", seconds: timeout)

@@ -58,7 +58,7 @@ extension LineClient {
     /// Creates the topic that a first `PUB` would create: one that captures only its own name.
     ///
     /// - Throws: ``ClientError``, also if the server has `auto_create_topics` turned off.
-    package func createImplicitTopic(_ name: String) throws {
+    package func createImplicitTopic(_ name: String) async throws {
         struct Policy: Decodable {
             let autoCreateTopics: Bool
 
@@ -71,8 +71,13 @@ extension LineClient {
             )
         }
         let body = try JSONSerialization.data(withJSONObject: ["name": name, "subjects": [name]])
-        let result = Result { try post("/api/topics", json: String(decoding: body, as: UTF8.self)) }
+        var failure: (any Error)?
+        do {
+            try await post("/api/topics", json: String(decoding: body, as: UTF8.self))
+        } catch {
+            failure = error
+        }
         // The lookup waits until this node knows the topic. Another publisher may have created it.
-        if try findTopic(name) == nil { _ = try result.get() }
+        if try findTopic(name) == nil, let failure { throw failure }
     }
 }

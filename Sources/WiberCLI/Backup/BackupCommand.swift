@@ -5,7 +5,7 @@ import WiberAdminClient
 import WiberBackup
 
 /// The command `wiber backup`.
-struct BackupCommand: ParsableCommand {
+struct BackupCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
         abstract: "Back up topics while they are in use, or verify a backup.",
@@ -53,14 +53,14 @@ struct BackupCommand: ParsableCommand {
         }
     }
 
-    func run() throws {
-        try client.guarded {
-            if let verify { return try check(BackupSource(verify)) }
-            try backUp(to: to ?? "-")
+    func run() async throws {
+        try await client.guarded {
+            if let verify { return try await check(BackupSource(verify)) }
+            try await backUp(to: to ?? "-")
         }
     }
 
-    private func backUp(to destination: String) throws {
+    private func backUp(to destination: String) async throws {
         let isStream = destination == "-"
         guard !isStream || isatty(STDOUT_FILENO) == 0 else {
             throw ClientError.refused(
@@ -68,13 +68,13 @@ struct BackupCommand: ParsableCommand {
             )
         }
         let line = try LineClient(servers: client.server)
-        let names = all ? try BackupRun.allTopics(line) : topics.map(\.text)
+        let names = all ? try await BackupRun.allTopics(line) : topics.map(\.text)
         guard !names.isEmpty else { throw ClientError.refused("There are no topics to back up.") }
         let target =
             isStream ? BackupTarget(stream: STDOUT_FILENO) : try BackupTarget(folder: destination)
         var report = BackupReport(doing: "Backing up")
         var run = BackupRun(client: line, target: target) { report.show($0) }
-        let saved = try run.run(names, areOptional: all)
+        let saved = try await run.run(names, areOptional: all)
         for name in run.deleted {
             Terminal.printError("Skipped topic \(name), which was deleted during the backup.")
         }
@@ -86,10 +86,10 @@ struct BackupCommand: ParsableCommand {
         }
     }
 
-    private func check(_ source: BackupSource) throws {
+    private func check(_ source: BackupSource) async throws {
         var report = BackupReport(doing: "Verifying")
         var found: [ContentsBlock.Entry] = []
-        try source.forEachBlock { item, _ in
+        try await source.forEachBlock { item, _ in
             report.show(item)
             if case .end(_, let entry) = item { found.append(entry) }
         }

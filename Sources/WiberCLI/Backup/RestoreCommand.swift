@@ -2,7 +2,7 @@ import ArgumentParser
 import WiberAdminClient
 
 /// The command `wiber restore`.
-struct RestoreCommand: ParsableCommand {
+struct RestoreCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
         abstract: "Restore topics from a backup, into any cluster.",
@@ -53,8 +53,8 @@ struct RestoreCommand: ParsableCommand {
         }
     }
 
-    func run() throws {
-        try client.guarded {
+    func run() async throws {
+        try await client.guarded {
             let backup = BackupSource(source)
             var changes = RestoreRun.Changes()
             changes.topic = topic?.text
@@ -66,11 +66,11 @@ struct RestoreCommand: ParsableCommand {
             if backup.isRereadable {
                 // Verify first, so that a damaged backup creates no topic.
                 var report = BackupReport(doing: "Verifying")
-                try backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
+                try await backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
             }
             var report = BackupReport(doing: "Restoring")
             var run = RestoreRun(servers: client.server, changes: changes) { report.show($0) }
-            let restored = try run.run(backup)
+            let restored = try await run.run(backup)
             for topic in run.alreadyRestored {
                 Terminal.printError(
                     "Skipped topic \(topic), which was already restored from this backup."

@@ -5,7 +5,7 @@ import WiberBench
 
 extension BenchCommand {
     /// The command `wiber bench lines`, which uses the text protocol.
-    struct Lines: ParsableCommand {
+    struct Lines: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "lines",
             abstract: "Publish to a topic over the text protocol, with acknowledgements.",
@@ -37,10 +37,10 @@ extension BenchCommand {
             }
         }
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                let before = flushes(line)
+                let before = await flushes(line)
                 var run = BenchmarkRun(
                     line,
                     request: Array("PUB \(topic) \(String(repeating: "x", count: size))\r\n".utf8),
@@ -51,14 +51,14 @@ extension BenchCommand {
                 defer { bar.finish() }
                 let seconds = try run.run { bar.show($0) }
                 bar.finish()
-                let after = flushes(line)
+                let after = await flushes(line)
                 show(run.latencies, seconds, before.flatMap { before in after.map { $0 - before } })
             }
         }
 
         /// The number of WAL syncs on the connected node; `nil` if the metric is unavailable.
-        private func flushes(_ line: LineClient) -> Double? {
-            (try? line.get("/metrics")).flatMap {
+        private func flushes(_ line: LineClient) async -> Double? {
+            (try? await line.get("/metrics")).flatMap {
                 MetricSample.value(of: "wiber_log_flushes_total", in: $0)
             }
         }

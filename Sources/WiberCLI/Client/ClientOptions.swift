@@ -17,6 +17,8 @@ struct OutputOptions: ParsableArguments {
     var format: OutputFormat { json ? .json : output }
 }
 
+// The two forms of `guarded` differ only in `async`, which the compiler resolves by context.
+// swift-format-ignore: AmbiguousTrailingClosureOverload
 /// The options of every command that talks to a server.
 struct ClientOptions: ParsableArguments {
     /// Looked up once, so that a command never reconnects to a different cluster.

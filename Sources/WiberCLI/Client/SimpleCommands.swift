@@ -38,7 +38,7 @@ struct Ping: ParsableCommand {
 }
 
 /// The command `wiber topics`.
-struct Topics: ParsableCommand {
+struct Topics: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "List the topics. Same as `wiber topic ls`.",
         discussion: """
@@ -49,11 +49,11 @@ struct Topics: ParsableCommand {
     )
     @OptionGroup var client: ClientOptions
 
-    func run() throws { try client.listTopics() }
+    func run() async throws { try await client.listTopics() }
 }
 
 /// The command `wiber stats`.
-struct Stats: ParsableCommand {
+struct Stats: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Show statistics for one topic, or for all topics.",
         discussion: """
@@ -67,8 +67,8 @@ struct Stats: ParsableCommand {
     @Argument(help: "The topic. (default: all topics)") var topic: ProtocolToken?
     @OptionGroup var client: ClientOptions
 
-    func run() throws {
-        guard let topic else { return try client.listTopics() }
+    func run() async throws {
+        guard let topic else { return try await client.listTopics() }
         try client.describe(topic)
     }
 }

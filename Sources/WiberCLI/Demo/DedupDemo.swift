@@ -23,11 +23,11 @@ struct DedupDemo: AsyncParsableCommand {
         let settings = "topics: [{ name: payments }, { name: readings, dedup: { by: content } }]"
         try await DemoCommand.perform(settings: settings) { cluster in
             let demo = DemoSession(cluster: cluster)
-            try demo.waitUntilHealthy()
+            try await demo.waitUntilHealthy()
             try Self.retry(demo)
-            let survivors = try Self.retryAfterFailover(demo)
-            try Self.useAnotherID(demo, survivors)
-            try Self.compareContent(demo, survivors)
+            let survivors = try await Self.retryAfterFailover(demo)
+            try await Self.useAnotherID(demo, survivors)
+            try await Self.compareContent(demo, survivors)
         }
     }
 
@@ -44,13 +44,15 @@ struct DedupDemo: AsyncParsableCommand {
     }
 
     /// Returns the nodes that are still running.
-    private static func retryAfterFailover(_ demo: DemoSession) throws -> [TemporaryCluster.Node] {
+    private static func retryAfterFailover(
+        _ demo: DemoSession
+    ) async throws -> [TemporaryCluster.Node] {
         DemoCommand.pause(seconds: 2)
-        let leader = try demo.leader(of: "payments", among: demo.cluster.nodes)
+        let leader = try await demo.leader(of: "payments", among: demo.cluster.nodes)
         try DemoCommand.say("2. Kill the topic's leader, \(leader.name), and retry once more.")
         try demo.kill([leader])
         let survivors = demo.cluster.nodes.filter { $0.name != leader.name }
-        let successor = try demo.leader(of: "payments", among: survivors)
+        let successor = try await demo.leader(of: "payments", among: survivors)
         try demo.publish(payment, to: "payments", id: "pay-1", expecting: 1, isDuplicate: true)
         try DemoCommand.say(
             "The new leader, \(successor.name), knows the ID because IDs are part of the"
@@ -59,29 +61,32 @@ struct DedupDemo: AsyncParsableCommand {
         return survivors
     }
 
-    private static func useAnotherID(_ demo: DemoSession, _ nodes: [TemporaryCluster.Node]) throws {
+    private static func useAnotherID(
+        _ demo: DemoSession,
+        _ nodes: [TemporaryCluster.Node]
+    ) async throws {
         try DemoCommand.step("3. The same text with a different ID is a different message.")
         try demo.publish(payment, to: "payments", id: "pay-2", expecting: 2)
         try demo.wiber("topic", "view", "payments")
-        try demo.verify("payments", has: [payment, payment], on: nodes)
+        try await demo.verify("payments", has: [payment, payment], on: nodes)
         try DemoCommand.say("Four publishes with two IDs stored two messages.")
     }
 
     private static func compareContent(
         _ demo: DemoSession,
         _ nodes: [TemporaryCluster.Node]
-    ) throws {
+    ) async throws {
         try DemoCommand.step(
             """
             4. Some producers cannot set an ID. The topic 'readings' compares the content instead,
             like a topic created with `wiber topic add readings --dedup content`.
             """
         )
-        _ = try demo.leader(of: "readings", among: nodes)
+        _ = try await demo.leader(of: "readings", among: nodes)
         try demo.publish(readings[0], to: "readings", expecting: 1)
         try demo.publish(readings[0], to: "readings", expecting: 1, isDuplicate: true)
         try demo.publish(readings[1], to: "readings", expecting: 2)
-        try demo.verify("readings", has: readings, on: nodes)
+        try await demo.verify("readings", has: readings, on: nodes)
         try DemoCommand.say(
             """
             Three publishes stored two messages.

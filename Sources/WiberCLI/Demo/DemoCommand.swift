@@ -19,7 +19,7 @@ struct DemoCommand: AsyncParsableCommand {
     static func perform(
         environments: [[String: String]] = [[:], [:], [:]],
         settings: String,
-        _ body: @escaping @Sendable (TemporaryCluster) throws -> Void
+        _ body: @escaping @Sendable (TemporaryCluster) async throws -> Void
     ) async throws {
         do {
             try await TemporaryCluster.run(environments: environments, settings: settings, body)

@@ -55,21 +55,21 @@ struct DemoSession {
         cluster.kill(nodes)
     }
 
-    func restart(_ nodes: [TemporaryCluster.Node]) throws {
+    func restart(_ nodes: [TemporaryCluster.Node]) async throws {
         let commands = nodes.map {
             "wiber serve --config cluster.yaml --node \($0.name) --data . &"
         }
         try show(commands.joined(separator: "\n$ "))
-        try cluster.restart(nodes)
+        try await cluster.restart(nodes)
     }
 
     /// Waits until every node sees all nodes up and all replicas in sync.
-    func waitUntilHealthy() throws {
+    func waitUntilHealthy() async throws {
         for node in cluster.nodes {
-            try cluster.wait(for: "\(node.name) to see all replicas in sync") {
-                () throws -> Bool? in
+            try await cluster.wait(for: "\(node.name) to see all replicas in sync") {
+                () async throws -> Bool? in
                 let line = try LineClient(servers: node.server)
-                let nodes = try Terminal.object(try line.read("/api/cluster"))["nodes"]
+                let nodes = try Terminal.object(try await line.read("/api/cluster"))["nodes"]
                 let peers = (nodes as? [[String: Any]] ?? []).map { NodeOverview($0) }
                 let topics = try Terminal.list(try line.request("TOPICS")).map { TopicOverview($0) }
                 let isInSync = topics.allSatisfy { $0.replicas.allSatisfy { $0.isInSync == true } }
@@ -82,8 +82,8 @@ struct DemoSession {
     func leader(
         of topic: String,
         among nodes: [TemporaryCluster.Node]
-    ) throws -> TemporaryCluster.Node {
-        try cluster.wait(for: "a leader of \(topic)") { () throws -> TemporaryCluster.Node? in
+    ) async throws -> TemporaryCluster.Node {
+        try await cluster.wait(for: "a leader of \(topic)") { () throws -> TemporaryCluster.Node? in
             let names = try nodes.map { node in
                 let stats = try LineClient(servers: node.server).request("STATS \(topic)")
                 return TopicOverview(try Terminal.object(stats)).leader
@@ -93,9 +93,13 @@ struct DemoSession {
     }
 
     /// Checks that the replica on each of `nodes` has exactly these payloads, in this order.
-    func verify(_ topic: String, has payloads: [String], on nodes: [TemporaryCluster.Node]) throws {
+    func verify(
+        _ topic: String,
+        has payloads: [String],
+        on nodes: [TemporaryCluster.Node]
+    ) async throws {
         for node in nodes {
-            let page = try cluster.wait(for: "\(node.name) to serve \(topic)") {
+            let page = try await cluster.wait(for: "\(node.name) to serve \(topic)") {
                 () throws -> HistoryPage? in
                 let reply = try LineClient(servers: node.server).request("HISTORY \(topic)")
                 return try HistoryPage.decode(reply)

@@ -22,13 +22,13 @@ struct FailoverDemo: AsyncParsableCommand {
         try DemoCommand.say("Starting three nodes. Each has a replica of the topic 'orders'.")
         try await DemoCommand.perform(settings: "topics: [{ name: orders }]") { cluster in
             let demo = DemoSession(cluster: cluster)
-            try demo.waitUntilHealthy()
+            try await demo.waitUntilHealthy()
             try Self.publish(demo)
-            let leader = try demo.leader(of: "orders", among: cluster.nodes)
+            let leader = try await demo.leader(of: "orders", among: cluster.nodes)
             let survivors = cluster.nodes.filter { $0.name != leader.name }
-            try Self.kill(leader, leaving: survivors, demo)
-            try Self.read(from: survivors, demo)
-            try Self.restart(leader, demo)
+            try await Self.kill(leader, leaving: survivors, demo)
+            try await Self.read(from: survivors, demo)
+            try await Self.restart(leader, demo)
         }
     }
 
@@ -49,7 +49,7 @@ struct FailoverDemo: AsyncParsableCommand {
         _ leader: TemporaryCluster.Node,
         leaving survivors: [TemporaryCluster.Node],
         _ demo: DemoSession
-    ) throws {
+    ) async throws {
         try DemoCommand.step(
             """
             2. Kill the leader, \(leader.name), without warning. At the same moment, a producer \
@@ -60,11 +60,12 @@ struct FailoverDemo: AsyncParsableCommand {
         let producer = try LineClient(servers: survivors[0].server)
         let start = ContinuousClock.now
         try demo.kill([leader])
-        try demo.cluster.wait(for: "a new leader to store a message") { () throws -> String? in
+        try await demo.cluster.wait(for: "a new leader to store a message") {
+            () throws -> String? in
             try producer.request("PUBID orders order-4 \(orders[3])")
         }
         let gap = Int((ContinuousClock.now - start) / .milliseconds(1))
-        let successor = try demo.leader(of: "orders", among: survivors)
+        let successor = try await demo.leader(of: "orders", among: survivors)
         try DemoCommand.say(
             """
             The two remaining nodes are a majority, and elected \(successor.name) as the leader.
@@ -72,7 +73,7 @@ struct FailoverDemo: AsyncParsableCommand {
             """
         )
         // A follower shows the old leader's report until the new leader has sent its own.
-        try demo.cluster.wait(for: "the topic to be reported as under-replicated") {
+        try await demo.cluster.wait(for: "the topic to be reported as under-replicated") {
             () throws -> Bool? in
             let topic = TopicOverview(try Terminal.object(try producer.request("STATS orders")))
             return topic.health == .underReplicated ? true : nil
@@ -80,19 +81,22 @@ struct FailoverDemo: AsyncParsableCommand {
         try demo.wiber("topic", "ls")
     }
 
-    private static func read(from survivors: [TemporaryCluster.Node], _ demo: DemoSession) throws {
+    private static func read(
+        from survivors: [TemporaryCluster.Node],
+        _ demo: DemoSession
+    ) async throws {
         try DemoCommand.step("3. Read the topic while the old leader is still down.")
         try demo.wiber("topic", "view", "orders")
-        try demo.verify("orders", has: orders, on: survivors)
+        try await demo.verify("orders", has: orders, on: survivors)
         try DemoCommand.say("Nothing was lost. Both nodes have all four messages, each once.")
     }
 
-    private static func restart(_ node: TemporaryCluster.Node, _ demo: DemoSession) throws {
+    private static func restart(_ node: TemporaryCluster.Node, _ demo: DemoSession) async throws {
         try DemoCommand.step("4. Start \(node.name) again. It has missed the fourth message.")
-        try demo.restart([node])
-        try demo.waitUntilHealthy()
+        try await demo.restart([node])
+        try await demo.waitUntilHealthy()
         try demo.wiber("cluster", "status")
-        try demo.verify("orders", has: orders, on: demo.cluster.nodes)
+        try await demo.verify("orders", has: orders, on: demo.cluster.nodes)
         try DemoCommand.say("\(node.name) has caught up. All three nodes have all four messages.")
     }
 }

@@ -32,11 +32,11 @@ struct StorageDemo: AsyncParsableCommand {
             let demo = DemoSession(cluster: cluster)
             let victim = cluster.nodes[2]
             let files = NodeFiles(clusterDirectory: cluster.directory, node: victim.name)
-            try demo.waitUntilHealthy()
-            try Self.showFiles(files, demo)
-            try Self.crashAll(demo)
-            try Self.corrupt(victim, files, demo)
-            try Self.repair(victim, files, demo)
+            try await demo.waitUntilHealthy()
+            try await Self.showFiles(files, demo)
+            try await Self.crashAll(demo)
+            try await Self.corrupt(victim, files, demo)
+            try await Self.repair(victim, files, demo)
         }
     }
 
@@ -46,22 +46,22 @@ struct StorageDemo: AsyncParsableCommand {
         _ number: Int,
         awaiting files: NodeFiles,
         _ demo: DemoSession
-    ) throws -> NodeFiles.Location {
+    ) async throws -> NodeFiles.Location {
         try demo.publish(orders[number - 1], to: "orders", expecting: number)
-        return try demo.cluster.wait(for: "\(files.node) to write message \(number)") {
+        return try await demo.cluster.wait(for: "\(files.node) to write message \(number)") {
             try files.findInLog(orders[number - 1])
         }
     }
 
-    private static func showFiles(_ files: NodeFiles, _ demo: DemoSession) throws {
+    private static func showFiles(_ files: NodeFiles, _ demo: DemoSession) async throws {
         try DemoCommand.say(
             """
             1. Publish two messages. Each node appends them to its write-ahead log and syncs it.
             A message is acknowledged when two of the three nodes have done so.
             """
         )
-        let first = try publish(1, awaiting: files, demo)
-        try publish(2, awaiting: files, demo)
+        let first = try await publish(1, awaiting: files, demo)
+        try await publish(2, awaiting: files, demo)
         let rows = try files.list().compactMap { file -> [String]? in
             let kind = String(file.path.split(separator: "/")[1])
             return purposes[kind].map { [file.path, Units.bytes(file.size), $0] }
@@ -76,13 +76,13 @@ struct StorageDemo: AsyncParsableCommand {
         try DemoCommand.say("Later, messages move from this log to segment files for each topic.")
     }
 
-    private static func crashAll(_ demo: DemoSession) throws {
+    private static func crashAll(_ demo: DemoSession) async throws {
         try DemoCommand.step("2. Kill all three nodes at once, and start them again.")
         try demo.kill(demo.cluster.nodes)
-        try demo.restart(demo.cluster.nodes)
-        try demo.waitUntilHealthy()
+        try await demo.restart(demo.cluster.nodes)
+        try await demo.waitUntilHealthy()
         try demo.wiber("topic", "view", "orders")
-        try demo.verify("orders", has: Array(orders.prefix(2)), on: demo.cluster.nodes)
+        try await demo.verify("orders", has: Array(orders.prefix(2)), on: demo.cluster.nodes)
         try DemoCommand.say(
             "Each node replayed its write-ahead log. Both messages are still there."
         )
@@ -92,16 +92,16 @@ struct StorageDemo: AsyncParsableCommand {
         _ node: TemporaryCluster.Node,
         _ files: NodeFiles,
         _ demo: DemoSession
-    ) throws {
+    ) async throws {
         try DemoCommand.step(
             """
             3. Publish two more messages. Then kill \(node.name) and change one byte on its disk,
             as a failing disk might: order 3 now says 90 EUR instead of 30 EUR.
             """
         )
-        let order = try publish(3, awaiting: files, demo)
+        let order = try await publish(3, awaiting: files, demo)
         // Without a later write, the node would treat the damage as a torn write.
-        try publish(4, awaiting: files, demo)
+        try await publish(4, awaiting: files, demo)
         try demo.kill([node])
         let digit = NodeFiles.Location(path: order.path, offset: order.offset + "order 3: ".count)
         try files.overwrite(digit, with: "9")
@@ -114,10 +114,10 @@ struct StorageDemo: AsyncParsableCommand {
         _ node: TemporaryCluster.Node,
         _ files: NodeFiles,
         _ demo: DemoSession
-    ) throws {
+    ) async throws {
         try DemoCommand.step("4. Start \(node.name) on its corrupt data.")
-        try demo.restart([node])
-        let lines = try demo.cluster.wait(for: "the repair") { () throws -> [String]? in
+        try await demo.restart([node])
+        let lines = try await demo.cluster.wait(for: "the repair") { () throws -> [String]? in
             let lines = try files.logLines(containing: ["damaged", "repaired"])
             return lines.contains { $0.contains("group repaired") } ? lines : nil
         }
@@ -125,7 +125,7 @@ struct StorageDemo: AsyncParsableCommand {
             "grep -E \"damaged|repaired\" \(node.name)/logs/console.log",
             lines.joined(separator: "\n")
         )
-        try demo.verify("orders", has: orders, on: demo.cluster.nodes)
+        try await demo.verify("orders", has: orders, on: demo.cluster.nodes)
         try demo.wiber("topic", "view", "orders", "--server", node.server)
         try DemoCommand.say(
             """

@@ -51,23 +51,24 @@ struct TimeDemo: AsyncParsableCommand {
             settings: "topics: [{ name: orders }]"
         ) { cluster in
             let lines = try cluster.nodes.map { try LineClient(servers: $0.server) }
-            try Self.showClocks(cluster, lines[0])
-            try Self.publish(cluster, lines)
+            try await Self.showClocks(cluster, lines[0])
+            try await Self.publish(cluster, lines)
             try Self.showOrders(cluster)
         }
     }
 
-    private static func showClocks(_ cluster: TemporaryCluster, _ line: LineClient) throws {
+    private static func showClocks(_ cluster: TemporaryCluster, _ line: LineClient) async throws {
         try DemoCommand.say("1. The nodes measure each other's clocks.\n\n$ wiber time")
-        let overview = try cluster.wait(for: "the wrong clock to be found") {
-            () throws -> TimeOverview? in
-            let overview = try TimeOverview.decode(try line.read("/timez"))
+        let overview = try await cluster.wait(for: "the wrong clock to be found") {
+            () async throws -> TimeOverview? in
+            let overview = try TimeOverview.decode(try await line.read("/timez"))
             let states = overview.peers.sorted { $0.node < $1.node }.map(\.state)
             let isSettled = overview.quality == "synchronized" && overview.state != "unsynchronized"
             return isSettled && states.last == "outlier" ? overview : nil
         }
         try DemoCommand.say(overview.text)
-        let leader = try cluster.wait(for: "a leader with a good clock") { () throws -> String? in
+        let leader = try await cluster.wait(for: "a leader with a good clock") {
+            () throws -> String? in
             let leader = try Terminal.object(try line.request("STATS orders"))["leader"] as? String
             return leader == "n3" ? nil : leader
         }
@@ -80,7 +81,7 @@ struct TimeDemo: AsyncParsableCommand {
         )
     }
 
-    private static func publish(_ cluster: TemporaryCluster, _ lines: [LineClient]) throws {
+    private static func publish(_ cluster: TemporaryCluster, _ lines: [LineClient]) async throws {
         try DemoCommand.step(
             """
             2. Three producers report the steps of one order, each through a different node.
@@ -92,7 +93,7 @@ struct TimeDemo: AsyncParsableCommand {
         for event in events {
             let time = start + event.milliseconds * 1_000_000
             let request = "PUBAT orders.\(event.producer) \(time) \(event.text)"
-            try cluster.wait(for: "a message to be stored") { () throws -> String? in
+            try await cluster.wait(for: "a message to be stored") { () throws -> String? in
                 try lines[event.node].request(request)
             }
         }

@@ -336,7 +336,7 @@ final class ClusterLauncher: Sendable {
         var watch = ClusterWatch(nodes: configuration.nodes)
         while !Task.isCancelled {
             let start = ContinuousClock.now
-            let lines = watch.poll()
+            let lines = await watch.poll()
             if !lines.isEmpty { events.continuation.yield(.changes(lines)) }
             let rest = Duration.milliseconds(lines.isEmpty ? 1_000 : 400)
             let pause = max(rest, (ContinuousClock.now - start) * 10)

@@ -20,20 +20,18 @@ struct ClusterWatch {
     /// Polls all nodes.
     ///
     /// - Returns: one line for each change.
-    mutating func poll() -> [String] {
+    mutating func poll() async -> [String] {
         var states: [String: NodeState] = [:]
         for node in nodes {
-            guard
-                let answer = try? HTTPClient.get(
-                    "/metrics",
-                    host: node.host,
-                    port: node.httpPort,
-                    timeout: 1
-                )
-            else { continue }
-            states[node.name] = NodeState(metrics: String(decoding: answer.body, as: UTF8.self))
+            let http = NodeHTTPClient(
+                ServerAddress(host: node.host, port: node.httpPort),
+                timeout: 1
+            )
+            guard let metrics = try? await http.send("GET", "/metrics").text() else { continue }
+            states[node.name] = NodeState(metrics: metrics)
         }
-        return changes(to: states)
+        // A cancelled request says nothing about its node.
+        return Task.isCancelled ? [] : changes(to: states)
     }
 
     /// Describes the changes since the last call.

@@ -19,7 +19,7 @@ final class LauncherRoutes: Sendable {
 
     private let launcher: ClusterLauncher
     private let configuration: ClusterConfiguration
-    private let calls = BlockingCalls(limit: 64)
+    private let calls = CallLimit(64)
     /// The node that answered last.
     ///
     /// Staying with it keeps the console's view steady.
@@ -117,7 +117,7 @@ final class LauncherRoutes: Sendable {
         return await calls.respond {
             for node in nodes {
                 do {
-                    let response = try Response.forwarding(
+                    let response = try await Response.forwarding(
                         method,
                         target,
                         body: body,
@@ -129,6 +129,8 @@ final class LauncherRoutes: Sendable {
                     return response
                 } catch ClientError.unreachable {
                     continue
+                } catch ClientError.refused(let text) {
+                    return .error(.badRequest, text)
                 } catch {
                     // The node may have made the change, so only a read is sent again.
                     guard method != .get else { continue }

@@ -5,7 +5,9 @@ import Synchronization
 ///
 /// The kernel ties a child's parent-death signal to the *thread* that created the child. A child of
 /// a pool thread would receive the signal when the pool retires that thread.
-final class SpawnThread: Sendable {
+///
+/// A task that prefers this executor may block without holding up other tasks.
+final class SpawnThread: TaskExecutor {
     private typealias Job = @Sendable () -> Void
 
     private let jobs = Mutex<[Job]>([])
@@ -28,8 +30,17 @@ final class SpawnThread: Sendable {
         _ body: @escaping @Sendable () throws -> Value
     ) async throws -> Value {
         try await withCheckedThrowingContinuation { continuation in
-            jobs.withLock { $0.append { continuation.resume(with: Result(catching: body)) } }
-            isWaiting.signal()
+            add { continuation.resume(with: Result(catching: body)) }
         }
+    }
+
+    func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        add { [self] in job.runSynchronously(on: asUnownedTaskExecutor()) }
+    }
+
+    private func add(_ job: @escaping Job) {
+        jobs.withLock { $0.append(job) }
+        isWaiting.signal()
     }
 }

@@ -77,7 +77,7 @@ final class TemporaryCluster: Sendable {
     static func run(
         environments: [[String: String]],
         settings: String,
-        _ body: @escaping @Sendable (TemporaryCluster) throws -> Void
+        _ body: @escaping @Sendable (TemporaryCluster) async throws -> Void
     ) async throws {
         // A closed pipe must fail the write, and not end the process before it has cleaned up.
         signal(SIGPIPE, SIG_IGN)
@@ -91,12 +91,14 @@ final class TemporaryCluster: Sendable {
         let cluster = try TemporaryCluster(environments: environments)
         defer { cluster.remove() }
         try await cluster.start(settings)
-        Thread.detachNewThread {
-            let outcome = Result<Void, any Error> {
-                try cluster.waitUntilReady(cluster.nodes)
-                try body(cluster)
+        Task(executorPreference: cluster.spawner) {
+            do {
+                try await cluster.waitUntilReady(cluster.nodes)
+                try await body(cluster)
+                ending.yield(.success(()))
+            } catch {
+                ending.yield(.failure(error))
             }
-            ending.yield(outcome)
         }
         for await outcome in outcomes.stream { return try outcome.get() }
     }
@@ -105,17 +107,18 @@ final class TemporaryCluster: Sendable {
     ///
     /// - Throws: ``Failure`` if time is up or a node has exited.
     @discardableResult
-    func wait<Value>(for awaited: String, _ probe: () throws -> Value?) throws -> Value {
+    func wait<Value>(for awaited: String, _ probe: () async throws -> Value?) async throws -> Value
+    {
         let end = ContinuousClock.now + Self.waitTimeout
         var cause: String?
         while ContinuousClock.now < end {
             try checkProcesses()
             do {
-                if let value = try probe() { return value }
+                if let value = try await probe() { return value }
             } catch {
                 cause = "\(error)"
             }
-            Thread.sleep(forTimeInterval: 0.05)
+            try await Task.sleep(for: .milliseconds(50))
         }
         throw Failure.timeout(awaited: awaited, cause: cause)
     }
@@ -129,12 +132,9 @@ final class TemporaryCluster: Sendable {
     }
 
     /// Starts killed nodes on their old data, and waits until they are ready.
-    ///
-    /// Call it from the body of ``run(environments:settings:_:)``. The nodes stop when the calling
-    /// thread ends.
-    func restart(_ stopped: [Node]) throws {
-        for node in stopped { try launch(node) }
-        try waitUntilReady(stopped)
+    func restart(_ stopped: [Node]) async throws {
+        for node in stopped { try await spawner.run { [self] in try launch(node) } }
+        try await waitUntilReady(stopped)
     }
 
     /// Runs a `wiber` command in ``directory``, with the running nodes as its default servers.
@@ -190,10 +190,14 @@ final class TemporaryCluster: Sendable {
 
     private func errorFile(of node: String) -> URL { URL(filePath: "\(directory)/\(node).stderr") }
 
-    private func waitUntilReady(_ nodes: [Node]) throws {
+    private func waitUntilReady(_ nodes: [Node]) async throws {
         for node in nodes {
-            try wait(for: "\(node.name) to become ready") { () throws -> Int? in
-                let answer = try HTTPClient.get("/healthz", host: "127.0.0.1", port: node.httpPort)
+            let http = NodeHTTPClient(
+                ServerAddress(host: "127.0.0.1", port: node.httpPort),
+                timeout: 2
+            )
+            try await wait(for: "\(node.name) to become ready") { () async throws -> Int? in
+                let answer = try await http.send("GET", "/healthz")
                 return answer.status == 200 ? answer.status : nil
             }
         }

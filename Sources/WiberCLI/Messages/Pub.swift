@@ -4,7 +4,7 @@ import WiberAdminClient
 import WiberConfig
 
 /// The command `wiber pub`.
-struct Pub: ParsableCommand {
+struct Pub: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Publish messages.",
         discussion: """
@@ -84,8 +84,8 @@ struct Pub: ParsableCommand {
         if let broken = rules.first(where: { !$0.holds }) { throw ValidationError(broken.problem) }
     }
 
-    func run() throws {
-        try client.guarded {
+    func run() async throws {
+        try await client.guarded {
             // Read first, so that a bad file creates no topic.
             let body = try payload.map { Array($0.utf8) } ?? file.map(PayloadFile.read)
             if core { return try publishLive(body, isStorageExpected: false) }
@@ -101,7 +101,7 @@ struct Pub: ParsableCommand {
                 format: client.output
             )
             if !fitsTextProtocol(body) {
-                try prepareSubject(found, on: line)
+                try await prepareSubject(found, on: line)
                 try storeOverNATS(body, at: line.connection.address, &report)
             } else if let body {
                 try store(String(decoding: body, as: UTF8.self), on: line, &report)
@@ -155,8 +155,8 @@ struct Pub: ParsableCommand {
     // MARK: The NATS protocol
 
     /// NATS addresses subjects only, so a topic must capture the name that the user gave.
-    private func prepareSubject(_ found: TopicSummary?, on line: LineClient) throws {
-        guard let found else { return try line.createImplicitTopic(topic.text) }
+    private func prepareSubject(_ found: TopicSummary?, on line: LineClient) async throws {
+        guard let found else { return try await line.createImplicitTopic(topic.text) }
         guard !found.captures(topic.text) else { return }
         let subjects = found.subjects.isEmpty ? "none" : found.subjects.joined(separator: ", ")
         throw ClientError.refused(

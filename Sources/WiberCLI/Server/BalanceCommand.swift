@@ -4,7 +4,7 @@ import WiberAdminClient
 import WiberConfig
 
 extension ClusterCommand {
-    struct Balance: ParsableCommand {
+    struct Balance: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Add missing replicas, and spread replicas and leaders evenly.",
             discussion: """
@@ -24,13 +24,13 @@ extension ClusterCommand {
         @Flag(help: "Spread only the leaders, and move no data.") var leadersOnly = false
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let body = leadersOnly ? #"{"leaders_only":true}"# : "{}"
                 while true {
                     let reply = try Terminal.object(
-                        try line.post("/api/cluster/balance", json: body)
+                        try await line.post("/api/cluster/balance", json: body)
                     )
                     guard let moving = reply["topics_moving"] as? Int else { return report(reply) }
                     if client.output == .text {

@@ -4,7 +4,7 @@ import WiberAdminClient
 import WiberConfig
 
 extension ClusterCommand {
-    struct Drain: ParsableCommand {
+    struct Drain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move all replicas and leaders off a node.",
             discussion: """
@@ -23,16 +23,16 @@ extension ClusterCommand {
         @Flag(inversion: .prefixedNo, help: "Wait until nothing more can move.") var wait = true
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let body = "{\"drained\":\(!undo)}"
-                try line.post("/api/nodes/\(node.inPath)/drain", json: body)
+                try await line.post("/api/nodes/\(node.inPath)/drain", json: body)
                 guard !undo else {
                     return say("Node \(node) is no longer drained.", ["done": true])
                 }
                 guard wait else { return say("Started draining \(node).", ["done": false]) }
-                let left = try settled(line)
+                let left = try await settled(line)
                 say(
                     left == 0
                         ? "Drained \(node). It has no replicas and leads no topics."
@@ -53,12 +53,12 @@ extension ClusterCommand {
         }
 
         /// Waits until no more replicas can move, and returns the number left on the node.
-        private func settled(_ line: LineClient) throws -> Int {
+        private func settled(_ line: LineClient) async throws -> Int {
             var last = ""
             var leastLacking = Int.max
             var unchanged = 0
             while true {
-                let rest = try Remaining(of: node.text, line)
+                let rest = try await Remaining(of: node.text, line)
                 let text = "Node \(node) \(rest)."
                 if text != last {
                     if client.output == .text { Terminal.say(text) }
@@ -83,7 +83,7 @@ extension ClusterCommand {
                             + " is down. The drain continues if you interrupt this command."
                     )
                 }
-                Thread.sleep(forTimeInterval: 0.5)
+                try await Task.sleep(for: .milliseconds(500))
             }
         }
 
@@ -101,8 +101,8 @@ extension ClusterCommand {
             /// The total number of entries that the new replicas still lack.
             let lacking: Int
 
-            init(of node: String, _ line: LineClient) throws {
-                let cluster = try Terminal.object(try line.readAll("/api/cluster"))
+            init(of node: String, _ line: LineClient) async throws {
+                let cluster = try Terminal.object(try await line.readAll("/api/cluster"))
                 let nodes = cluster["nodes"] as? [[String: Any]] ?? []
                 let own = nodes.first { $0["id"] as? String == node } ?? [:]
                 holds = own["replicas"] as? Int ?? 0
@@ -110,7 +110,7 @@ extension ClusterCommand {
                 var moving = 0
                 var lacking = 0
                 var others = 0
-                for topic in try Terminal.list(try line.readAll("/api/topics")) {
+                for topic in try Terminal.list(try await line.readAll("/api/topics")) {
                     guard let target = topic["moving_to"] as? [String],
                         let replicas = topic["replicas"] as? [[String: Any]]
                     else { continue }

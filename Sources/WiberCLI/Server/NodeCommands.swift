@@ -29,7 +29,7 @@ struct NodeOptions: ParsableArguments {
 }
 
 extension ClusterCommand {
-    struct AddNode: ParsableCommand {
+    struct AddNode: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add-node",
             abstract: "Add a node to the cluster.",
@@ -54,11 +54,11 @@ extension ClusterCommand {
             }
         }
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let request = try address.request(node.text) ?? [:]
-                try line.post("/api/nodes", json: try NodeOptions.json(request))
+                try await line.post("/api/nodes", json: try NodeOptions.json(request))
                 switch client.output {
                 case .json: Terminal.printJSON(["node": node.text, "added": true])
                 case .text:
@@ -75,7 +75,7 @@ extension ClusterCommand {
         }
     }
 
-    struct RemoveNode: ParsableCommand {
+    struct RemoveNode: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "remove-node",
             abstract: "Remove a node from the cluster permanently.",
@@ -94,20 +94,20 @@ extension ClusterCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             try confirmation.ask(
                 to: "permanently remove node \(node) from the cluster",
                 output: client.output
             )
-            try client.guarded {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
-                try line.post("/api/nodes/\(node.inPath)", json: "{}", method: "DELETE")
-                try NodeProgress(client: client, node: node).run(line, waits: wait)
+                try await line.post("/api/nodes/\(node.inPath)", json: "{}", method: "DELETE")
+                try await NodeProgress(client: client, node: node).run(line, waits: wait)
             }
         }
     }
 
-    struct ReplaceNode: ParsableCommand {
+    struct ReplaceNode: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "replace-node",
             abstract: "Replace a node that lost its disk, or move it to another machine.",
@@ -138,23 +138,23 @@ extension ClusterCommand {
             }
         }
 
-        func run() throws {
+        func run() async throws {
             let successor = by.map { "node \($0)" } ?? "a new, empty node"
             try confirmation.ask(
                 to: "permanently replace node \(node) with \(successor)",
                 output: client.output
             )
-            try client.guarded {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let request = try address.request(by?.text ?? node.text) ?? [:]
                 let path = "/api/nodes/\(node.inPath)/replace"
-                try line.post(path, json: try NodeOptions.json(request))
+                try await line.post(path, json: try NodeOptions.json(request))
                 if client.output == .text {
                     Terminal.say(
                         "Start \(by ?? node) with an empty data directory, unless it is running."
                     )
                 }
-                try NodeProgress(client: client, node: node).run(line, waits: wait)
+                try await NodeProgress(client: client, node: node).run(line, waits: wait)
             }
         }
     }
@@ -165,11 +165,11 @@ struct NodeProgress {
     let client: ClientOptions
     let node: ProtocolToken
 
-    func run(_ line: LineClient, waits: Bool) throws {
+    func run(_ line: LineClient, waits: Bool) async throws {
         var last = ""
         var unchanged = 0
-        while waits, let leaving = try ask({ try leaving(line) }) {
-            let topics = try ask { try Terminal.list(try line.readAll("/api/topics")) }
+        while waits, let leaving = try await ask({ try await leaving(line) }) {
+            let topics = try await ask { try Terminal.list(try await line.readAll("/api/topics")) }
             let moving = topics.filter { $0["moving_to"] is [String] }.count
             let held = leaving["replicas"] as? Int ?? 0
             let part = leaving["meta"] as? String == "voter" ? " and is still a meta voter" : ""
@@ -184,7 +184,7 @@ struct NodeProgress {
                         + " down or not started. The change continues in the background."
                 )
             }
-            Thread.sleep(forTimeInterval: 0.5)
+            try await Task.sleep(for: .milliseconds(500))
         }
         switch client.output {
         case .text:
@@ -194,9 +194,9 @@ struct NodeProgress {
     }
 
     /// Runs a query, which can fail because the queried node is the one that is leaving.
-    private func ask<Answer>(_ question: () throws -> Answer) throws -> Answer {
+    private func ask<Answer>(_ question: () async throws -> Answer) async throws -> Answer {
         do {
-            return try question()
+            return try await question()
         } catch let error as ClientError {
             throw ClientError.refused(
                 "Node \(node) is still leaving, but its progress cannot be read. Run"
@@ -205,8 +205,8 @@ struct NodeProgress {
         }
     }
 
-    private func leaving(_ line: LineClient) throws -> [String: Any]? {
-        let cluster = try Terminal.object(try line.readAll("/api/cluster"))
+    private func leaving(_ line: LineClient) async throws -> [String: Any]? {
+        let cluster = try Terminal.object(try await line.readAll("/api/cluster"))
         let nodes = cluster["nodes"] as? [[String: Any]] ?? []
         return nodes.first {
             $0["id"] as? String == node.text && $0["leaving"] as? Bool == true

@@ -3,7 +3,7 @@ import Foundation
 import WiberAdminClient
 
 extension ClusterCommand {
-    struct Status: ParsableCommand {
+    struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the health of the nodes and the topics.",
             discussion: """
@@ -29,17 +29,17 @@ extension ClusterCommand {
 
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let deadline = ContinuousClock.now + Self.electionWait
                 while true {
                     // The node answers both requests from its own state, without a quorum.
                     let topics = try line.request("TOPICS")
-                    let cluster = try line.get("/api/cluster")
+                    let cluster = try await line.get("/api/cluster")
                     let overview = try ClusterOverview(cluster: cluster, topics: topics)
                     if overview.isElecting, ContinuousClock.now < deadline {
-                        Thread.sleep(forTimeInterval: 0.1)
+                        try await Task.sleep(for: .milliseconds(100))
                         continue
                     }
                     switch client.output {

@@ -3,7 +3,7 @@ import Foundation
 import WiberAdminClient
 
 /// The command `wiber time`.
-struct TimeCommand: ParsableCommand {
+struct TimeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "time",
         abstract: "Show cluster time and the clock of each node.",
@@ -28,13 +28,13 @@ struct TimeCommand: ParsableCommand {
     @Flag(help: "Refresh the output every second, until Ctrl-C.") var watch = false
     @OptionGroup var client: ClientOptions
 
-    func run() throws {
-        try client.guarded {
+    func run() async throws {
+        try await client.guarded {
             while true {
                 // Each refresh connects again, so that it moves on to another node after a failure.
-                try show(try LineClient(servers: client.server).read("/timez"))
+                try show(try await LineClient(servers: client.server).read("/timez"))
                 guard watch else { return }
-                Thread.sleep(forTimeInterval: 1)
+                try await Task.sleep(for: .seconds(1))
             }
         }
     }

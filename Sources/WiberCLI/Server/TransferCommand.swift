@@ -3,7 +3,7 @@ import Foundation
 import WiberAdminClient
 
 extension ClusterCommand {
-    struct Transfer: ParsableCommand {
+    struct Transfer: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Transfer a topic's leadership to another replica.",
             discussion: """
@@ -19,11 +19,11 @@ extension ClusterCommand {
         @Argument(help: "The node that becomes the leader.") var node: ProtocolToken
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let body = try JSONEncoder().encode(["node": node.text])
-                try line.post(
+                try await line.post(
                     "/api/topics/\(topic.inPath)/transfer",
                     json: String(decoding: body, as: UTF8.self)
                 )

@@ -11,7 +11,7 @@ struct UpgradeCommand: ParsableCommand {
         subcommands: [Check.self]
     )
 
-    struct Check: ParsableCommand {
+    struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Check that a running cluster can switch to this binary.",
             discussion: """
@@ -29,12 +29,12 @@ struct UpgradeCommand: ParsableCommand {
         )
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 let check = try UpgradeCheck(
-                    cluster: try line.readAll("/api/cluster"),
-                    topics: try line.readAll("/api/topics")
+                    cluster: try await line.readAll("/api/cluster"),
+                    topics: try await line.readAll("/api/topics")
                 )
                 show(check)
                 if !check.isReady { throw ExitCode(1) }

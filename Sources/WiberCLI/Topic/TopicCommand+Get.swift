@@ -3,7 +3,7 @@ import WiberAdminClient
 import WiberBase
 
 extension TopicCommand {
-    struct Get: ParsableCommand {
+    struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Read one message.",
             discussion: """
@@ -47,9 +47,9 @@ extension TopicCommand {
             }
         }
 
-        func run() throws {
-            try client.guarded {
-                let reply = try LineClient(servers: client.server).read(path)
+        func run() async throws {
+            try await client.guarded {
+                let reply = try await LineClient(servers: client.server).read(path)
                 switch client.output {
                 case .json: Terminal.say(reply)
                 case .text: try Terminal.message(reply)

@@ -2,7 +2,7 @@ import ArgumentParser
 import WiberAdminClient
 
 extension TopicCommand {
-    struct List: ParsableCommand {
+    struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the topics.",
@@ -15,7 +15,7 @@ extension TopicCommand {
         )
         @OptionGroup var client: ClientOptions
 
-        func run() throws { try client.listTopics() }
+        func run() async throws { try await client.listTopics() }
     }
 
     struct Info: ParsableCommand {
@@ -47,13 +47,13 @@ extension TopicCommand {
 
 extension ClientOptions {
     /// Prints the list of all topics.
-    func listTopics() throws {
-        try guarded {
+    func listTopics() async throws {
+        try await guarded {
             let line = try LineClient(servers: server)
             let reply = try line.request("TOPICS")
             guard output == .text else { return Terminal.say(reply) }
             // The list is still useful if only the client port is reachable.
-            guard let cluster = try? line.get("/api/cluster") else {
+            guard let cluster = try? await line.get("/api/cluster") else {
                 return Terminal.topics(try Terminal.list(reply))
             }
             try ClusterOverview(cluster: cluster, topics: reply).printTopics()

@@ -3,7 +3,7 @@ import Foundation
 import WiberAdminClient
 
 extension TopicCommand {
-    struct Move: ParsableCommand {
+    struct Move: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move a topic's replicas to other nodes.",
             discussion: """
@@ -21,9 +21,9 @@ extension TopicCommand {
         @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
-                try MoveProgress(client: client, topic: topic).run(
+        func run() async throws {
+            try await client.guarded {
+                try await MoveProgress(client: client, topic: topic).run(
                     "/api/topics/\(topic.inPath)/move",
                     ["nodes": nodes],
                     waits: wait
@@ -32,7 +32,7 @@ extension TopicCommand {
         }
     }
 
-    struct Replicas: ParsableCommand {
+    struct Replicas: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Change a topic's number of replicas.",
             discussion: """
@@ -48,9 +48,9 @@ extension TopicCommand {
         @Flag(inversion: .prefixedNo, help: "Wait until the change is complete.") var wait = true
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
-                try MoveProgress(client: client, topic: topic).run(
+        func run() async throws {
+            try await client.guarded {
+                try await MoveProgress(client: client, topic: topic).run(
                     "/api/topics/\(topic.inPath)/replicas",
                     ["replicas": count],
                     waits: wait
@@ -65,14 +65,14 @@ struct MoveProgress {
     let client: ClientOptions
     let topic: ProtocolToken
 
-    func run(_ path: String, _ body: [String: Any], waits: Bool) throws {
+    func run(_ path: String, _ body: [String: Any], waits: Bool) async throws {
         let line = try LineClient(servers: client.server)
         let json = try JSONSerialization.data(withJSONObject: body)
-        try line.post(path, json: String(decoding: json, as: UTF8.self))
+        try await line.post(path, json: String(decoding: json, as: UTF8.self))
         var last = ""
         var unchanged = 0
         while waits {
-            let status = try Terminal.object(try line.get("/api/topics/\(topic.inPath)"))
+            let status = try Terminal.object(try await line.get("/api/topics/\(topic.inPath)"))
             if let error = status["error"] as? String { throw ClientError.refused(error) }
             guard let target = status["moving_to"] as? [String] else { break }
             let text = "Moving \(topic) to \(target.joined(separator: ", ")): \(progress(status))."
@@ -85,7 +85,7 @@ struct MoveProgress {
                 )
             }
             last = text
-            Thread.sleep(forTimeInterval: 0.5)
+            try await Task.sleep(for: .milliseconds(500))
         }
         switch client.output {
         case .text: Terminal.say(waits ? "Moved topic \(topic)." : "Started moving topic \(topic).")

@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 
 extension TopicCommand {
-    struct Purge: ParsableCommand {
+    struct Purge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a topic's messages, but keep the topic.",
             discussion: """
@@ -32,13 +32,15 @@ extension TopicCommand {
             }
         }
 
-        func run() throws {
+        func run() async throws {
             try confirmation.require(to: "permanently delete \(which)", output: client.output)
             var body: [String: Any] = [:]
             if let before { body["before"] = before }
             if let keep { body["keep"] = keep }
             if let subject { body["subject"] = subject }
-            try client.post("/api/topics/\(topic.inPath)/purge", body) { _ in "Deleted \(which)." }
+            try await client.post("/api/topics/\(topic.inPath)/purge", body) { _ in
+                "Deleted \(which)."
+            }
         }
 
         /// A phrase that describes the messages to delete.
@@ -50,7 +52,7 @@ extension TopicCommand {
         }
     }
 
-    struct Remove: ParsableCommand {
+    struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rmm",
             abstract: "Delete one message.",
@@ -77,11 +79,11 @@ extension TopicCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             let message = "message \(sequence) from \(topic)"
             try confirmation.require(to: "permanently delete \(message)", output: client.output)
             let path = "/api/topics/\(topic.inPath)/messages/\(sequence)"
-            try client.post(path + (erase ? "?erase=true" : ""), [:], method: "DELETE") { _ in
+            try await client.post(path + (erase ? "?erase=true" : ""), [:], method: "DELETE") { _ in
                 "Deleted \(message)." + (erase ? " Every replica erases it in the background." : "")
             }
         }

@@ -2,7 +2,7 @@ import ArgumentParser
 import WiberAdminClient
 
 extension TopicCommand {
-    struct Removed: ParsableCommand {
+    struct Removed: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the sequences deleted from the middle of a topic.",
             discussion: """
@@ -19,12 +19,14 @@ extension TopicCommand {
         @Option(help: "Start at this sequence.") var from: UInt64 = 1
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
+        func run() async throws {
+            try await client.guarded {
                 let line = try LineClient(servers: client.server)
                 var next: UInt64? = from
                 while let start = next {
-                    let reply = try line.read("/api/topics/\(topic.inPath)/removed?from=\(start)")
+                    let reply = try await line.read(
+                        "/api/topics/\(topic.inPath)/removed?from=\(start)"
+                    )
                     let answer = try Terminal.object(reply)
                     for run in answer["removed"] as? [[UInt64]] ?? [] {
                         guard run.count == 2 else { throw ClientError.unexpected(reply) }

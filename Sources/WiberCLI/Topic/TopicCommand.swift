@@ -25,7 +25,7 @@ struct TopicCommand: ParsableCommand {
         aliases: ["stream"]
     )
 
-    struct Create: ParsableCommand {
+    struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
             abstract: "Create a topic.",
@@ -55,7 +55,7 @@ struct TopicCommand: ParsableCommand {
         @OptionGroup var limits: TopicLimits
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             var body = limits.body.merging(origins.body) { $1 }
             body["name"] = topic.text
             if let replicas { body["replicas"] = replicas }
@@ -63,13 +63,14 @@ struct TopicCommand: ParsableCommand {
                 body["dedup", default: [:]] = ((body["dedup"] as? [String: Any]) ?? [:])
                     .merging(["by": dedup]) { $1 }
             }
-            try client.post("/api/topics", body) { line in
-                "Created topic \(topic)." + (origins.note ?? limits.captureNote(for: topic, line))
+            try await client.post("/api/topics", body) { line in
+                if let note = origins.note { return "Created topic \(topic)." + note }
+                return await "Created topic \(topic)." + limits.captureNote(for: topic, line)
             }
         }
     }
 
-    struct Update: ParsableCommand {
+    struct Update: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "edit",
             abstract: "Change a topic's subjects, limits or placement.",
@@ -106,14 +107,15 @@ struct TopicCommand: ParsableCommand {
             }
         }
 
-        func run() throws {
-            try client.post("/api/topics/\(topic.inPath)", limits.body, method: "PATCH") { line in
-                "Updated topic \(topic)." + limits.captureNote(for: topic, line)
+        func run() async throws {
+            try await client.post("/api/topics/\(topic.inPath)", limits.body, method: "PATCH") {
+                line in
+                await "Updated topic \(topic)." + limits.captureNote(for: topic, line)
             }
         }
     }
 
-    struct Delete: ParsableCommand {
+    struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rm",
             abstract: "Delete a topic and all its messages.",
@@ -131,12 +133,12 @@ struct TopicCommand: ParsableCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             try confirmation.require(
                 to: "permanently delete topic \(topic) and all its messages",
                 output: client.output
             )
-            try client.post("/api/topics/\(topic.inPath)", [:], method: "DELETE") { _ in
+            try await client.post("/api/topics/\(topic.inPath)", [:], method: "DELETE") { _ in
                 "Deleted topic \(topic)."
             }
         }
@@ -154,14 +156,14 @@ extension ClientOptions {
         _ path: String,
         _ body: [String: Any],
         method: String = "POST",
-        result: (LineClient) -> String
-    ) throws {
-        try guarded {
+        result: (LineClient) async -> String
+    ) async throws {
+        try await guarded {
             let line = try LineClient(servers: server)
             let json = try JSONSerialization.data(withJSONObject: body)
-            try line.post(path, json: String(decoding: json, as: UTF8.self), method: method)
+            try await line.post(path, json: String(decoding: json, as: UTF8.self), method: method)
             switch output {
-            case .text: Terminal.say(result(line))
+            case .text: Terminal.say(await result(line))
             case .json: Terminal.printJSON(["status": "done"])
             }
         }

@@ -85,8 +85,8 @@ struct TopicLimits: ParsableArguments {
     /// A sentence, with a leading space, that lists what the topic captures after the change.
     ///
     /// The change has already succeeded, so a failed lookup only leaves the sentence out.
-    func captureNote(for topic: ProtocolToken, _ line: LineClient) -> String {
-        let current = try? Terminal.object(line.get("/api/topics/\(topic.inPath)"))
+    func captureNote(for topic: ProtocolToken, _ line: LineClient) async -> String {
+        let current = try? await Terminal.object(line.get("/api/topics/\(topic.inPath)"))
         guard let captured = requestedSubjects ?? current?["subjects"] as? [String] else {
             return ""
         }

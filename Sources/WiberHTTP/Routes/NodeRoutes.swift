@@ -111,7 +111,7 @@ package struct NodeRoutes: Sendable {
     }
 
     private func addRemoteDocuments(to router: Router<BasicRequestContext>) {
-        let calls = BlockingCalls(limit: 32)
+        let calls = CallLimit(32)
         for (document, path) in Self.remoteDocuments {
             router.get(RouterPath("/api/nodes/:name/\(document)")) { request, context in
                 let name = context.name
@@ -121,7 +121,13 @@ package struct NodeRoutes: Sendable {
                 }
                 let target = path + (request.uri.query.map { "?" + $0 } ?? "")
                 return await calls.respond {
-                    (try? .forwarding(.get, target, to: node, timeout: 2)) ?? .unreachable(name)
+                    let response = try? await Response.forwarding(
+                        .get,
+                        target,
+                        to: node,
+                        timeout: 2
+                    )
+                    return response ?? .unreachable(name)
                 }
             }
         }
@@ -160,7 +166,7 @@ extension Request {
 extension Response {
     /// Sends a request to a node and returns its response.
     ///
-    /// Blocks for up to `timeout` seconds.
+    /// It fails if the node sends nothing for `timeout` seconds.
     ///
     /// - Throws: ``ClientError``
     package static func forwarding(
@@ -170,26 +176,22 @@ extension Response {
         type: String = "application/json",
         to node: NodeAddress,
         timeout: Int
-    ) throws -> Response {
-        let request = HTTPClient.head(method.rawValue, target, node.host, body, type: type) + body
-        let answer = try HTTPClient.exchange(
-            request,
-            host: node.host,
-            port: node.httpPort,
-            timeout: timeout
-        )
-        guard (200...599).contains(answer.status) else { throw ClientError.unexpected(answer.head) }
+    ) async throws -> Response {
+        let address = ServerAddress(host: node.host, port: node.httpPort)
+        let answer = try await NodeHTTPClient(address, timeout: timeout)
+            .send(method.rawValue, target, body: body, type: type)
+        guard (200...599).contains(answer.status) else {
+            throw ClientError.unexpected("HTTP \(answer.status)")
+        }
         var headers = HTTPFields()
-        for line in answer.head.split(separator: "\r\n").dropFirst() {
-            guard let field = NATSHeaderField(String(line)), let name = HTTPField.Name(field.name),
-                ["content-type", "location", "x-total-count"].contains(name.canonicalName)
-            else { continue }
-            headers[name] = field.value
+        for name in ["Content-Type", "Location", "X-Total-Count"].compactMap({ HTTPField.Name($0) })
+        {
+            headers[name] = answer.header(name.rawName)
         }
         return Response(
             status: HTTPResponse.Status(code: answer.status),
             headers: headers,
-            body: .init(byteBuffer: ByteBuffer(bytes: answer.body))
+            body: .init(byteBuffer: ByteBuffer(bytes: try await answer.bytes()))
         )
     }
 

@@ -3,19 +3,16 @@ import HummingbirdCore
 import Logging
 import NIOCore
 import NIOPosix
+import WiberAdminClient
 package import WiberNIO
 
 /// An HTTP listener with limits on its connections.
 ///
-/// It has its own event loop, so that a slow HTTP client cannot delay the shard.
+/// It does not run on the shard's event loop, so that a slow HTTP client cannot delay the shard.
 package final class HTTPServer: Sendable {
     /// How long a client may send nothing, or read nothing of a response.
     static let idleTimeout = TimeAmount.seconds(60)
 
-    /// The event loop, which is never shut down because a finished request may still schedule work.
-    ///
-    /// One loop is enough, because tasks handle the requests. Each loop costs three descriptors.
-    private static let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     private let connections = HTTPConnections { FileLimit.current.http }
     private let running = TaskBox()
 
@@ -51,7 +48,7 @@ package final class HTTPServer: Sendable {
             onServerRunning: { channel in
                 started.continuation.yield(.success(channel.localAddress?.port ?? address.port))
             },
-            eventLoopGroupProvider: .shared(Self.group),
+            eventLoopGroupProvider: .shared(NodeHTTPClient.eventLoops),
             logger: logger
         )
         let task = Task {

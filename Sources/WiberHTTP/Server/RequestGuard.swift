@@ -53,7 +53,7 @@ package struct RequestGuard: RouterMiddleware {
         let authority = request.head.authority?.lowercased() ?? ""
         let host = Self.host(in: authority)
         let isCommand =
-            HTTPField.Name(HTTPClient.commandHeader).flatMap { request.headers[$0] } != nil
+            HTTPField.Name(NodeHTTPClient.commandHeader).flatMap { request.headers[$0] } != nil
         guard await isKnown(host) || isCommand else {
             return "Unknown host '\(host.prefix(255))'. Use an IP address, or add this name to"
                 + " http.allowed_hosts in the configuration, or pass it to `wiber serve"

@@ -39,6 +39,8 @@ extension EndToEnd {
                 }
                 let conffiles = try Tool.run(["dpkg-deb", "--info", files[1], "conffiles"])
                 #expect(conffiles.contains("/etc/wiber/wiber.yaml"))
+                let depends = try Tool.run(["dpkg-deb", "--field", files[1], "Depends"])
+                #expect(!depends.contains("zlib") && !depends.contains("zstd"), "\(depends)")
                 try serve(from: root)
             }
         }

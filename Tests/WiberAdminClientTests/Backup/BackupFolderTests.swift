@@ -7,11 +7,11 @@ import WiberBase
 
 @Suite("Backup directories")
 struct BackupFolderTests {
-    private func folder(_ body: (String) throws -> Void) throws {
+    private func folder(_ body: (String) async throws -> Void) async throws {
         let path = FileManager.default.temporaryDirectory
             .appending(path: "wiber-backup-\(UUID().uuidString)").path
         defer { _ = try? FileManager.default.removeItem(atPath: path) }
-        try body(path)
+        try await body(path)
     }
 
     /// A topic without messages.
@@ -46,38 +46,38 @@ struct BackupFolderTests {
         if isComplete { try target.finish(ContentsBlock(topics: check.topics)) }
     }
 
-    private func read(_ path: String) throws -> [String] {
+    private func read(_ path: String) async throws -> [String] {
         var names: [String] = []
-        try BackupSource(path).forEachBlock { item, _ in
+        try await BackupSource(path).forEachBlock { item, _ in
             if case .topic(let topic) = item { names.append(topic.configuration.name) }
         }
         return names
     }
 
-    @Test func `topics are read back in order, regardless of their names`() throws {
-        try folder { path in
+    @Test func `topics are read back in order, regardless of their names`() async throws {
+        try await folder { path in
             let names = ["b", "B", "a_1-", String(repeating: "X", count: 255)]
             try write(names, to: path, isComplete: true)
-            #expect(try read(path) == names)
+            #expect(try await read(path) == names)
             let files = try FileManager.default.contentsOfDirectory(atPath: path)
             #expect(files.count == 5)
             #expect(files.allSatisfy { !$0.hasSuffix(".partial") })
         }
     }
 
-    @Test func `an interrupted backup can be neither read nor overwritten`() throws {
-        try folder { path in
+    @Test func `an interrupted backup can be neither read nor overwritten`() async throws {
+        try await folder { path in
             try write(["a", "b"], to: path, isComplete: false)
             let files = try FileManager.default.contentsOfDirectory(atPath: path).sorted()
             #expect(files == ["topic-a.wbk", "topic-b.wbk.partial"])
-            #expect(throws: ClientError.self) { try read(path) }
+            await #expect(throws: ClientError.self) { try await read(path) }
             #expect(throws: ClientError.self) { try BackupTarget(folder: path) }
         }
     }
 
-    @Test func `missing, truncated and swapped files are detected`() throws {
+    @Test func `missing, truncated and swapped files are detected`() async throws {
         for damage in 0..<4 {
-            try folder { path in
+            try await folder { path in
                 try write(["a", "b"], to: path, isComplete: true)
                 let (one, other) = (path + "/topic-a.wbk", path + "/topic-b.wbk")
                 let files = FileManager.default
@@ -93,7 +93,7 @@ struct BackupFolderTests {
                     let contents = URL(filePath: path + "/contents.wbk")
                     try (Data(contentsOf: contents) + [0]).write(to: contents)
                 }
-                #expect(throws: ClientError.self, "harm \(damage)") { try read(path) }
+                await #expect(throws: ClientError.self, "harm \(damage)") { try await read(path) }
             }
         }
     }

@@ -23,7 +23,8 @@ final class FakeServer: Sendable {
 
     /// Listens on a free port; `answer` receives each line and its number, from 1.
     init(
-        handshake: String = "INFO {\"server_name\":\"n1\",\"wiber_version\":\"0\",\"http_port\":1}",
+        handshake: String? =
+            "INFO {\"server_name\":\"n1\",\"wiber_version\":\"0\",\"http_port\":1}",
         answer: @escaping @Sendable (String, Int) -> Answer
     ) throws {
         let (listener, port) = try Self.listen()
@@ -60,10 +61,10 @@ final class FakeServer: Sendable {
 
     private func serve(
         _ socket: Int32,
-        _ handshake: String,
+        _ handshake: String?,
         _ answer: (String, Int) -> Answer
     ) {
-        guard Self.send(socket, [handshake]) else { return }
+        guard Self.send(socket, handshake.map { [$0] } ?? []) else { return }
         var pending: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 16 << 10)
         var number = 0

@@ -15,18 +15,18 @@ struct NodeRunnerTests {
         try client.send(Array("PUB notes hello\n".utf8))
         #expect(try client.line() == "OK 1")
 
-        let health = try node.get("/healthz")
+        let health = try await node.get("/healthz")
         #expect(health.status == 200 && health.body == #"{"status":"ok"}"#)
-        let metrics = try node.get("/metrics").body
+        let metrics = try await node.get("/metrics").body
         for name in [
             "wiber_publishes_total 1", "process_open_fds", "wiber_log_lines_dropped_total 0",
         ] {
             #expect(metrics.contains("\n\(name)"), "\(name)")
         }
-        #expect(try node.get("/api/cluster").body.contains(#""meta_leader":"n1""#))
-        let topic = try node.get("/api/topics/notes")
+        #expect(try await node.get("/api/cluster").body.contains(#""meta_leader":"n1""#))
+        let topic = try await node.get("/api/topics/notes")
         #expect(topic.status == 200 && topic.body.contains(#""last_sequence":1"#))
-        #expect(try node.get("/api/topics").body.hasPrefix(#"[{"name":"notes""#))
+        #expect(try await node.get("/api/topics").body.hasPrefix(#"[{"name":"notes""#))
         #expect(folder.text("n1/wiber.pid")?.isEmpty == false)
 
         try await node.stop()
@@ -42,13 +42,21 @@ struct NodeRunnerTests {
         #expect(log.prefix { $0 != "\n" }.contains("info starting wiber config=none data_dir=/"))
     }
 
-    @Test(arguments: ["/x", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00%ff"])
+    @Test(arguments: ["/x", "/api/topics/none", "/api/nothing", "/healthz/x", "/api/topics/%00"])
     func `an unknown path gets a JSON 404 that lists valid paths`(path: String) async throws {
         let node = try await RunningTest(in: try TestFolder())
-        let answer = try node.get(path)
+        let answer = try await node.get(path)
         #expect(answer.status == 404)
         let starts = [#"{"error":"Not found."#, #"{"error":"The topic does not exist."#]
         #expect(starts.contains { answer.body.hasPrefix($0) } && answer.body.contains("GET /"))
+        try await node.stop()
+    }
+
+    @Test func `a topic name that is not UTF-8 gets a 404`() async throws {
+        let node = try await RunningTest(in: try TestFolder())
+        let client = try Connection(ServerAddress(host: "127.0.0.1", port: node.ports.http))
+        try client.send(Array("GET /api/topics/%00%ff HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8))
+        #expect(try client.line() == "HTTP/1.1 404 Not Found")
         try await node.stop()
     }
 

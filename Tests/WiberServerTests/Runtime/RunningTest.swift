@@ -62,8 +62,9 @@ struct RunningTest {
     }
 
     /// The status and the body of an HTTP answer.
-    func get(_ path: String) throws -> (status: Int, body: String) {
-        let answer = try HTTPClient.get(path, host: "127.0.0.1", port: ports.http, timeout: 10)
-        return (answer.status, String(decoding: answer.body, as: UTF8.self))
+    func get(_ path: String) async throws -> (status: Int, body: String) {
+        let address = ServerAddress(host: "127.0.0.1", port: ports.http)
+        let answer = try await NodeHTTPClient(address, timeout: 10).send("GET", path)
+        return (answer.status, try await answer.text())
     }
 }

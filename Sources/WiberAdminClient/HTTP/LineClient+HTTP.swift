@@ -1,0 +1,83 @@
+// Requests to the HTTP port of the node that a text-protocol client is connected to.
+extension LineClient {
+    /// Sends a JSON request to the server's HTTP port, and returns the response body.
+    ///
+    /// - Throws: ``ClientError``. A refusal is ``ClientError/refused(_:)`` with the server's
+    ///   message.
+    @discardableResult
+    package func post(
+        _ path: String,
+        json: String,
+        method: String = "POST"
+    ) async throws -> String {
+        let response = try await overHTTP { address in
+            try await NodeHTTPClient(address).send(method, path, body: Array(json.utf8))
+        }
+        return try await Self.acceptedBody(of: response)
+    }
+
+    /// Sends `GET path`, follows redirects, and returns the response body.
+    ///
+    /// - Throws: ``ClientError``. A refusal is ``ClientError/refused(_:)`` with the server's
+    ///   message.
+    package func read(_ path: String) async throws -> String {
+        let response = try await overHTTP { address in
+            try await NodeHTTPClient(address, timeout: Self.readWait).follow(path)
+        }
+        return try await Self.acceptedBody(of: response)
+    }
+
+    /// Like ``read(_:)``, but waits until the node has confirmed that its metadata is current.
+    ///
+    /// - Throws: ``ClientError``, also if the node cannot confirm that within 10 seconds.
+    package func readAll(_ path: String) async throws -> String {
+        let start = ContinuousClock.now
+        while true {
+            do {
+                return try await read(path + "?all=true")
+            } catch let error as ClientError {
+                guard case .refused = error, ContinuousClock.now - start < .seconds(10) else {
+                    throw error
+                }
+                try await Task.sleep(for: .milliseconds(300))
+            }
+        }
+    }
+
+    /// Sends `GET path`, and returns the response body regardless of the status.
+    package func get(_ path: String) async throws -> String {
+        try await overHTTP { try await NodeHTTPClient($0).send("GET", path) }.text()
+    }
+
+    /// How long to wait for a response that the node may have to read from disk, in seconds.
+    static let readWait = 60
+
+    private static func acceptedBody(of response: NodeResponse) async throws -> String {
+        let body = try await response.text()
+        guard response.status != 200 else { return body }
+        if let text = NodeResponse.errorMessage(in: body) { throw ClientError.refused(text) }
+        throw ClientError.unexpected("HTTP \(response.status)")
+    }
+
+    /// Runs an HTTP request.
+    ///
+    /// The client port has just answered, so a failure to connect is reported as a problem of the
+    /// HTTP port.
+    private func overHTTP(
+        _ ask: (ServerAddress) async throws -> NodeResponse
+    ) async throws -> NodeResponse {
+        guard isWiber else { throw ClientError.notWiber(address: "\(connection.address)") }
+        guard httpAddress.port != 0 else {
+            throw ClientError.refused(
+                "The server at \(connection.address) has no HTTP port, which this command needs."
+                    + " Start nats-server with -m PORT."
+            )
+        }
+        do {
+            return try await ask(httpAddress)
+        } catch ClientError.unreachable(let address, let reason) {
+            let server = "\(connection.address)"
+            throw ClientError.withoutHTTP(server: server, address: address, reason: reason)
+        }
+    }
+}

@@ -1,0 +1,110 @@
+import AsyncHTTPClient
+import Foundation
+import NIOCore
+import NIOHTTP1
+package import NIOPosix
+import WiberConfig
+
+/// A client of one node's HTTP API.
+///
+/// Every HTTP request that Wiber sends is built here. Each request has a connection of its own and
+/// is sent at most once. Proxy settings in the environment are ignored.
+package struct NodeHTTPClient: Sendable {
+    /// The header with which the `wiber` command identifies itself.
+    ///
+    /// A web page cannot set a header that starts with `Sec-` (Fetch standard, "forbidden
+    /// request-header"), so such a request is not the result of DNS rebinding.
+    package static let commandHeader = "Sec-Wiber-Client"
+
+    /// The event loop for all HTTP traffic of the process, including that of its servers.
+    ///
+    /// One loop is enough, because tasks do the work. Each loop costs a thread and three
+    /// descriptors. It is never shut down, because a finished request may still schedule work.
+    package static let eventLoops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+
+    private static let connectTimeoutMax = 5
+    private static let redirectsMax = 3
+    /// The slowest upload that does not time out, in bytes per second.
+    private static let uploadRateMin = 32 << 10
+    /// The characters that may appear in a path or query that is already percent-encoded.
+    private static let encodedCharacters = CharacterSet.urlQueryAllowed.union(["%"])
+
+    private let address: ServerAddress
+    private let timeout: Int
+
+    /// Creates a client that waits `timeout` seconds for a response, and for each part of its body.
+    package init(_ address: ServerAddress, timeout: Int = Connection.replyWait) {
+        self.address = address
+        self.timeout = timeout
+    }
+
+    /// Sends a request, and returns the response as soon as its headers have arrived.
+    ///
+    /// `target` is the percent-encoded path and query. A redirect is returned, not followed.
+    ///
+    /// - Throws: ``ClientError``, or `CancellationError`. The request may have been sent, unless
+    ///   the error is ``ClientError/unreachable(address:reason:)``, or
+    ///   ``ClientError/refused(_:)`` for an invalid target.
+    package func send(
+        _ method: String,
+        _ target: String,
+        body: [UInt8] = [],
+        type: String = "application/json"
+    ) async throws -> NodeResponse {
+        var request = HTTPClientRequest(url: try url(of: target))
+        request.method = HTTPMethod(rawValue: method)
+        request.headers = ["Connection": "close", Self.commandHeader: Version.current]
+        if method != "GET" { request.headers.add(name: "Content-Type", value: type) }
+        if !body.isEmpty { request.body = .bytes(ByteBuffer(bytes: body)) }
+        let exchange = HTTPExchange(with: address, timeout: timeout, configuration)
+        let response = try await exchange.start(
+            request,
+            uploadTime: body.count / Self.uploadRateMin
+        )
+        return NodeResponse(response, of: exchange)
+    }
+
+    /// Sends a GET request, and follows the redirects with which a node names one that can answer.
+    ///
+    /// - Throws: ``ClientError``, or `CancellationError`.
+    func follow(_ target: String) async throws -> NodeResponse {
+        var (client, target) = (self, target)
+        for _ in 0...Self.redirectsMax {
+            let response = try await client.send("GET", target)
+            guard response.status == 307, let location = response.header("Location") else {
+                return response
+            }
+            guard let url = URLComponents(string: location), let host = url.host,
+                let port = url.port, let next = try? ServerAddress.list("\(host):\(port)").first
+            else { throw ClientError.unexpected(location) }
+            target = url.percentEncodedPath + (url.percentEncodedQuery.map { "?" + $0 } ?? "")
+            client = NodeHTTPClient(next, timeout: timeout)
+        }
+        throw ClientError.unexpected("too many redirects from \(client.address)")
+    }
+
+    private func url(of target: String) throws -> String {
+        // Without the slash, the target would become part of the host's address. AsyncHTTPClient
+        // would replace a path that is not UTF-8 with `/`.
+        guard target.hasPrefix("/"),
+            target.prefix(while: { $0 != "?" }).removingPercentEncoding != nil,
+            let encoded = target.addingPercentEncoding(
+                withAllowedCharacters: Self.encodedCharacters
+            )
+        else {
+            throw ClientError.refused(
+                "Invalid HTTP path '\(target.prefix(200))'. Start it with / and encode it as UTF-8."
+            )
+        }
+        return "http://\(address)\(encoded)"
+    }
+
+    private var configuration: HTTPClient.Configuration {
+        var configuration = HTTPClient.Configuration()
+        configuration.redirectConfiguration = .disallow
+        configuration.timeout.connect = .seconds(Int64(min(timeout, Self.connectTimeoutMax)))
+        // By default, a refused connection is retried until the timeout.
+        configuration.connectionPool.retryConnectionEstablishment = false
+        return configuration
+    }
+}

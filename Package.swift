@@ -491,6 +491,15 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),
+        tests(
+            "WiberClientTests",
+            [
+                "WiberClient",
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+            ]
+        ),
         tests("WiberConsumerTests", ["WiberBase", "WiberConsumer"]),
         tests("WiberMetaTests", ["WiberBase", "WiberMeta"]),
         tests(

@@ -14,7 +14,12 @@ struct BannedTextTests {
     static let bans = [
         Ban(text: "try!", instead: "try, and say what failed"),
         Ban(text: "as!", instead: "as?, or a type that cannot be wrong"),
-        Ban(text: "Task.sleep", folders: ["Tests"], instead: "an event with a deadline"),
+        Ban(
+            text: "Task.sleep",
+            folders: ["Tests"],
+            except: ["Deadline.swift"],
+            instead: "an event with a deadline"
+        ),
         Ban(text: "Thread.sleep", folders: ["Tests"], instead: "an event with a deadline"),
         Ban(
             text: "usleep(",

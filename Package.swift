@@ -349,6 +349,11 @@ let package = Package(
             ],
             swiftSettings: settings
         ),
+        .executableTarget(
+            name: "clientrate",
+            dependencies: ["WiberClient"],
+            swiftSettings: settings
+        ),
         // Shared by the fuzzer and the tests that replay its corpus.
         pure(
             "WiberFuzz",

@@ -14,7 +14,7 @@ final class Connection: Sendable {
         var epoch: UInt64 = 0
         var end: WiberError?
         var routes: Routes
-        /// Whole operations. Without a link, it has only publishes.
+        /// Whole operations, which are all publishes while there is no link.
         var outbox = ByteBuffer()
         var isWriting = false
         /// The number of pings on the current link, including those in the outbox.

@@ -24,11 +24,11 @@ struct Routes {
     /// The ID of the one subscription that receives the replies to all requests.
     static let replyID: UInt64 = 0
 
-    /// The start of every reply subject, with its final dot. A request's ID follows it.
+    /// The start of every reply subject, which a request's ID follows.
     let replyPrefix: String
     var subscriptions: [UInt64: Route] = [:]
     var requests: [UInt64: Route] = [:]
-    /// Whether a request was ever made. A client without requests needs no permission for an inbox.
+    /// Whether a request was ever made, since only then the client needs an inbox.
     var wantsReplies = false
     private var lastID = Self.replyID
 

@@ -41,7 +41,7 @@ extension Topic {
 public struct OrderedMessages: AsyncSequence, Sendable {
     /// Reads the sequence from its start.
     public struct AsyncIterator: AsyncIteratorProtocol {
-        fileprivate let reader: OrderedReader
+        let reader: OrderedReader
 
         /// Waits for the next message; `nil` at the end.
         @concurrent public mutating func next() async throws -> TopicMessage? {

@@ -27,7 +27,7 @@ final class OrderedReader {
     private var lastSequence: UInt64 = 0
     /// The number of unread messages that the server last reported.
     private var pending: UInt64
-    private var isFinished = false
+    private(set) var isFinished = false
     private var backoff = Backoff()
 
     init(_ plan: Plan, _ consumer: TemporaryConsumer?) {
@@ -36,13 +36,17 @@ final class OrderedReader {
         pending = consumer?.info.pending ?? 0
     }
 
-    func next() async throws -> TopicMessage? {
+    /// Returns the next message, or `nil` at the end.
+    ///
+    /// With `pausesWhenCaughtUp`, a reader that follows the topic returns `nil` instead of waiting
+    /// for new messages, and can continue afterwards.
+    func next(pausesWhenCaughtUp: Bool = false) async throws -> TopicMessage? {
         let jetStream = plan.topic.jetStream
         let deadline = plan.follows ? nil : ContinuousClock.now + jetStream.timeout
         do {
             while !isFinished {
                 do {
-                    return try await read()
+                    return try await read(waits: plan.follows && !pausesWhenCaughtUp)
                 } catch let error as WiberError
                     where jetStream.canRetry(after: error) || error.code == .consumerNotFound
                 {
@@ -61,10 +65,10 @@ final class OrderedReader {
     }
 
     /// Returns the next message of the current consumer, or throws if that must be replaced.
-    private func read() async throws -> TopicMessage? {
+    private func read(waits: Bool) async throws -> TopicMessage? {
         let consumer = if let consumer { consumer } else { try await replaceConsumer() }
-        guard plan.follows || pending > 0 else {
-            finish()
+        guard waits || pending > 0 else {
+            if !plan.follows { finish() }
             return nil
         }
         let prefetcher =
@@ -85,7 +89,7 @@ final class OrderedReader {
                 return message
             case .ended(let hasLoss):
                 // The pending messages may have been deleted. A new consumer counts them again.
-                guard !hasLoss, plan.follows || !wasIdle else { throw interruption }
+                guard !hasLoss, waits || !wasIdle else { throw interruption }
                 wasIdle = true
             case .failed(let error): throw error
             }

@@ -1,0 +1,129 @@
+/// The topic that stores the keys of a ``KeyValueStore`` or the objects of an ``ObjectStore``.
+///
+/// ```swift
+/// print(try await store.bucket.status().bytes)
+/// try await store.bucket.update { $0.maxAge = .seconds(3_600) }
+/// ```
+///
+/// A bucket is only a name, so it holds no resources. If the bucket does not exist, each operation
+/// on it or on its store throws ``WiberError/Code/bucketNotFound``.
+public struct Bucket: Sendable, CustomStringConvertible {
+    /// The two kinds of bucket, each of which has its own set of names.
+    public enum Kind: String, CaseIterable, Sendable, CustomStringConvertible {
+        /// The bucket of a ``KeyValueStore``.
+        case keyValue = "kv"
+        /// The bucket of an ``ObjectStore``.
+        case object
+
+        /// The term for a bucket of this kind, such as `object bucket`.
+        public var description: String { self == .keyValue ? "key-value bucket" : "object bucket" }
+
+        var topicPrefix: String { self == .keyValue ? "KV_" : "OBJ_" }
+        var subjectPrefix: String { self == .keyValue ? "$KV." : "$O." }
+    }
+
+    /// The rule for the name of a bucket, for error messages.
+    package static let nameRule = "use 1 to 250 letters, digits, `_` or `-`."
+
+    /// The kind of bucket.
+    public let kind: Kind
+    /// The bucket's name.
+    public let name: String
+    /// The topic that stores the bucket, such as `KV_config`.
+    public let topic: Topic
+    var jetStream: JetStream { topic.jetStream }
+
+    /// Names a bucket, which does not have to exist.
+    package init(_ kind: Kind, _ name: String, in jetStream: JetStream) throws {
+        guard Self.isValidName(name) else {
+            throw WiberError(.invalidArgument, "Invalid bucket name: \(Self.nameRule)")
+        }
+        self.kind = kind
+        self.name = name
+        topic = try jetStream.topic(kind.topicPrefix + name)
+    }
+
+    /// The kind and the name, such as `key-value bucket config`.
+    public var description: String { "\(kind) \(name)" }
+    /// The start of all of the bucket's subjects, with its final dot.
+    var subjectPrefix: String { "\(kind.subjectPrefix)\(name)." }
+
+    /// Whether all NATS clients accept this name for a bucket.
+    package static func isValidName(_ name: String) -> Bool {
+        (1...250).contains(name.utf8.count) && name.isAlphanumeric(or: "_-")
+    }
+
+    /// Returns the configuration and the state, as the leader sees them.
+    public func status() async throws -> Status {
+        Status(kind, name, try await explained { try await topic.info() })
+    }
+
+    /// Changes some settings, and keeps the others.
+    ///
+    /// Lowering `history`, `maxAge` or `maxBytes` deletes the entries that exceed the new limit.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` for a new name or a setting out of range.
+    @discardableResult
+    public func update(_ change: (inout Configuration) throws -> Void) async throws -> Status {
+        let info = try await explained {
+            try await topic.update { settings in
+                let old = Configuration(name: name, kind, settings)
+                var new = old
+                try change(&new)
+                try new.apply(to: &settings, of: kind, replacing: old)
+            }
+        }
+        return Status(kind, name, info)
+    }
+
+    /// Makes the bucket read-only, which cannot be undone.
+    ///
+    /// No entry expires afterwards. The whole bucket can still be deleted.
+    @discardableResult
+    public func seal() async throws -> Status {
+        Status(kind, name, try await explained { try await topic.update { $0.isSealed = true } })
+    }
+
+    /// Deletes the bucket with all of its contents.
+    public func delete() async throws { try await explained { try await topic.delete() } }
+
+    /// Creates the bucket, or does nothing if it exists with the same configuration.
+    package func create(_ configuration: Configuration) async throws {
+        let filters = kind == .keyValue ? [">"] : ["C.>", "M.>"]
+        var settings = Topic.Configuration(
+            name: topic.name,
+            subjects: filters.map { subjectPrefix + $0 }
+        )
+        settings.discard = .new
+        settings.allowsRollup = true
+        settings.allowsDirectGet = true
+        if kind == .keyValue {
+            settings.maxMessagesPerSubject = 1
+            settings.deniesDelete = true
+            settings.allowsMessageTimeToLive = true
+        }
+        try configuration.apply(to: &settings, of: kind, replacing: Configuration(name: name))
+        _ = try await explained { try await jetStream.createTopic(settings) }
+    }
+}
+
+extension JetStream {
+    /// Returns the status of all buckets of one kind, in the order of their names.
+    public func buckets(_ kind: Bucket.Kind) async throws -> [Bucket.Status] {
+        try await topics(subject: kind.subjectPrefix + ">").compactMap { info in
+            let name = String(info.configuration.name.dropFirst(kind.topicPrefix.count))
+            guard info.configuration.name.hasPrefix(kind.topicPrefix), Bucket.isValidName(name)
+            else { return nil }
+            return Bucket.Status(kind, name, info)
+        }.sorted { $0.name < $1.name }
+    }
+}
+
+extension StringProtocol {
+    /// Whether the text has only ASCII letters, digits and the characters of `others`.
+    func isAlphanumeric(or others: String) -> Bool {
+        utf8.allSatisfy { byte in
+            (48...57).contains(byte) || (97...122).contains(byte | 32) || others.utf8.contains(byte)
+        }
+    }
+}

@@ -1,0 +1,19 @@
+/// One page of the keys or objects of a bucket, in the order of their names.
+package struct NamePage<Entry> {
+    /// The entries on the page.
+    package private(set) var entries: [Entry] = []
+    /// The number of entries on all pages.
+    package let total: Int
+
+    /// Looks up the names at the positions `range`, and skips those that are gone by then.
+    init(
+        names: [String],
+        range: Range<Int>,
+        lookUp: (String) async throws -> Entry?
+    ) async rethrows {
+        total = names.count
+        for name in names.sorted()[range.clamped(to: names.indices)] {
+            if let entry = try await lookUp(name) { entries.append(entry) }
+        }
+    }
+}

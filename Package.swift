@@ -242,10 +242,11 @@ let package = Package(
         .target(
             name: "WiberAdminClient",
             dependencies: [
-                "WiberBackup", "WiberBase", "WiberConfig", "WiberConsumer", "WiberJetStream",
-                "WiberNATSProtocol", "WiberSubject", "WiberTopic", "WiberWire",
+                "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
+                "WiberJetStream", "WiberNATSProtocol", "WiberSubject", "WiberTopic", "WiberWire",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -318,9 +319,10 @@ let package = Package(
             name: "WiberCLI",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench",
-                "WiberConfig", "WiberConsole", "WiberConsumer", "WiberDropIn", "WiberHTTP",
-                "WiberJetStream", "WiberLog", "WiberNIO", "WiberNode", "WiberServer",
-                "WiberShard", "WiberSim", "WiberSimRunner", "WiberTime", "WiberWire",
+                "WiberClient", "WiberConfig", "WiberConsole", "WiberConsumer", "WiberDropIn",
+                "WiberHTTP", "WiberJetStream", "WiberLog", "WiberNIO", "WiberNode",
+                "WiberServer", "WiberShard", "WiberSim", "WiberSimRunner", "WiberTime",
+                "WiberWire",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberClient
 
 /// How a command prints its result.
 enum OutputFormat: String, ExpressibleByArgument, CaseIterable {
@@ -42,6 +43,14 @@ struct ClientOptions: ParsableArguments {
     var server: String { urls ?? Self.defaultServers }
     var output: OutputFormat { outputOptions.format }
 
+    /// Runs `body` with a client of the library, which the server shows as `wiber COMMAND`.
+    func connected<Result>(
+        as command: String,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        try await WiberClient.withCommandConnection(server, name: "wiber \(command)", body)
+    }
+
     /// Runs a command.
     ///
     /// A failure prints one line, or one JSON object, and exits with status 1.
@@ -64,7 +73,7 @@ struct ClientOptions: ParsableArguments {
 
     /// Prints the failure of a client, and returns the error that ends the command.
     private func reported(_ error: any Error) -> any Error {
-        guard let error = error as? ClientError else { return error }
+        guard let error = ClientError(reporting: error) else { return error }
         switch output {
         case .text: Terminal.printError("wiber: \(error)")
         case .json:

@@ -161,11 +161,29 @@ struct TopicDataRoutes: Sendable {
             return .json(
                 Array(try JSONSerialization.data(withJSONObject: body(), options: options))
             )
-        } catch let error as ClientError {
-            return .error(status(of: error, isChange: isChange), error.description)
         } catch {
-            return .error(.internalServerError, "\(error)")
+            guard let failure = ClientError(reporting: error) else {
+                return .error(.internalServerError, "\(error)")
+            }
+            return .error(status(of: failure, isChange: isChange), failure.description)
         }
+    }
+
+    /// Turns the result or failure of an asynchronous client into a response.
+    static func attempt(
+        isChange: Bool = false,
+        _ body: () async throws -> [String: Any]
+    ) async -> Response {
+        let result: Result<[String: Any], any Error>
+        do { result = .success(try await body()) } catch { result = .failure(error) }
+        return response(to: result, isChange: isChange)
+    }
+
+    private static func response(
+        to result: Result<[String: Any], any Error>,
+        isChange: Bool
+    ) -> Response {
+        attempt(isChange: isChange) { try result.get() }
     }
 
     private static func status(of error: ClientError, isChange: Bool) -> HTTPResponse.Status {

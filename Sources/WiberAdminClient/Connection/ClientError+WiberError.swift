@@ -1,0 +1,51 @@
+package import WiberClient
+
+extension ClientError {
+    /// Returns the failure of a client in the words of the command line; `nil` for other errors.
+    package init?(reporting error: any Error) {
+        if let error = error as? WiberError {
+            self.init(error)
+        } else if let error = error as? ClientError {
+            self = error
+        } else {
+            return nil
+        }
+    }
+
+    /// Adds a remedy and a code to an error of the library.
+    ///
+    /// The result is ``refused(_:)`` only if the operation had no effect and a retry cannot help.
+    package init(_ error: WiberError) {
+        let outcome = error.mayBeStored ? "The operation may still have taken effect." : nil
+        let text = [error.message, outcome, Self.remedy(for: error)].compactMap(\.self)
+            .joined(separator: " ")
+        if error.code == .cannotConnect, error.message.contains("maximum connections exceeded") {
+            self = .refused(
+                "ERR LIMIT \(error.message) The server has reached its connection limit. Close"
+                    + " other connections, raise max_connections, or choose another server with"
+                    + " --server."
+            )
+        } else if error.mayBeStored || error.isTemporary || error.code == .protocolViolation {
+            self = .unavailable(text)
+        } else {
+            self = .refused(Self.codes[error.code].map { "ERR \($0) \(text)" } ?? text)
+        }
+    }
+
+    private static let codes: [WiberError.Code: String] = [
+        .topicNotFound: "NO_TOPIC", .consumerNotFound: "NO_CONSUMER", .conflict: "CONFLICT",
+        .full: "FULL", .sealed: "SEALED",
+    ]
+
+    private static func remedy(for error: WiberError) -> String? {
+        switch error.code {
+        case .cannotConnect:
+            "Start a cluster with `wiber cluster up`, or choose another server with --server."
+        case .disconnected, .timeout, .unavailable: "Check the nodes with `wiber cluster status`."
+        case .topicNotFound: "List the topics with `wiber topic ls`."
+        case .unsupported where error.message.hasPrefix("JetStream is turned off"):
+            "Set `jetstream.enabled` to true in its configuration."
+        case _: nil
+        }
+    }
+}

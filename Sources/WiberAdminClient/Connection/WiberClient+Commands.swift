@@ -1,0 +1,36 @@
+import Logging
+package import WiberClient
+
+extension WiberClient {
+    /// How long a command tries to restore a lost connection.
+    package static let commandReconnectTimeout = Duration.seconds(30)
+
+    /// Runs `body` with the client of a command, which moves to another node if its own fails.
+    package static func withCommandConnection<Result>(
+        _ servers: String,
+        name: String,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        var options = quietOptions(name: name)
+        options.reconnectTimeout = commandReconnectTimeout
+        return try await withConnection(servers, options: options, body)
+    }
+
+    /// Runs `body` with the client of one HTTP request, which talks only to the node that has it.
+    package static func withRouteConnection<Result>(
+        _ node: ServerAddress,
+        _ body: (WiberClient) async throws -> Result
+    ) async throws -> Result {
+        var options = quietOptions(name: "HTTP API")
+        options.reconnectTimeout = .zero
+        return try await withConnection(node.description, options: options, body)
+    }
+
+    /// Commands and routes report failures themselves, so the library must not log them.
+    private static func quietOptions(name: String) -> Options {
+        var options = Options(name: name)
+        options.timeout = .seconds(10)
+        options.logger = Logger(label: "wiber.client") { _ in SwiftLogNoOpLogHandler() }
+        return options
+    }
+}

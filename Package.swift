@@ -494,7 +494,10 @@ let package = Package(
         tests(
             "WiberEmbeddedTests",
             [
-                "WiberAdminClient", "WiberEmbedded",
+                "WiberClient", "WiberEmbedded",
+                .product(name: "AsyncHTTPClient", package: "async-http-client"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ]
         ),

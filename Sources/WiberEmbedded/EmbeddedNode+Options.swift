@@ -23,7 +23,7 @@ extension EmbeddedNode {
         public var configuration: String
         /// The time that the node has to become ready after it has opened its data, 30 s by default.
         public var readyTimeout = Duration.seconds(30)
-        /// The receiver of all log messages.
+        /// The receiver of all log messages of the node and of ``EmbeddedNode/client``.
         ///
         /// The node logs on its own threads, so a handler that blocks stalls the node.
         public var logger: Logger

@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import WiberClient
 import WiberConfig
 import WiberLog
 import WiberNIO
@@ -12,7 +13,8 @@ struct StartedNode: Sendable {
     private static let temporaryPrefix = "wiber-embedded-"
 
     private let node: GuestNode
-    private let client: ListenAddress
+    private let logger: Logger
+    private let address: ListenAddress
     private let http: ListenAddress?
     private let directory: String
     /// `nil` if the program has given a directory.
@@ -20,6 +22,7 @@ struct StartedNode: Sendable {
 
     /// Starts a node, and leaves nothing behind if that fails.
     init(_ options: EmbeddedNode.Options) async throws {
+        logger = options.logger
         var temporary: TemporaryStore?
         do {
             let cluster = try options.validated()
@@ -34,9 +37,9 @@ struct StartedNode: Sendable {
                 temporary = store
                 directory = store.path
             }
-            client = ports.client.address
+            address = ports.client.address
             http = ports.http?.address
-            var runner = try Self.runner(cluster, in: directory, client, http)
+            var runner = try Self.runner(cluster, in: directory, address, http)
             runner.isVerbose = options.logger.logLevel <= .debug
             if temporary != nil {
                 // Test suites start many nodes, and WAL files are filled with zeros when created.
@@ -56,15 +59,21 @@ struct StartedNode: Sendable {
         self.temporary = temporary
     }
 
-    /// Runs `body` with the program's view of the node.
+    /// Runs `body` with a connected client and the node's addresses.
     func withAccess<Value>(_ body: (EmbeddedNode) async throws -> Value) async throws -> Value {
-        let node = EmbeddedNode(
-            url: Self.url("nats", client),
-            port: client.port,
-            httpURL: http.map { Self.url("http", $0) },
-            directory: directory
-        )
-        return try await body(node)
+        let url = Self.url("nats", address)
+        var options = WiberClient.Options(name: "embedded")
+        options.logger = logger
+        return try await WiberClient.withConnection(url, options: options) { client in
+            let node = EmbeddedNode(
+                client: client,
+                url: url,
+                port: address.port,
+                httpURL: http.map { Self.url("http", $0) },
+                directory: directory
+            )
+            return try await body(node)
+        }
     }
 
     /// Begins an orderly shutdown.

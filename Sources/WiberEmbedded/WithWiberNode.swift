@@ -14,7 +14,8 @@ import WiberServer
 ///   - body: The code that uses the node.
 /// - Returns: The result of `body`.
 /// - Throws: ``EmbeddedNodeError`` if the node cannot start, fails or cannot stop, and
-///   `CancellationError` if the task is cancelled before `body` starts. Otherwise, the error of `body`.
+///   `CancellationError` if the task is cancelled while the node starts. Otherwise, the error of
+///   `body`, or a `WiberError` from connecting or closing ``EmbeddedNode/client``.
 public func withWiberNode<Value: Sendable>(
     _ options: EmbeddedNode.Options = EmbeddedNode.Options(),
     isolation: isolated (any Actor)? = #isolation,

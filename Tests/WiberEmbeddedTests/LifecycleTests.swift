@@ -2,6 +2,7 @@ import Foundation
 import Logging
 import Synchronization
 import Testing
+import WiberClient
 import WiberEmbedded
 
 @Suite("An embedded node from start to stop", .timeLimit(.minutes(1)))
@@ -18,6 +19,7 @@ struct LifecycleTests {
         }
         #expect(node.url == "nats://127.0.0.1:\(node.port)")
         #expect(node.httpURL == nil)
+        #expect(!node.client.isConnected)
         #expect(!exists(node.directory))
     }
 

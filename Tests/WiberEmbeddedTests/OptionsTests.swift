@@ -1,9 +1,39 @@
+import AsyncHTTPClient
 import Foundation
+import NIOCore
+import NIOHTTP1
 import Testing
+import WiberClient
 import WiberEmbedded
 
 @Suite("The options of an embedded node", .timeLimit(.minutes(1)))
 struct OptionsTests {
+    @Test func `the configuration sets limits, and its topics exist when the body starts`()
+        async throws
+    {
+        let configuration = """
+            max_payload: 4KiB
+            topics:
+              - name: orders
+            """
+        try await withWiberNode(.init(configuration: configuration)) { node in
+            let receipt = try await node.client.jetStream.publish("orders.new", "hello")
+            #expect(receipt.topic == "orders")
+            #expect(node.client.server.payloadMax == 4_096)
+        }
+    }
+
+    @Test func `the HTTP port answers`() async throws {
+        try await withWiberNode(.init(httpPort: 0)) { node in
+            let url = try #require(node.httpURL)
+            let response = try await HTTPClient.shared.execute(
+                HTTPClientRequest(url: url + "/healthz"),
+                timeout: .seconds(30)
+            )
+            #expect(response.status.code == 200)
+        }
+    }
+
     @Test func `a port in use is an error`() async throws {
         try await withWiberNode(.init(host: "0.0.0.0", httpPort: 0)) { node in
             #expect(node.url == "nats://127.0.0.1:\(node.port)")

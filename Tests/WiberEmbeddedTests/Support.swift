@@ -1,6 +1,6 @@
 import Foundation
 import Testing
-import WiberAdminClient
+import WiberClient
 import WiberEmbedded
 
 /// Runs `body` with the path of a directory that does not exist yet, and deletes it afterwards.
@@ -30,9 +30,7 @@ func exists(_ path: String) -> Bool { FileManager.default.fileExists(atPath: pat
 extension EmbeddedNode {
     /// Stores a message in the topic `notes`, and returns its sequence.
     func storeNote() async throws -> UInt64 {
-        let client = try Connection(ServerAddress(host: "127.0.0.1", port: port))
-        _ = try client.line()
-        try client.send(Array("PUB notes hello\n".utf8))
-        return try #require(UInt64(try client.line().dropFirst(3)))
+        try await client.jetStream.createTopic("notes")
+        return try await client.jetStream.publish("notes", "hello").sequence
     }
 }

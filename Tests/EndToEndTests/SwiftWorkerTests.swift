@@ -1,0 +1,41 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    @Suite("The example package")
+    struct SwiftWorkerTests {
+        @Test func `the README's Swift worker prints and acknowledges, also after a restart`()
+            throws
+        {
+            let program = Settings.projectRoot.appending(path: ".build/swift-worker/debug/worker")
+                .path
+            try #require(
+                FileManager.default.isExecutableFile(atPath: program),
+                "The example package is not built. Run ./dev check."
+            )
+            let cluster = try Cluster.started(nodes: 1)
+            for run in 1...2 {
+                let output = cluster.folder.appending(path: "worker-\(run).out")
+                // Output to a file is not flushed after each line, as it is on a terminal.
+                let worker = try ChildProcess(
+                    ["stdbuf", "-oL", program],
+                    folder: cluster.folder,
+                    output: output,
+                    errors: output,
+                    environment: ["WIBER_SERVER": "nats://127.0.0.1:\(cluster.nodes[0].port)"]
+                )
+                defer { _ = try? worker.end(SIGKILL) }
+                try eventually("the worker prints a line") {
+                    try String(contentsOf: output, encoding: .utf8).hasSuffix("\n")
+                }
+                try #require(
+                    try String(contentsOf: output, encoding: .utf8) == "Job \(run): hello\n"
+                )
+                try eventually("the consumer has the acknowledgement") {
+                    let info = try cluster.succeed("wiber consumer info jobs worker --output json")
+                    return info.contains(/"num_ack_pending":\s*0/)
+                }
+            }
+        }
+    }
+}

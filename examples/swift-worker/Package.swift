@@ -1,0 +1,13 @@
+// swift-tools-version:6.2
+import PackageDescription
+
+let package = Package(
+    name: "worker",
+    dependencies: [.package(name: "wiber", path: "../..")],
+    targets: [
+        .executableTarget(
+            name: "worker",
+            dependencies: [.product(name: "WiberClient", package: "wiber")]
+        )
+    ]
+)

@@ -309,8 +309,8 @@ let package = Package(
         .target(
             name: "WiberEmbedded",
             dependencies: [
-                "WiberConfig", "WiberLog", "WiberNIO", "WiberServer", "WiberShard",
-                "WiberWire",
+                "WiberClient", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
+                "WiberShard", "WiberWire",
                 .product(name: "Logging", package: "swift-log"),
             ],
             swiftSettings: settings + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]

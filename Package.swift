@@ -245,7 +245,6 @@ let package = Package(
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
                 "WiberJetStream", "WiberNATSProtocol", "WiberSubject", "WiberTopic", "WiberWire",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -275,9 +274,9 @@ let package = Package(
         .target(
             name: "WiberHTTP",
             dependencies: [
-                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
-                "WiberConsole", "WiberConsumer", "WiberFrontend", "WiberJetStream", "WiberNIO",
-                "WiberNode", "WiberShard", "WiberWire",
+                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberClient",
+                "WiberConfig", "WiberConsole", "WiberConsumer", "WiberFrontend",
+                "WiberJetStream", "WiberNIO", "WiberNode", "WiberShard", "WiberWire",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -327,6 +326,7 @@ let package = Package(
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
             ],
             swiftSettings: settings

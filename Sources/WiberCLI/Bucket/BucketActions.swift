@@ -1,45 +1,50 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 /// The verbs that `wiber kv` and `wiber object` share.
 struct BucketActions {
-    let kind: BucketKind
+    let kind: Bucket.Kind
     let client: ClientOptions
 
-    func add(_ name: String, _ settings: BucketSettings) throws {
-        try with(name) { bucket in
-            let status = try bucket.create(settings)
-            let replicas = Units.count(status.replicas, "replica")
+    func add(_ name: String, _ settings: BucketSettings) async throws {
+        try await with(name) { bucket in
+            var configuration = Bucket.Configuration(name: name)
+            settings.apply(to: &configuration)
+            try await bucket.create(configuration)
+            let status = try await bucket.status()
+            let replicas = Units.count(status.configuration.replicas ?? 1, "replica")
             client.report("Created \(bucket) with \(replicas).", status.fields)
         }
     }
 
-    func edit(_ name: String, _ changes: BucketSettings, _ confirmation: Confirmation) throws {
+    func edit(_ name: String, _ changes: BucketSettings, _ confirmation: Confirmation) async throws
+    {
         guard changes != BucketSettings() else {
             throw ValidationError("Pass at least one setting to change.")
         }
-        try with(name) { bucket in
-            if changes.deletesData(of: try bucket.status()) {
+        try await with(name) { bucket in
+            if changes.deletesData(of: try await bucket.status().configuration) {
                 let action = "delete the entries of \(bucket) that exceed the new limits"
                 try confirmation.require(to: action, output: client.output)
             }
-            client.report("Updated \(bucket).", try bucket.update(changes).fields)
+            client.report("Updated \(bucket).", try await bucket.update(changes.apply).fields)
         }
     }
 
-    func delete(_ name: String, _ confirmation: Confirmation) throws {
-        try with(name) { bucket in
-            let size = Units.bytes(try bucket.status().size)
+    func delete(_ name: String, _ confirmation: Confirmation) async throws {
+        try await with(name) { bucket in
+            let size = Units.bytes(try await bucket.status().bytes)
             let action = "permanently delete \(bucket) with all of its contents (\(size))"
             try confirmation.require(to: action, output: client.output)
-            try bucket.delete()
+            try await bucket.delete()
             client.report("Deleted \(bucket).")
         }
     }
 
-    func describe(_ name: String) throws {
-        try with(name) { bucket in
-            let status = try bucket.status()
+    func describe(_ name: String) async throws {
+        try await with(name) { bucket in
+            let status = try await bucket.status()
             switch client.output {
             case .json: Terminal.printJSON(status.fields)
             case .text: DetailSection.print(Self.sections(status))
@@ -47,53 +52,54 @@ struct BucketActions {
         }
     }
 
-    func list(namesOnly: Bool) throws {
-        try client.withSession { session in
-            let buckets = try Bucket.all(kind, in: session)
+    func list(namesOnly: Bool) async throws {
+        try await client.withJetStream(kind) { jetStream in
+            let buckets = try await jetStream.buckets(kind)
             let heading = ["BUCKET", "MESSAGES", "SIZE", "TTL", "REPLICAS", "DESCRIPTION"]
             let rows = buckets.map { bucket in
                 [
-                    bucket.name, Units.count(bucket.messages), Units.bytes(bucket.size),
-                    Self.duration(bucket.timeToLive) ?? "-", "\(bucket.replicas)",
-                    bucket.description,
+                    bucket.name, Units.count(bucket.messages), Units.bytes(bucket.bytes),
+                    Self.duration(bucket.configuration.maxAge) ?? "-",
+                    "\(bucket.configuration.replicas ?? 1)", bucket.configuration.description ?? "",
                 ]
             }
             Listing(
                 columns: [.text, .number, .number, .number, .number, .text],
                 heading: heading,
-                whenEmpty: "There are no \(kind.noun)s. Create one with"
+                whenEmpty: "There are no \(kind)s. Create one with"
                     + " `wiber \(kind.rawValue) add NAME`."
             ).print(rows, json: buckets.map(\.fields), namesOnly: namesOnly, as: client.output)
         }
     }
 
     /// Connects, and runs `body` with the named bucket.
-    func with(_ name: String, _ body: (Bucket) throws -> Void) throws {
-        try client.withSession { try body(try Bucket(kind, name, in: $0)) }
+    func with(_ name: String, _ body: (Bucket) async throws -> Void) async throws {
+        try await client.withJetStream(kind) { jetStream in
+            let bucket = try Bucket(kind, name, in: jetStream)
+            try await bucket.withRemedies { try await body(bucket) }
+        }
     }
 
-    private static func sections(_ bucket: BucketStatus) -> [[String]] {
-        let hasKeys = bucket.kind == .keyValue
+    private static func sections(_ bucket: Bucket.Status) -> [[String]] {
+        let (hasKeys, settings) = (bucket.kind == .keyValue, bucket.configuration)
+        let history = bucket.topic.configuration.maxMessagesPerSubject
         let configuration: [DetailSection.Row] = [
             ("Bucket", bucket.name),
-            ("Description", bucket.description.isEmpty ? nil : bucket.description),
-            (
-                "History",
-                hasKeys && bucket.history > 0 ? Units.count(bucket.history, "revision") : nil
-            ),
-            ("TTL", duration(bucket.timeToLive) ?? "none"),
-            ("Marker TTL", duration(bucket.markerTimeToLive)),
-            ("Maximum size", size(bucket.sizeMax) ?? "none"),
-            ("Maximum value size", size(bucket.valueSizeMax)),
-            ("Replicas", "\(bucket.replicas)"),
-            ("Compressed", bucket.isCompressed ? "yes" : "no"),
+            ("Description", settings.description),
+            ("History", hasKeys ? history.map { Units.count($0, "revision") } : nil),
+            ("TTL", duration(settings.maxAge) ?? "none"),
+            ("Marker TTL", duration(settings.markerTimeToLive)),
+            ("Maximum size", settings.maxBytes.map(Units.bytes) ?? "none"),
+            ("Maximum value size", settings.maxValueSize.map(Units.bytes)),
+            ("Replicas", "\(settings.replicas ?? 1)"),
+            ("Compressed", settings.isCompressed ? "yes" : "no"),
             ("Sealed", bucket.isSealed ? "yes" : nil),
         ]
         let state: [DetailSection.Row] = [
-            ("Topic", bucket.topic),
-            ("Leader", bucket.leader),
+            ("Topic", bucket.topic.configuration.name),
+            ("Leader", bucket.topic.leader),
             ("Messages", Units.count(bucket.messages)),
-            ("Size", Units.bytes(bucket.size)),
+            ("Size", Units.bytes(bucket.bytes)),
             ("Last revision", hasKeys ? Units.count(bucket.lastRevision) : nil),
         ]
         return [
@@ -102,17 +108,33 @@ struct BucketActions {
         ]
     }
 
-    private static func duration(_ nanoseconds: UInt64) -> String? {
-        nanoseconds == 0 ? nil : Units.duration(milliseconds: nanoseconds / 1_000_000)
+    private static func duration(_ duration: Duration?) -> String? {
+        duration.map { Units.duration(milliseconds: $0.wholeMilliseconds) }
     }
+}
 
-    private static func size(_ bytes: UInt64) -> String? { bytes == 0 ? nil : Units.bytes(bytes) }
+extension BucketWatch {
+    /// Announces the watch, and passes `count` changes to `line`, or all if `count` is `nil`.
+    func print(_ bucket: Bucket, count: UInt64?, _ line: (Value) -> Void) async throws {
+        Terminal.printError("Watching \(bucket). Press Ctrl-C to stop.")
+        var printed: UInt64 = 0
+        for try await case .change(let value) in self {
+            line(value)
+            printed += 1
+            if printed == count { return }
+        }
+        throw ClientError.unavailable(
+            "The watch has lost its connection. Check the nodes with `wiber cluster status`."
+        )
+    }
 }
 
 extension ClientOptions {
-    /// Connects to the JetStream API, and runs a command as ``guarded(_:)`` does.
-    func withSession(_ body: (JetStreamSession) throws -> Void) throws {
-        try guarded { try body(try JetStreamSession(servers: server, name: "wiber")) }
+    /// Connects to the JetStream API, and runs a command that reports its failure.
+    func withJetStream(_ kind: Bucket.Kind, _ body: (JetStream) async throws -> Void) async throws {
+        try await guarded {
+            try await connected(as: kind.rawValue) { try await body($0.jetStream) }
+        }
     }
 
     /// Prints the result of a change.

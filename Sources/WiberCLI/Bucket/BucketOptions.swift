@@ -1,12 +1,12 @@
 import ArgumentParser
-import WiberAdminClient
+import WiberClient
 import WiberConfig
 
 /// The settings that both kinds of bucket have.
 struct BucketOptions: ParsableArguments {
     @Option(help: "A description of the bucket.") var description: String?
     @Option(help: "Delete entries older than this, such as 24h, or none.", transform: Self.duration)
-    var ttl: UInt64?
+    var ttl: Duration?
     @Option(
         help: ArgumentHelp(
             "Refuse writes beyond this size, such as 1GiB, or none.",
@@ -36,18 +36,18 @@ struct BucketOptions: ParsableArguments {
     }
 
     static func name(_ text: String) throws -> String {
-        guard BucketKind.isValidName(text) else {
-            throw ValidationError("Invalid name: \(BucketKind.nameRule)")
+        guard Bucket.isValidName(text) else {
+            throw ValidationError("Invalid name: \(Bucket.nameRule)")
         }
         return text
     }
 
-    /// Parses a duration into nanoseconds, and `none` into 0.
-    static func duration(_ text: String) throws -> UInt64 {
+    /// Parses a duration, and `none` as zero.
+    static func duration(_ text: String) throws -> Duration {
         guard let nanoseconds = isNone(text) ? 0 : Quantities.nanoseconds(text) else {
             throw ValidationError("Use a duration such as 30s, 15m or 7d.")
         }
-        return nanoseconds
+        return .nanoseconds(nanoseconds)
     }
 
     /// Parses a size into bytes, and `none` into 0.
@@ -74,7 +74,7 @@ struct KeyValueOptions: ParsableArguments {
         help: ArgumentHelp("Keep this many revisions of each key. (default: 1)", valueName: "n"),
         transform: Self.history
     )
-    var history: UInt64?
+    var history: Int?
     @OptionGroup var common: BucketOptions
     @Option(
         help: ArgumentHelp("Refuse larger values, such as 64KiB, or none.", valueName: "size"),
@@ -88,7 +88,7 @@ struct KeyValueOptions: ParsableArguments {
         ),
         transform: BucketOptions.duration
     )
-    var markerTtl: UInt64?
+    var markerTtl: Duration?
 
     var settings: BucketSettings {
         var settings = common.settings
@@ -98,9 +98,11 @@ struct KeyValueOptions: ParsableArguments {
         return settings
     }
 
-    private static func history(_ text: String) throws -> UInt64 {
-        guard let count = UInt64(text), (1...BucketSettings.historyMax).contains(count) else {
-            throw ValidationError("Use a whole number from 1 to \(BucketSettings.historyMax).")
+    private static func history(_ text: String) throws -> Int {
+        guard let count = Int(text), (1...Bucket.Configuration.historyMax).contains(count) else {
+            throw ValidationError(
+                "Use a whole number from 1 to \(Bucket.Configuration.historyMax)."
+            )
         }
         return count
     }

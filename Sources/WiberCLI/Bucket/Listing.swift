@@ -1,4 +1,4 @@
-import WiberBase
+import WiberClient
 
 /// A list of buckets, keys or objects, whose first column is the name.
 struct Listing {
@@ -7,7 +7,7 @@ struct Listing {
     var whenEmpty = ""
 
     /// A time in UTC, without fractions of a second.
-    static func time(_ time: Timestamp) -> String { time.rfc3339.prefix(19) + "Z" }
+    static func time(_ time: UnixTime) -> String { time.description.prefix(19) + "Z" }
 
     func print(
         _ rows: [[String]],

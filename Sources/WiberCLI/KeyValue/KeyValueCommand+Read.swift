@@ -1,8 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 extension KeyValueCommand {
-    struct List: ParsableCommand {
+    struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the buckets, or the keys of one bucket.",
@@ -22,12 +23,14 @@ extension KeyValueCommand {
         @Flag(help: "Print only the names, one on each line.") var names = false
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             guard let bucket else {
-                return try BucketActions(kind: .keyValue, client: client).list(namesOnly: names)
+                return try await BucketActions(kind: .keyValue, client: client).list(
+                    namesOnly: names
+                )
             }
-            try client.withKeys(of: bucket) { store in
-                let entries = try store.keys(matching: pattern)
+            try await client.withKeys(of: bucket) { store in
+                let entries = try await store.entries(matching: pattern, includesValues: false)
                 let rows = entries.map {
                     [$0.key, "\($0.revision)", Listing.time($0.time), Units.bytes($0.size)]
                 }
@@ -42,7 +45,7 @@ extension KeyValueCommand {
         }
     }
 
-    struct Get: ParsableCommand {
+    struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print a key's value.",
             discussion: """
@@ -59,23 +62,23 @@ extension KeyValueCommand {
         @Flag(help: "Print only the value's bytes, without a final newline.") var raw = false
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.withKeys(of: name.bucket.name) { store in
-                let entry = try store.get(name.key, revision: revision)
-                if raw { return MessagePrinter.write(entry.value) }
+        func run() async throws {
+            try await client.withKeys(of: name.bucket.name) { store in
+                let entry = try await store.require(name.key, revision: revision)
+                if raw { return MessagePrinter.write(entry.value.bytes) }
                 if client.output == .json { return Terminal.printJSON(entry.fields) }
-                let lines = String(validating: entry.value, as: UTF8.self)?
+                let lines = String(validating: entry.value.bytes, as: UTF8.self)?
                     .split(separator: "\n", omittingEmptySubsequences: false)
                 let text = lines?.map { Terminal.safe(String($0)) }.joined(separator: "\n")
                 Terminal.say(
                     "\(entry.key), revision \(entry.revision), written \(Listing.time(entry.time))\n"
-                        + (text ?? MessagePrinter.oneLine(entry.value))
+                        + (text ?? MessagePrinter.oneLine(entry.value.bytes))
                 )
             }
         }
     }
 
-    struct History: ParsableCommand {
+    struct History: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "List the revisions of a key.",
             discussion: """
@@ -91,10 +94,10 @@ extension KeyValueCommand {
         @OptionGroup var name: KeyName
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.withKeys(of: name.bucket.name) { store in
+        func run() async throws {
+            try await client.withKeys(of: name.bucket.name) { store in
                 let length = client.output == .json ? .max : Self.shownLength
-                let entries = try store.history(name.key, truncatedTo: length)
+                let entries = try await store.requireHistory(name.key, truncatedTo: length)
                 let rows = entries.map { entry in
                     [
                         "\(entry.revision)", Listing.time(entry.time), entry.operation.rawValue,
@@ -109,7 +112,7 @@ extension KeyValueCommand {
         }
     }
 
-    struct Watch: ParsableCommand {
+    struct Watch: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print the latest revision of each key, and then every change.",
             discussion: """
@@ -133,16 +136,11 @@ extension KeyValueCommand {
             if history, updates { throw ValidationError("Pass either --history or --updates.") }
         }
 
-        func run() throws {
-            try client.withKeys(of: bucket.name) { store in
-                var printed: UInt64 = 0
-                try store.watch(pattern, from: history ? .history : updates ? .updates : .latest) {
-                    Terminal.printError("Watching \(store.bucket). Press Ctrl-C to stop.")
-                } _: { entry in
-                    print(entry)
-                    printed += 1
-                    return printed != count
-                }
+        func run() async throws {
+            try await client.withKeys(of: bucket.name) { store in
+                let start: KeyValueStore.WatchStart =
+                    history ? .history : updates ? .updates : .latest
+                try await store.watch(pattern, from: start).print(store.bucket, count: count, print)
             }
         }
 
@@ -160,6 +158,7 @@ extension KeyValueCommand {
 extension KeyValueEntry {
     /// The value on one line; empty for a delete marker.
     fileprivate var shownValue: String {
-        operation == .put ? MessagePrinter.oneLine(value) + (value.count < size ? "…" : "") : ""
+        guard operation == .put else { return "" }
+        return MessagePrinter.oneLine(value.bytes) + (value.bytes.count < size ? "…" : "")
     }
 }

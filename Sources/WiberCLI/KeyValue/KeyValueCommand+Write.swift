@@ -1,10 +1,10 @@
 import ArgumentParser
-import Foundation
+import Glibc
 import WiberAdminClient
-import WiberBase
+import WiberClient
 
 extension KeyValueCommand {
-    struct Put: ParsableCommand {
+    struct Put: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Set a key's value.",
             discussion: """
@@ -17,12 +17,14 @@ extension KeyValueCommand {
         @Argument(help: "The value. (default: standard input)") var value: String?
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.write(name) { try $0.put(name.key, try KeyValueCommand.bytes(of: value)) }
+        func run() async throws {
+            try await client.write(name) {
+                try await $0.put(name.key, try KeyValueCommand.payload(value))
+            }
         }
     }
 
-    struct Create: ParsableCommand {
+    struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Set a key's value, unless the key exists.",
             discussion: """
@@ -36,17 +38,21 @@ extension KeyValueCommand {
         @OptionGroup var name: KeyName
         @Argument(help: "The value. (default: standard input)") var value: String?
         @Option(help: "Delete the value after this time, such as 10s.", transform: seconds)
-        var ttl: UInt64?
+        var ttl: Duration?
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.write(name) { store in
-                try store.create(name.key, try KeyValueCommand.bytes(of: value), seconds: ttl)
+        func run() async throws {
+            try await client.write(name) { store in
+                try await store.create(
+                    name.key,
+                    try KeyValueCommand.payload(value),
+                    timeToLive: ttl
+                )
             }
         }
     }
 
-    struct Update: ParsableCommand {
+    struct Update: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Set a key's value, unless the key has changed since a revision.",
             discussion: """
@@ -61,14 +67,14 @@ extension KeyValueCommand {
         @Argument(help: "The key's latest revision.") var revision: UInt64
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.write(name) {
-                try $0.update(name.key, Array(value.utf8), revision: revision)
+        func run() async throws {
+            try await client.write(name) {
+                try await $0.update(name.key, Payload(value), revision: revision)
             }
         }
     }
 
-    struct Revert: ParsableCommand {
+    struct Revert: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Set a key to the value of an earlier revision.",
             discussion: """
@@ -83,17 +89,17 @@ extension KeyValueCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.write(name) { store in
-                let old = try store.get(name.key, revision: revision)
+        func run() async throws {
+            try await client.write(name) { store in
+                let old = try await store.require(name.key, revision: revision)
                 let action = "set key \(name.key) to the value of revision \(revision)"
                 try confirmation.ask(to: action, output: client.output)
-                return try store.put(name.key, old.value)
+                return try await store.put(name.key, old.value)
             }
         }
     }
 
-    struct Delete: ParsableCommand {
+    struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "del",
             abstract: "Delete a key, or a whole bucket.",
@@ -112,21 +118,22 @@ extension KeyValueCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             guard let key else {
-                return try BucketActions(kind: .keyValue, client: client)
+                return try await BucketActions(kind: .keyValue, client: client)
                     .delete(bucket.name, confirmation)
             }
-            try client.withKeys(of: bucket.name) { store in
-                _ = try store.get(key)
+            try await client.withKeys(of: bucket.name) { store in
+                _ = try await store.require(key)
                 let what = "key \(key) of bucket \(bucket.name)"
                 try confirmation.require(to: "delete \(what)", output: client.output)
-                client.report("Deleted \(what).", ["key": key, "revision": try store.delete(key)])
+                let revision = try await store.delete(key)
+                client.report("Deleted \(what).", ["key": key, "revision": revision])
             }
         }
     }
 
-    struct Purge: ParsableCommand {
+    struct Purge: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a key and its history.",
             discussion: """
@@ -139,22 +146,22 @@ extension KeyValueCommand {
         )
         @OptionGroup var name: KeyName
         @Option(help: "Also delete the marker after this time, such as 1h.", transform: seconds)
-        var ttl: UInt64?
+        var ttl: Duration?
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.withKeys(of: name.bucket.name) { store in
-                _ = try store.history(name.key, truncatedTo: 0)
+        func run() async throws {
+            try await client.withKeys(of: name.bucket.name) { store in
+                _ = try await store.requireHistory(name.key, truncatedTo: 0)
                 let what = "key \(name.key) of bucket \(name.bucket.name) and its history"
                 try confirmation.require(to: "permanently delete \(what)", output: client.output)
-                let revision = try store.purge(name.key, seconds: ttl)
+                let revision = try await store.purge(name.key, markerTimeToLive: ttl)
                 client.report("Deleted \(what).", ["key": name.key, "revision": revision])
             }
         }
     }
 
-    struct Compact: ParsableCommand {
+    struct Compact: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Remove the history and the markers of all deleted keys.",
             discussion: """
@@ -173,45 +180,46 @@ extension KeyValueCommand {
             ),
             transform: BucketOptions.duration
         )
-        var keepMarkers: UInt64?
+        var keepMarkers: Duration?
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.withKeys(of: bucket.name) { store in
+        func run() async throws {
+            try await client.withKeys(of: bucket.name) { store in
                 let action = "permanently delete the history of all deleted keys of \(store.bucket)"
                 try confirmation.require(to: action, output: client.output)
-                let age = keepMarkers ?? 1_800_000_000_000
-                let now = UInt64(max(0, Date().timeIntervalSince1970 * 1e9))
-                let cutoff = Timestamp(rawValue: age == 0 ? .max : now - min(now, age))
-                let count = try store.compact(markersUntil: cutoff)
+                let count = try await store.compact(
+                    keepingMarkersFor: keepMarkers ?? .seconds(1_800)
+                )
                 let text = "Removed the history of \(Units.count(count, "deleted key"))."
                 client.report(text, ["deleted_keys": count])
             }
         }
     }
 
-    private static func bytes(of value: String?) throws -> [UInt8] {
-        if let value { return Array(value.utf8) }
+    private static func payload(_ value: String?) throws -> Payload {
+        if let value { return Payload(value) }
         if isatty(STDIN_FILENO) == 1 { Terminal.printError("Type the value, then press Ctrl-D.") }
-        return try PayloadFile.read("-")
+        return Payload(try PayloadFile.read("-"))
     }
 
-    private static func seconds(_ text: String) throws -> UInt64 {
-        let (seconds, rest) = try BucketOptions.duration(text)
-            .quotientAndRemainder(dividingBy: 1_000_000_000)
-        guard seconds > 0, rest == 0 else {
+    private static func seconds(_ text: String) throws -> Duration {
+        let duration = try BucketOptions.duration(text)
+        guard duration > .zero, duration.components.attoseconds == 0 else {
             throw ValidationError("Use whole seconds, such as 10s or 1h.")
         }
-        return seconds
+        return duration
     }
 }
 
 extension ClientOptions {
     /// Runs a write that returns its revision, and prints the result.
-    fileprivate func write(_ name: KeyName, _ body: (KeyValueStore) throws -> UInt64) throws {
-        try withKeys(of: name.bucket.name) { store in
-            let revision = try body(store)
+    fileprivate func write(
+        _ name: KeyName,
+        _ body: (KeyValueStore) async throws -> UInt64
+    ) async throws {
+        try await withKeys(of: name.bucket.name) { store in
+            let revision = try await body(store)
             let text = "Stored key \(name.key) with revision \(revision)."
             report(text, ["key": name.key, "revision": revision])
         }

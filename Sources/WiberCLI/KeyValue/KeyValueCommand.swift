@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 /// The command `wiber kv`.
 struct KeyValueCommand: ParsableCommand {
@@ -23,7 +24,7 @@ struct KeyValueCommand: ParsableCommand {
         ]
     )
 
-    struct Add: ParsableCommand {
+    struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Create a bucket.",
             discussion: """
@@ -39,12 +40,15 @@ struct KeyValueCommand: ParsableCommand {
         @OptionGroup var options: KeyValueOptions
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try BucketActions(kind: .keyValue, client: client).add(bucket.name, options.settings)
+        func run() async throws {
+            try await BucketActions(kind: .keyValue, client: client).add(
+                bucket.name,
+                options.settings
+            )
         }
     }
 
-    struct Edit: ParsableCommand {
+    struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Change a bucket's settings.",
             discussion: """
@@ -61,13 +65,13 @@ struct KeyValueCommand: ParsableCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try BucketActions(kind: .keyValue, client: client)
+        func run() async throws {
+            try await BucketActions(kind: .keyValue, client: client)
                 .edit(bucket.name, options.settings, confirmation)
         }
     }
 
-    struct Info: ParsableCommand {
+    struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show a bucket's settings and state.",
             discussion: """
@@ -79,8 +83,8 @@ struct KeyValueCommand: ParsableCommand {
         @OptionGroup var bucket: BucketName
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try BucketActions(kind: .keyValue, client: client).describe(bucket.name)
+        func run() async throws {
+            try await BucketActions(kind: .keyValue, client: client).describe(bucket.name)
         }
     }
 }
@@ -93,7 +97,10 @@ struct KeyName: ParsableArguments {
 
 extension ClientOptions {
     /// Connects, and runs a command on a key-value bucket.
-    func withKeys(of bucket: String, _ body: (KeyValueStore) throws -> Void) throws {
-        try withSession { try body(try KeyValueStore(bucket, in: $0)) }
+    func withKeys(of bucket: String, _ body: (KeyValueStore) async throws -> Void) async throws {
+        try await withJetStream(.keyValue) { jetStream in
+            let store = try jetStream.keyValueStore(bucket)
+            try await store.bucket.withRemedies { try await body(store) }
+        }
     }
 }

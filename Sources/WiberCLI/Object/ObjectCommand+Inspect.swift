@@ -1,8 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 extension ObjectCommand {
-    struct List: ParsableCommand {
+    struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the buckets, or the objects of one bucket.",
@@ -18,16 +19,16 @@ extension ObjectCommand {
         @Flag(help: "Print only the names, one on each line.") var names = false
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             guard let bucket else {
-                return try BucketActions(kind: .object, client: client).list(namesOnly: names)
+                return try await BucketActions(kind: .object, client: client).list(namesOnly: names)
             }
-            try client.withObjects(of: bucket) { store in
-                let objects = try store.list()
+            try await client.withObjects(of: bucket) { store in
+                let objects = try await store.list()
                 let rows = objects.map { object in
                     [
                         object.name, object.link == nil ? Units.bytes(object.size) : "link",
-                        Listing.time(object.time), object.description,
+                        Listing.time(object.time), object.description ?? "",
                     ]
                 }
                 Listing(
@@ -40,7 +41,7 @@ extension ObjectCommand {
         }
     }
 
-    struct Info: ParsableCommand {
+    struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Describe an object, or a bucket.",
             discussion: """
@@ -54,20 +55,18 @@ extension ObjectCommand {
         @Argument(help: "The object. (default: describe the bucket)") var object: String?
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             guard let object else {
-                return try BucketActions(kind: .object, client: client).describe(bucket.name)
+                return try await BucketActions(kind: .object, client: client).describe(bucket.name)
             }
-            try client.withObjects(of: bucket.name) { store in
-                let info = try store.info(object)
+            try await client.withObjects(of: bucket.name) { store in
+                let info = try await store.require(object)
                 guard client.output == .text else { return Terminal.printJSON(info.fields) }
-                let headers = (info.fields["headers"] as? [String: [String]] ?? [:])
-                    .sorted { $0.key < $1.key }
-                    .flatMap { name, values in values.map { "\(name): \($0)" } }
+                let headers = info.headers.map { "\($0.name): \($0.value)" }
                 let rows: [DetailSection.Row] = [
                     ("Name", info.name),
-                    ("Description", info.description.isEmpty ? nil : info.description),
-                    ("Link to", info.link.map { "\($0.bucket) \($0.name)" }),
+                    ("Description", info.description),
+                    ("Link to", info.link.map { "\($0.bucket) \($0.name ?? "")" }),
                     ("Size", "\(Units.bytes(info.size)) in \(Units.count(info.chunks, "chunk"))"),
                     ("Written", Listing.time(info.time)),
                     ("SHA-256", info.hexDigest),
@@ -79,7 +78,7 @@ extension ObjectCommand {
         }
     }
 
-    struct Watch: ParsableCommand {
+    struct Watch: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print each object of a bucket, and then every change.",
             discussion: """
@@ -92,18 +91,13 @@ extension ObjectCommand {
         var count: UInt64?
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.withObjects(of: bucket.name) { store in
-                var printed: UInt64 = 0
-                try store.watch {
-                    Terminal.printError("Watching \(store.bucket). Press Ctrl-C to stop.")
-                } _: { info in
+        func run() async throws {
+            try await client.withObjects(of: bucket.name) { store in
+                try await store.watch().print(store.bucket, count: count) { info in
                     let change =
                         info.isDeleted
                         ? "delete  \(info.name)" : "put  \(info.name)  \(Units.bytes(info.size))"
                     client.report("\(Listing.time(info.time))  \(change)", info.fields)
-                    printed += 1
-                    return printed != count
                 }
             }
         }

@@ -1,8 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 extension ObjectCommand {
-    struct Put: ParsableCommand {
+    struct Put: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Store a file as an object.",
             discussion: """
@@ -42,41 +43,25 @@ extension ObjectCommand {
             }
         }
 
-        func run() throws {
-            var draft = ObjectStore.Draft(name: name ?? file)
-            draft.description = description
-            draft.headers = header
-            if let chunkSize { draft.chunkSize = Int(chunkSize) }
-            try client.withObjects(of: bucket.name) { store in
+        func run() async throws {
+            let name = name ?? file
+            var options = ObjectStore.PutOptions(description: description)
+            for field in header { options.headers.add(field.name, field.value) }
+            if let chunkSize { options.chunkSize = Int(chunkSize) }
+            try await client.withObjects(of: bucket.name) { store in
                 let input = try ObjectInput(file)
-                if let old = try store.find(draft.name) {
+                if let old = try await store.info(name) {
                     let what = "\(Terminal.safe(old.name)) (\(Units.bytes(old.size)))"
                     try confirmation.require(to: "replace object \(what)", output: client.output)
                 }
-                let (size, digest) = try upload(input, as: draft, to: store)
+                Interruption.catchSignals()
+                defer { input.hideProgress() }
+                let info = try await store.put(name, from: input, options: options)
+                input.hideProgress()
                 client.report(
-                    "Stored object \(draft.name) (\(Units.bytes(size))).",
-                    ["name": draft.name, "size": size, "digest": digest]
+                    "Stored object \(name) (\(Units.bytes(info.size))).",
+                    ["name": name, "size": info.size, "digest": info.digest]
                 )
-            }
-        }
-
-        private func upload(
-            _ input: ObjectInput,
-            as draft: ObjectStore.Draft,
-            to store: ObjectStore
-        ) throws -> (size: UInt64, digest: String) {
-            var progress = ProgressBar(bytes: input.size)
-            defer { progress.finish() }
-            var sent = 0
-            Interruption.catchSignals()
-            return try store.put(draft) {
-                let bytes = try input.next()
-                // Ctrl-C also ends the writer of a pipe, which looks like the end of the input.
-                try Interruption.check()
-                sent += bytes?.count ?? 0
-                progress.show(sent)
-                return bytes
             }
         }
 
@@ -86,7 +71,7 @@ extension ObjectCommand {
         }
     }
 
-    struct Get: ParsableCommand {
+    struct Get: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Write an object to a file, and verify its digest.",
             discussion: """
@@ -112,12 +97,13 @@ extension ObjectCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.withObjects(of: bucket.name, download)
+        func run() async throws {
+            try await client.withObjects(of: bucket.name, download)
         }
 
-        private func download(from bucket: ObjectStore) throws {
-            let (store, info) = try bucket.resolve(object)
+        private func download(from store: ObjectStore) async throws {
+            let contents = try await store.requireContents(object)
+            let info = contents.info
             let output = try ObjectOutput(to ?? ".", object: object)
             if output.replacesFile {
                 let action = "overwrite the file \(Terminal.safe(output.path))"
@@ -127,9 +113,9 @@ extension ObjectCommand {
             var received = 0
             // Only a temporary file needs to be cleaned up.
             if output.isFile { Interruption.catchSignals() }
-            try output.write { write in
+            try await output.write { write in
                 defer { progress.finish() }
-                try store.read(info) { chunk in
+                for try await chunk in contents {
                     try Interruption.check()
                     try write(chunk)
                     received += chunk.count

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 /// The command `wiber object`.
 struct ObjectCommand: ParsableCommand {
@@ -23,7 +24,7 @@ struct ObjectCommand: ParsableCommand {
         aliases: ["obj"]
     )
 
-    struct Add: ParsableCommand {
+    struct Add: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Create a bucket.",
             discussion: """
@@ -39,12 +40,15 @@ struct ObjectCommand: ParsableCommand {
         @OptionGroup var options: BucketOptions
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try BucketActions(kind: .object, client: client).add(bucket.name, options.settings)
+        func run() async throws {
+            try await BucketActions(kind: .object, client: client).add(
+                bucket.name,
+                options.settings
+            )
         }
     }
 
-    struct Edit: ParsableCommand {
+    struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Change a bucket's settings.",
             discussion: """
@@ -60,13 +64,13 @@ struct ObjectCommand: ParsableCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try BucketActions(kind: .object, client: client)
+        func run() async throws {
+            try await BucketActions(kind: .object, client: client)
                 .edit(bucket.name, options.settings, confirmation)
         }
     }
 
-    struct Delete: ParsableCommand {
+    struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "del",
             abstract: "Delete an object, or a whole bucket.",
@@ -82,22 +86,22 @@ struct ObjectCommand: ParsableCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             guard let object else {
-                return try BucketActions(kind: .object, client: client)
+                return try await BucketActions(kind: .object, client: client)
                     .delete(bucket.name, confirmation)
             }
-            try client.withObjects(of: bucket.name) { store in
-                let size = Units.bytes(try store.info(object).size)
+            try await client.withObjects(of: bucket.name) { store in
+                let size = Units.bytes(try await store.require(object).size)
                 let what = "object \(Terminal.safe(object)) (\(size))"
                 try confirmation.require(to: "permanently delete \(what)", output: client.output)
-                try store.delete(object)
+                try await store.delete(object)
                 client.report("Deleted \(what).")
             }
         }
     }
 
-    struct Seal: ParsableCommand {
+    struct Seal: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Make a bucket read-only for good.",
             discussion: """
@@ -112,14 +116,12 @@ struct ObjectCommand: ParsableCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try BucketActions(kind: .object, client: client).with(bucket.name) { bucket in
-                _ = try bucket.status()
+        func run() async throws {
+            try await BucketActions(kind: .object, client: client).with(bucket.name) { bucket in
+                _ = try await bucket.status()
                 let action = "make \(bucket) permanently read-only"
                 try confirmation.require(to: action, output: client.output)
-                var changes = BucketSettings()
-                changes.isSealed = true
-                client.report("Sealed \(bucket).", try bucket.update(changes).fields)
+                client.report("Sealed \(bucket).", try await bucket.seal().fields)
             }
         }
     }
@@ -127,7 +129,10 @@ struct ObjectCommand: ParsableCommand {
 
 extension ClientOptions {
     /// Connects, and runs a command on an object bucket.
-    func withObjects(of bucket: String, _ body: (ObjectStore) throws -> Void) throws {
-        try withSession { try body(try ObjectStore(bucket, in: $0)) }
+    func withObjects(of bucket: String, _ body: (ObjectStore) async throws -> Void) async throws {
+        try await withJetStream(.object) { jetStream in
+            let store = try jetStream.objectStore(bucket)
+            try await store.bucket.withRemedies { try await body(store) }
+        }
     }
 }

@@ -33,13 +33,13 @@ struct ObjectOutput {
     var replacesFile: Bool { existingType == S_IFREG }
 
     /// Passes a function that writes to `body`, and gives a file its name only if `body` succeeds.
-    func write(_ body: (_ write: ([UInt8]) throws -> Void) throws -> Void) throws {
+    func write(_ body: (_ write: ([UInt8]) throws -> Void) async throws -> Void) async throws {
         guard isFile else {
             let descriptor = path == "-" ? dup(STDOUT_FILENO) : open(path, O_WRONLY | O_CLOEXEC)
             guard descriptor >= 0 else { throw OutputFile.failure(path) }
             defer { close(descriptor) }
             let name = path == "-" ? "standard output" : path
-            return try body { try OutputFile.write($0[...], to: descriptor, path: name) }
+            return try await body { try OutputFile.write($0[...], to: descriptor, path: name) }
         }
         let url = URL(fileURLWithPath: path)
         var old = stat()
@@ -50,7 +50,7 @@ struct ObjectOutput {
             mode: stat(path, &old) == 0 ? old.st_mode & 0o777 : 0o666
         )
         do {
-            try body { try file.write($0[...]) }
+            try await body { try file.write($0[...]) }
             try file.finish()
         } catch {
             file.discard()

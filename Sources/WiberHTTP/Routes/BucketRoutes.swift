@@ -1,7 +1,7 @@
 import Foundation
 import Hummingbird
 import WiberAdminClient
-import WiberBase
+import WiberClient
 
 /// The routes that browse key-value buckets and object buckets, and that put and delete keys.
 ///
@@ -13,10 +13,12 @@ struct BucketRoutes: Sendable {
     /// The number of bytes of each value in a list of keys, and in a key's history.
     private static let previewLength = 200
     private static let historyLength = 64 << 10
+    /// How long one operation may wait for a bucket, such as one without a leader.
+    private static let timeout = Duration.seconds(5)
 
     /// This node's client port.
     private let server: ServerAddress
-    private let calls = BlockingCalls(limit: 8)
+    private let calls = CallLimit(8)
 
     private struct Put: RequestBody {
         static let keys = ["data", "data_base64", "revision"]
@@ -34,35 +36,36 @@ struct BucketRoutes: Sendable {
 
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/buckets") { _, _ in
-            await respond { session in
-                let buckets = try BucketKind.allCases.flatMap { try Bucket.all($0, in: session) }
+            await respond { jetStream in
+                let buckets = try await jetStream.buckets(.keyValue) + jetStream.buckets(.object)
                 return ["buckets": buckets.map(\.fields)]
             }
         }
         router.get("/api/objects/:name") { request, context in
             let (name, query) = (context.name, request.parameters)
-            return await respond { session in
-                let (store, (filter, range)) = (
-                    try ObjectStore(name, in: session), try Self.page(query)
-                )
-                let page = try store.page(filter: filter, range: range)
-                return [
-                    "bucket": try store.bucket.status().fields, "total": page.total,
-                    "objects": page.entries.map(Self.summary),
-                ]
+            return await respond { jetStream in
+                let store = try jetStream.objectStore(name)
+                let (filter, range) = try Self.page(query)
+                return try await store.bucket.withRemedies {
+                    let page = try await store.page(filter: filter, range: range)
+                    return [
+                        "bucket": try await store.bucket.status().fields, "total": page.total,
+                        "objects": page.entries.map(Self.summary),
+                    ]
+                }
             }
         }
         router.get("/api/kv/:name") { request, context in
             let query = request.parameters
             return await withKey(context) { store, _ in
                 let (filter, range) = try Self.page(query)
-                let page = try store.page(
+                let page = try await store.page(
                     filter: filter,
                     range: range,
                     truncatedTo: Self.previewLength
                 )
                 return [
-                    "bucket": try store.bucket.status().fields, "total": page.total,
+                    "bucket": try await store.bucket.status().fields, "total": page.total,
                     "keys": page.entries.map(\.fields),
                 ]
             }
@@ -72,21 +75,22 @@ struct BucketRoutes: Sendable {
 
     private func addKeys(to router: Router<BasicRequestContext>) {
         router.get("/api/kv/:name/:key") { _, context in
-            await withKey(context) { try $0.get($1).fields }
+            await withKey(context) { try await $0.require($1).fields }
         }
         router.get("/api/kv/:name/:key/history") { _, context in
             await withKey(context) { store, key in
-                ["revisions": try store.history(key, truncatedTo: Self.historyLength).map(\.fields)]
+                let entries = try await store.requireHistory(key, truncatedTo: Self.historyLength)
+                return ["revisions": entries.map(\.fields)]
             }
         }
         router.delete("/api/kv/:name/:key") { _, context in
-            await withKey(context, isChange: true) { ["revision": try $0.delete($1)] }
+            await withKey(context, isChange: true) { ["revision": try await $0.delete($1)] }
         }
         router.post("/api/kv/:name/:key") { request, context in
             try await JetStreamFailure.responding {
                 let body = try await AdminRoutes.body(of: request)
                 let put = try AdminRoutes.decode(Put.self, body, Self.example)
-                let forms = [put.data.map { Array($0.utf8) }, put.dataBase64.map { Array($0) }]
+                let forms = [put.data.map { Payload($0) }, put.dataBase64.map { Payload($0) }]
                 guard let value = forms[0] ?? forms[1], forms.contains(nil) else {
                     let text = "Give either data or data_base64. Example: \(Self.example)"
                     throw JetStreamFailure(.badRequest, text)
@@ -94,9 +98,9 @@ struct BucketRoutes: Sendable {
                 let expected = put.revision
                 return await withKey(context, isChange: true) { store, key in
                     switch expected {
-                    case nil: ["revision": try store.put(key, value)]
-                    case 0: ["revision": try store.create(key, value)]
-                    case let last?: ["revision": try store.update(key, value, revision: last)]
+                    case nil: ["revision": try await store.put(key, value)]
+                    case 0: ["revision": try await store.create(key, value)]
+                    case let last?: ["revision": try await store.update(key, value, revision: last)]
                     }
                 }
             }
@@ -107,12 +111,12 @@ struct BucketRoutes: Sendable {
     private static func summary(_ object: ObjectInfo) -> [String: Any] {
         var fields: [String: Any] = [
             "name": shortened(object.name), "size": object.size, "chunks": object.chunks,
-            "time": object.time.rfc3339, "deleted": object.isDeleted,
+            "time": object.time.description, "deleted": object.isDeleted,
         ]
-        if !object.description.isEmpty { fields["description"] = shortened(object.description) }
+        fields["description"] = object.description.map(shortened)
         if let digest = object.hexDigest { fields["sha256"] = shortened(digest) }
         if let link = object.link {
-            fields["link"] = ["bucket": shortened(link.bucket), "name": shortened(link.name)]
+            fields["link"] = ["bucket": shortened(link.bucket), "name": shortened(link.name ?? "")]
         }
         return fields
     }
@@ -139,27 +143,26 @@ struct BucketRoutes: Sendable {
     private func withKey(
         _ context: BasicRequestContext,
         isChange: Bool = false,
-        _ body: @escaping @Sendable (KeyValueStore, _ key: String) throws -> [String: Any]
+        _ body: (KeyValueStore, _ key: String) async throws -> [String: Any]
     ) async -> Response {
-        let (name, part) = (context.name, context.parameters.get("key") ?? "")
-        return await respond(isChange: isChange) { session in
-            try body(try KeyValueStore(name, in: session), part.removingPercentEncoding ?? part)
+        let part = context.parameters.get("key") ?? ""
+        return await respond(isChange: isChange) { jetStream in
+            let store = try jetStream.keyValueStore(context.name)
+            return try await store.bucket.withRemedies {
+                try await body(store, part.removingPercentEncoding ?? part)
+            }
         }
     }
 
     private func respond(
         isChange: Bool = false,
-        _ body: @escaping @Sendable (JetStreamSession) throws -> [String: Any]
+        _ body: (JetStream) async throws -> [String: Any]
     ) async -> Response {
         await calls.respond {
-            TopicDataRoutes.attempt(isChange: isChange) {
-                try body(
-                    try JetStreamSession(
-                        servers: server.description,
-                        name: "HTTP API",
-                        patience: .seconds(3)
-                    )
-                )
+            await TopicDataRoutes.attempt(isChange: isChange) {
+                try await WiberClient.withRouteConnection(server) { client in
+                    try await body(JetStream(client, timeout: Self.timeout))
+                }
             }
         }
     }

@@ -3,16 +3,19 @@ package import WiberClient
 
 extension WiberClient {
     /// How long a command tries to restore a lost connection.
-    package static let commandReconnectTimeout = Duration.seconds(30)
+    private static let commandReconnectTimeout = Duration.seconds(30)
 
     /// Runs `body` with the client of a command, which moves to another node if its own fails.
+    ///
+    /// Without `reconnects`, the loss of the connection fails all later operations.
     package static func withCommandConnection<Result>(
         _ servers: String,
         name: String,
+        reconnects: Bool = true,
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
         var options = quietOptions(name: name)
-        options.reconnectTimeout = commandReconnectTimeout
+        options.reconnectTimeout = reconnects ? commandReconnectTimeout : .zero
         return try await withConnection(servers, options: options, body)
     }
 
@@ -31,6 +34,14 @@ extension WiberClient {
         var options = Options(name: name)
         options.timeout = .seconds(10)
         options.logger = Logger(label: "wiber.client") { _ in SwiftLogNoOpLogHandler() }
+        options.eventLoopGroup = NodeHTTPClient.eventLoops
         return options
+    }
+
+    /// A handle that waits as long as a node may take, and does not retry.
+    var patientJetStream: JetStream {
+        var jetStream = JetStream(self, timeout: .seconds(Connection.replyWait))
+        jetStream.makesOneAttempt = true
+        return jetStream
     }
 }

@@ -65,13 +65,18 @@ package struct MessageTemplate: Sendable {
             case .timeStamp: bytes += now.formatted(.iso8601).utf8
             case .unix: bytes += "\(Int(now.timeIntervalSince1970))".utf8
             case .unixNano: bytes += "\(Int(now.timeIntervalSince1970 * 1e9))".utf8
-            case .id: bytes += Inbox.unique().utf8
+            case .id: bytes += Self.random(24, of: "0123456789abcdefghijklmnopqrstuvwxyz")
             case .request: bytes += request
             case .random(let range):
-                let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
-                for _ in 0..<Int.random(in: range) { bytes.append(letters.randomElement() ?? 65) }
+                let letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+                bytes += Self.random(.random(in: range), of: letters)
             }
         }
         return bytes
+    }
+
+    private static func random(_ count: Int, of letters: String) -> [UInt8] {
+        let letters = Array(letters.utf8)
+        return (0..<count).map { _ in letters[.random(in: letters.indices)] }
     }
 }

@@ -1,5 +1,7 @@
 import Foundation
 import WiberBase
+import WiberConsumer
+import WiberJetStream
 import WiberNATSProtocol
 
 /// A received NATS message that owns its bytes.
@@ -218,6 +220,14 @@ package final class NATSCommandClient {
             let isDelivery = isPull && answer.reply?.hasPrefix("$JS.ACK.") == true
             // Other subjects are late replies to earlier requests.
             if answer.subject == reply || isDelivery, try !wantsMore(answer) { return }
+        }
+    }
+}
+
+extension ConsumerClient {
+    static func delivery(_ ackSubject: String) -> Delivery? {
+        Array(ackSubject.utf8).withUnsafeBytes { bytes in
+            JetStreamSubject(bytes).flatMap { AckSubject.parse($0.rest) }
         }
     }
 }

@@ -1,6 +1,5 @@
 import Foundation
-import WiberBase
-import WiberConsumer
+package import WiberClient
 
 /// A message of a topic, as `HISTORY` and `SUB … JSON` return it.
 package struct StoredMessage: Decodable, Equatable, Sendable {
@@ -63,12 +62,13 @@ package struct StoredMessage: Decodable, Equatable, Sendable {
 
 extension StoredMessage {
     /// Describes a message that a consumer has delivered.
-    init(_ message: NATSMessage, _ delivery: Delivery) {
+    package init(_ message: TopicMessage) {
+        let payload = message.payload.bytes
         let values = Dictionary(grouping: message.headers, by: \.name).mapValues { $0.map(\.value) }
-        let text = String(validating: message.payload, as: UTF8.self)
+        let text = String(validating: payload, as: UTF8.self)
         self.init(
-            sequence: delivery.sequence.rawValue,
-            time: delivery.time.rfc3339,
+            sequence: message.sequence,
+            time: message.time.description,
             lamport: nil,
             eventTime: nil,
             isLate: values["Wiber-Late"].map { $0 == ["true"] },
@@ -77,7 +77,7 @@ extension StoredMessage {
             headers: values.isEmpty ? nil : values,
             headersBase64: nil,
             data: text,
-            dataBase64: text == nil ? Data(message.payload).base64EncodedString() : nil
+            dataBase64: text == nil ? Data(payload).base64EncodedString() : nil
         )
     }
 }

@@ -46,9 +46,15 @@ struct ClientOptions: ParsableArguments {
     /// Runs `body` with a client of the library, which the server shows as `wiber COMMAND`.
     func connected<Result>(
         as command: String,
+        reconnects: Bool = true,
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
-        try await WiberClient.withCommandConnection(server, name: "wiber \(command)", body)
+        try await WiberClient.withCommandConnection(
+            server,
+            name: "wiber \(command)",
+            reconnects: reconnects,
+            body
+        )
     }
 
     /// Runs a command.

@@ -39,11 +39,26 @@ enum Terminal {
         scalar.value < 32 && scalar != "\t" || (127..<160).contains(scalar.value)
     }
 
-    /// Writes a line to standard output without buffering, and exits with status 1 if that fails.
-    static func say(_ text: String) {
-        do {
-            try FileHandle.standardOutput.write(contentsOf: Data((text + "\n").utf8))
-        } catch {
+    /// Writes a line to standard output without buffering, and exits if that fails.
+    static func say(_ text: String) { output(Array((text + "\n").utf8)) }
+
+    /// Writes bytes to standard output without buffering, and exits if that fails.
+    ///
+    /// A closed pipe ends the process silently, as in `wiber sub orders | head`. Any other failure
+    /// exits with status 1.
+    static func output(_ bytes: [UInt8]) {
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let count = rest.withUnsafeBytes {
+                Glibc.write(STDOUT_FILENO, $0.baseAddress, $0.count)
+            }
+            rest.removeFirst(max(0, count))
+            guard count < 0, errno != EINTR else { continue }
+            if errno == EPIPE {
+                // SwiftNIO ignores this signal for the whole process once it has a socket.
+                signal(SIGPIPE, SIG_DFL)
+                raise(SIGPIPE)
+            }
             printError("wiber: Cannot write to standard output. The output is incomplete.")
             exit(1)
         }

@@ -4,7 +4,7 @@ import WiberConsumer
 import WiberJetStream
 
 extension ConsumerCommand {
-    struct Edit: ParsableCommand {
+    struct Edit: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Change a consumer's settings.",
             discussion: """
@@ -48,10 +48,9 @@ extension ConsumerCommand {
             throw ValidationError("Pass at least one setting to change, such as --max-deliver 5.")
         }
 
-        func run() throws {
-            try client.guarded {
-                let server = try ConsumerClient(servers: client.server)
-                var settings = try server.info(topic: names.topic, consumer: names.consumer)
+        func run() async throws {
+            try await client.withConsumers { server in
+                var settings = try await server.info(topic: names.topic, consumer: names.consumer)
                     .info.configuration
                 if let description { settings.description = description }
                 if let maxDeliver { settings.deliveriesMax = maxDeliver }
@@ -59,7 +58,7 @@ extension ConsumerCommand {
                 if let deadLetters {
                     settings.deadLetterTopic = deadLetters == "none" ? nil : deadLetters
                 }
-                try server.send(
+                try await server.send(
                     ConsumerRequest(
                         .consumerCreate,
                         topic: names.topic,
@@ -72,17 +71,18 @@ extension ConsumerCommand {
                 case .json: Terminal.printJSON(["status": "done"])
                 }
             }
-            if deadLetters != nil { client.warnOfDeadLetterProblem(of: names) }
+            if deadLetters != nil { await client.warnOfDeadLetterProblem(of: names) }
         }
     }
 }
 
 extension ClientOptions {
     /// Warns if a consumer's dead-letter topic cannot take letters, which is no reason to refuse it.
-    func warnOfDeadLetterProblem(of names: ConsumerNames) {
+    func warnOfDeadLetterProblem(of names: ConsumerNames) async {
         // The change is made, so a failure of this query must not fail the command.
-        let report = try? ConsumerClient(servers: server)
-            .info(topic: names.topic, consumer: names.consumer)
+        let report = try? await connected(as: "consumer") { client in
+            try await ConsumerClient(client).info(topic: names.topic, consumer: names.consumer)
+        }
         guard let problem = report?.info.deadLetters.problem, !problem.isEmpty else { return }
         Terminal.printError("Warning: \(Terminal.safe(problem))")
     }

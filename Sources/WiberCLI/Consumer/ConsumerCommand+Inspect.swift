@@ -3,7 +3,7 @@ import WiberAdminClient
 import WiberConsumer
 
 extension ConsumerCommand {
-    struct List: ParsableCommand {
+    struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "ls",
             abstract: "List the consumers of one topic, or of all topics.",
@@ -22,16 +22,15 @@ extension ConsumerCommand {
         var topic: String?
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
-                let server = try ConsumerClient(servers: client.server)
-                if let topic { return print(try server.list(topic: topic)) }
+        func run() async throws {
+            try await client.withConsumers { server in
+                if let topic { return print(try await server.list(topic: topic)) }
                 var reports: [ConsumerReport] = []
-                let topics = try server.topicsWithConsumers()
+                let topics = try await server.topicsWithConsumers()
                 var missing = topics.filter { !$0.hasLeader }.map(\.name)
                 for (topic, hasLeader) in topics where hasLeader {
                     do {
-                        reports += try server.list(topic: topic)
+                        reports += try await server.list(topic: topic)
                     } catch ClientError.unavailable {
                         missing.append(topic)
                     } catch let error as ClientError where error.code == "NO_TOPIC" {
@@ -56,7 +55,7 @@ extension ConsumerCommand {
         }
     }
 
-    struct Info: ParsableCommand {
+    struct Info: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show a consumer's settings and state.",
             discussion: """
@@ -69,10 +68,9 @@ extension ConsumerCommand {
         @OptionGroup var names: ConsumerNames
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
-                let report = try ConsumerClient(servers: client.server)
-                    .info(topic: names.topic, consumer: names.consumer)
+        func run() async throws {
+            try await client.withConsumers { server in
+                let report = try await server.info(topic: names.topic, consumer: names.consumer)
                 switch client.output {
                 case .json: Terminal.say(report.json)
                 case .text: ConsumerDetails(report).print()
@@ -81,7 +79,7 @@ extension ConsumerCommand {
         }
     }
 
-    struct Explain: ParsableCommand {
+    struct Explain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Say why a consumer is or is not delivering.",
             discussion: """
@@ -93,10 +91,9 @@ extension ConsumerCommand {
         @OptionGroup var names: ConsumerNames
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
-                let report = try ConsumerClient(servers: client.server)
-                    .info(topic: names.topic, consumer: names.consumer)
+        func run() async throws {
+            try await client.withConsumers { server in
+                let report = try await server.info(topic: names.topic, consumer: names.consumer)
                 guard let condition = report.condition, let text = report.explanation else {
                     throw ClientError.refused(
                         "Only a Wiber server can explain a consumer. Use `wiber consumer info`."

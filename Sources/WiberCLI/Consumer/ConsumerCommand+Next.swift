@@ -1,9 +1,10 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 import WiberConsumer
 
 extension ConsumerCommand {
-    struct Next: ParsableCommand {
+    struct Next: AsyncParsableCommand {
         /// The reply to a message after it has been printed.
         enum Action: EnumerableFlag {
             case ack, nak, term, noAck
@@ -14,15 +15,6 @@ extension ConsumerCommand {
                 case .nak: "Ask for each message to be delivered again at once."
                 case .term: "Give up on each message, so that it is not delivered again."
                 case .noAck: "Send no answer, so that the message returns after the ack wait."
-                }
-            }
-
-            var answer: ConsumerClient.Answer? {
-                switch self {
-                case .ack: .ack
-                case .nak: .nak
-                case .term: .term
-                case .noAck: nil
                 }
             }
         }
@@ -57,21 +49,57 @@ extension ConsumerCommand {
             }
         }
 
-        func run() throws {
-            try client.guarded {
-                let server = try ConsumerClient(servers: client.server)
-                let report = try server.info(topic: names.topic, consumer: names.consumer)
-                let answer = try answer(for: report.info.configuration)
-                for number in 0..<count {
-                    guard let next = try server.next(of: report, within: timeout.duration) else {
-                        if number == 0 { throw nothingArrived(server) }
-                        return note("No further message arrived within \(wait).")
-                    }
-                    print(next)
-                    if let answer { try server.send(answer, for: next) }
-                    let takesAcks = report.info.configuration.ackPolicy != .none
-                    note(summary(of: next.delivery, takesAcks: takesAcks))
+        func run() async throws {
+            try await client.guarded {
+                try await client.connected(as: "consumer") { try await fetch(on: $0) }
+            }
+        }
+
+        /// Runs on the main actor, so that a full pipe does not delay the work of the library.
+        @MainActor private func fetch(on connection: WiberClient) async throws {
+            let server = ConsumerClient(connection)
+            let settings = try await server.info(topic: names.topic, consumer: names.consumer)
+                .info.configuration
+            try check(settings)
+            let consumer = try await connection.jetStream.topic(names.topic).consumer(
+                names.consumer
+            )
+            for number in 0..<count {
+                guard let next = try await next(of: consumer) else {
+                    if number == 0 { throw await nothingArrived(server) }
+                    return note("No further message arrived within \(wait).")
                 }
+                print(next)
+                try await answer(next)
+                note(summary(of: next, takesAcks: settings.ackPolicy != .none))
+            }
+        }
+
+        @MainActor private func next(of consumer: Consumer) async throws -> TopicMessage? {
+            do {
+                return try await consumer.next(within: timeout.duration)
+            } catch let error as WiberError
+                where [.consumerNotFound, .topicNotFound].contains(error.code)
+            {
+                throw ClientError.refused(
+                    "Consumer \(names.consumer) of topic \(names.topic) no longer exists."
+                )
+            }
+        }
+
+        @MainActor private func answer(_ message: TopicMessage) async throws {
+            do {
+                switch action {
+                case .ack: try await message.ack(confirmed: true)
+                case .nak: try await message.nak(confirmed: true)
+                case .term: try await message.term(confirmed: true)
+                case .noAck: break
+                }
+            } catch let error as WiberError {
+                throw ClientError.unavailable(
+                    "The server did not confirm the answer to message \(message.sequence)."
+                        + " \(error.message) The message may be delivered again."
+                )
             }
         }
 
@@ -79,7 +107,7 @@ extension ConsumerCommand {
             Units.duration(milliseconds: UInt64(timeout.duration / .milliseconds(1)))
         }
 
-        private func answer(for settings: ConsumerConfiguration) throws -> ConsumerClient.Answer? {
+        private func check(_ settings: ConsumerConfiguration) throws {
             guard !settings.isPush else {
                 throw ClientError.refused(
                     "Cannot pull from \(names): it pushes its messages. Subscribe to"
@@ -92,27 +120,26 @@ extension ConsumerCommand {
                         + " lock out the others. Read the topic with `wiber sub` instead."
                 )
             }
-            guard settings.ackPolicy == .none else { return action.answer }
-            guard action == .ack || action == .noAck else {
+            guard settings.ackPolicy != .none || action == .ack || action == .noAck else {
                 throw ClientError.refused(
                     "Cannot use --\(action) with \(names): it takes no acknowledgements."
                 )
             }
-            return nil
         }
 
-        private func print(_ next: ConsumerClient.Delivered) {
+        private func print(_ next: TopicMessage) {
+            let message = StoredMessage(next)
             guard client.output == .json else {
-                return MessagePrinter(.text, isRaw: raw).print(next.message, of: names.topic)
+                return MessagePrinter(.text, isRaw: raw).print(message, of: names.topic)
             }
             let delivery: [String: Any] = [
                 "topic": names.topic, "consumer": names.consumer,
-                "deliveries": next.delivery.count, "pending": next.delivery.pending,
+                "deliveries": next.deliveryCount, "pending": next.pending,
             ]
-            Terminal.printJSON(next.message.fields.merging(delivery) { $1 })
+            Terminal.printJSON(message.fields.merging(delivery) { $1 })
         }
 
-        private func summary(of delivery: Delivery, takesAcks: Bool) -> String {
+        private func summary(of delivery: TopicMessage, takesAcks: Bool) -> String {
             let verb =
                 switch action {
                 case .ack: takesAcks ? "Acknowledged" : "Received"
@@ -120,7 +147,7 @@ extension ConsumerCommand {
                 case .term: "Terminated"
                 case .noAck: takesAcks ? "Did not acknowledge" : "Received"
                 }
-            return "\(verb) message \(delivery.sequence) (delivery \(delivery.count),"
+            return "\(verb) message \(delivery.sequence) (delivery \(delivery.deliveryCount),"
                 + " \(Units.count(delivery.pending)) pending)."
         }
 
@@ -129,9 +156,9 @@ extension ConsumerCommand {
             if client.output == .text, !raw { Terminal.printError(text) }
         }
 
-        private func nothingArrived(_ server: ConsumerClient) -> ClientError {
+        private func nothingArrived(_ server: ConsumerClient) async -> ClientError {
             // The explanation is only a help, so a failure to get it must not hide the timeout.
-            let report = try? server.info(topic: names.topic, consumer: names.consumer)
+            let report = try? await server.info(topic: names.topic, consumer: names.consumer)
             let reason = report?.explanation.map { " " + Terminal.safe($0) } ?? ""
             return .refused("ERR NO_MESSAGE No message arrived within \(wait).\(reason)")
         }

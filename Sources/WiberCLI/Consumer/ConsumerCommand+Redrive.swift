@@ -3,7 +3,7 @@ import WiberAdminClient
 import WiberJetStream
 
 extension ConsumerCommand {
-    struct SendBack: ParsableCommand {
+    struct SendBack: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "redrive",
             abstract: "Send a consumer's dead letters back to it.",
@@ -43,9 +43,9 @@ extension ConsumerCommand {
             }
         }
 
-        func run() throws {
-            try client.guarded {
-                let redrive = try perform(ConsumerClient(servers: client.server))
+        func run() async throws {
+            try await client.withConsumers { server in
+                let redrive = try await perform(server)
                 let total = redrive.total
                 switch client.output {
                 case .json:
@@ -55,8 +55,8 @@ extension ConsumerCommand {
             }
         }
 
-        private func perform(_ server: ConsumerClient) throws -> Redrive {
-            let consumer = try server.info(topic: names.topic, consumer: names.consumer)
+        private func perform(_ server: ConsumerClient) async throws -> Redrive {
+            let consumer = try await server.info(topic: names.topic, consumer: names.consumer)
             let selection = Redrive.Selection(
                 count: count,
                 sequence: sequence,
@@ -64,7 +64,9 @@ extension ConsumerCommand {
             )
             do {
                 var redrive = try Redrive(consumer, selection)
-                while let request = redrive.request { try redrive.advance(server.send(request)) }
+                while let request = redrive.request {
+                    try redrive.advance(await server.send(request))
+                }
                 return redrive
             } catch let failure as Redrive.Failure {
                 throw ClientError.refused(failure.text)

@@ -27,7 +27,7 @@ struct ConsumerCommand: ParsableCommand {
         ]
     )
 
-    struct Create: ParsableCommand {
+    struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
             abstract: "Create a consumer.",
@@ -51,7 +51,7 @@ struct ConsumerCommand: ParsableCommand {
         @OptionGroup var options: ConsumerOptions
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             let settings = options.settings(named: names.consumer)
             let payload = settings.json(stream: names.topic, action: .create)
             let request = ConsumerRequest(
@@ -60,15 +60,15 @@ struct ConsumerCommand: ParsableCommand {
                 consumer: names.consumer,
                 payload: payload
             )
-            try client.send(request) { reply in
+            try await client.send(request) { reply in
                 let pending = Units.count(reply.number("num_pending") ?? 0, "pending message")
                 return "Created \(names). It has \(pending)."
             }
-            if options.deadLetters != nil { client.warnOfDeadLetterProblem(of: names) }
+            if options.deadLetters != nil { await client.warnOfDeadLetterProblem(of: names) }
         }
     }
 
-    struct Pause: ParsableCommand {
+    struct Pause: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Stop a consumer's deliveries for a while.",
             discussion: """
@@ -89,9 +89,10 @@ struct ConsumerCommand: ParsableCommand {
         var until: Timestamp?
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             let end = until ?? .endOfLongestPause
-            try client.send(.pause(topic: names.topic, consumer: names.consumer, until: end)) { _ in
+            try await client.send(.pause(topic: names.topic, consumer: names.consumer, until: end))
+            { _ in
                 "Paused \(names) \(ConsumerDetails.pause(until: end))."
             }
         }
@@ -106,7 +107,7 @@ struct ConsumerCommand: ParsableCommand {
         }
     }
 
-    struct Resume: ParsableCommand {
+    struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "End a consumer's pause.",
             discussion: """
@@ -117,14 +118,15 @@ struct ConsumerCommand: ParsableCommand {
         @OptionGroup var names: ConsumerNames
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.send(.pause(topic: names.topic, consumer: names.consumer, until: nil)) { _ in
+        func run() async throws {
+            try await client.send(.pause(topic: names.topic, consumer: names.consumer, until: nil))
+            { _ in
                 "Resumed \(names)."
             }
         }
     }
 
-    struct Unpin: ParsableCommand {
+    struct Unpin: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Let another worker take over a consumer with a pinned worker.",
             discussion: """
@@ -136,15 +138,17 @@ struct ConsumerCommand: ParsableCommand {
         @Argument(help: "The consumer's priority group.") var group: String
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.send(.unpin(topic: names.topic, consumer: names.consumer, group: group)) {
+        func run() async throws {
+            try await client.send(
+                .unpin(topic: names.topic, consumer: names.consumer, group: group)
+            ) {
                 _ in
                 "Unpinned \(names). The next worker that gets a message is pinned."
             }
         }
     }
 
-    struct Delete: ParsableCommand {
+    struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rm",
             abstract: "Delete a consumer.",
@@ -162,14 +166,14 @@ struct ConsumerCommand: ParsableCommand {
         @OptionGroup var confirmation: Confirmation
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
+        func run() async throws {
             try confirmation.require(to: "permanently delete \(names)", output: client.output)
             let request = ConsumerRequest(
                 .consumerDelete,
                 topic: names.topic,
                 consumer: names.consumer
             )
-            try client.send(request) { _ in "Deleted \(names)." }
+            try await client.send(request) { _ in "Deleted \(names)." }
         }
     }
 }
@@ -190,10 +194,20 @@ struct ConsumerNames: ParsableArguments, CustomStringConvertible {
 }
 
 extension ClientOptions {
+    /// Runs a command that sends requests about consumers.
+    func withConsumers(_ body: (ConsumerClient) async throws -> Void) async throws {
+        try await guarded {
+            try await connected(as: "consumer") { try await body(ConsumerClient($0)) }
+        }
+    }
+
     /// Sends a change to the JetStream API, and prints the text from `result` once it is made.
-    fileprivate func send(_ request: ConsumerRequest, result: (EncodedObject) -> String) throws {
-        try guarded {
-            let reply = try ConsumerClient(servers: server).send(request)
+    fileprivate func send(
+        _ request: ConsumerRequest,
+        result: (EncodedObject) -> String
+    ) async throws {
+        try await withConsumers { server in
+            let reply = try await server.send(request)
             switch output {
             case .text: Terminal.say(result(reply))
             case .json: Terminal.printJSON(["status": "done"])

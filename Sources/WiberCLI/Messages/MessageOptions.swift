@@ -1,12 +1,13 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 /// A header field on the command line.
 struct HeaderArgument: ExpressibleByArgument {
-    let field: NATSHeaderField
+    let field: Headers.Field
 
     init?(argument: String) {
-        guard let field = NATSHeaderField(argument) else { return nil }
+        guard let field = Headers.Field(parsing: argument) else { return nil }
         self.field = field
     }
 }
@@ -26,7 +27,7 @@ struct MessageOptions: ParsableArguments {
     )
     var templates = false
 
-    var fields: [NATSHeaderField] { header.map(\.field) }
+    var headers: Headers { Headers(fields: header.map(\.field)) }
 
     /// The payload of message `number`, which counts from 1.
     func expand(_ body: [UInt8], number: Int, request: [UInt8] = []) -> [UInt8] {

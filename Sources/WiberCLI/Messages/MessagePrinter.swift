@@ -1,5 +1,6 @@
 import Foundation
 import WiberAdminClient
+import WiberClient
 
 /// Prints stored and live messages as text, as JSON, or as bare payloads.
 enum MessagePrinter {
@@ -32,31 +33,22 @@ enum MessagePrinter {
     /// Prints a message received over core NATS.
     ///
     /// `number` counts from 1.
-    func print(_ message: NATSMessage, number: Int) {
+    func print(_ message: Message, number: Int) {
         switch self {
-        case .raw: Self.write(message.payload + [UInt8(ascii: "\n")])
-        case .json: Terminal.printJSON(message.fields)
+        case .raw: Self.write(message.payload.bytes + [UInt8(ascii: "\n")])
+        case .json: Terminal.printJSON(Self.fields(of: message))
         case .text:
-            let reply = message.reply.map { " (reply to \($0))" } ?? ""
-            var lines = ["[#\(number)] \(message.subject)\(reply)"]
-            lines += message.headers.map { "\($0.name): \($0.value)" }
-            if !message.headers.isEmpty { lines.append("") }
-            lines += String(decoding: message.payload, as: UTF8.self).components(separatedBy: "\n")
+            let reply = message.replyTo.map { " (reply to \($0))" } ?? ""
+            let headers = message.headers.map { "\($0.name): \($0.value)" }
+            var lines = ["[#\(number)] \(message.subject)\(reply)"] + headers
+            if !headers.isEmpty { lines.append("") }
+            lines += message.payload.text.components(separatedBy: "\n")
             Terminal.say(lines.map(Terminal.safe).joined(separator: "\n"))
         }
     }
 
-    /// Writes bytes to standard output as they are.
-    ///
-    /// Exits with status 1 if that fails.
-    static func write(_ bytes: some Collection<UInt8>) {
-        do {
-            try FileHandle.standardOutput.write(contentsOf: Data(bytes))
-        } catch {
-            Terminal.printError("wiber: Cannot write to standard output. The output is incomplete.")
-            exit(1)
-        }
-    }
+    /// Writes bytes to standard output as they are, and exits if that fails.
+    static func write(_ bytes: some Collection<UInt8>) { Terminal.output(Array(bytes)) }
 
     /// Shows a payload on one line, in Base64 if it is not UTF-8.
     static func oneLine(_ payload: [UInt8]) -> String {
@@ -65,6 +57,20 @@ enum MessagePrinter {
             return "base64:" + Data(payload).base64EncodedString()
         }
         return text.components(separatedBy: "\n").map(Terminal.safe).joined(separator: "\\n")
+    }
+
+    /// The message as a JSON object, with `data_base64` instead of `data` if it is not UTF-8.
+    private static func fields(of message: Message) -> [String: Any] {
+        var fields: [String: Any] = ["subject": message.subject]
+        if let reply = message.replyTo { fields["reply"] = reply }
+        let headers = Dictionary(grouping: message.headers, by: \.name)
+        if !headers.isEmpty { fields["headers"] = headers.mapValues { $0.map(\.value) } }
+        if let text = String(validating: message.payload.bytes, as: UTF8.self) {
+            fields["data"] = text
+        } else {
+            fields["data_base64"] = Data(message.payload.bytes).base64EncodedString()
+        }
+        return fields
     }
 
     private static func headerLines(_ message: StoredMessage) -> [String] {

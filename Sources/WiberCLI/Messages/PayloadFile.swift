@@ -19,7 +19,10 @@ enum PayloadFile {
     }
 
     /// Passes each non-empty line of standard input to `body`, as soon as it is complete.
-    static func forEachLine(_ body: ([UInt8]) throws -> Void) throws {
+    ///
+    /// It blocks the main actor, on which the library never runs its own work.
+    @MainActor
+    static func forEachLine(_ body: @MainActor ([UInt8]) async throws -> Void) async throws {
         var bytes: [UInt8] = []
         var hasMore = true
         while hasMore {
@@ -28,7 +31,7 @@ enum PayloadFile {
             bytes = hasMore ? Array(lines.removeLast()) : []
             for line in lines.map({ $0.last == 13 ? $0.dropLast() : $0 }) where !line.isEmpty {
                 try checkLength(line.count, "-")
-                try body(Array(line))
+                try await body(Array(line))
             }
             try checkLength(bytes.count, "-")
         }

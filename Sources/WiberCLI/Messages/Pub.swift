@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import WiberAdminClient
+import WiberClient
 import WiberConfig
 
 /// The command `wiber pub`.
@@ -61,7 +62,7 @@ struct Pub: AsyncParsableCommand {
     private var readsLines: Bool { payload == nil && file == nil }
 
     func validate() throws {
-        let hasTimeHeader = message.fields.contains { $0.name == EventTimeArgument.header }
+        let hasTimeHeader = message.headers[EventTimeArgument.header] != nil
         let rules: [(holds: Bool, problem: String)] = [
             ((1...65_536).contains(window), "--window must be from 1 to 65536."),
             ((1...1_000_000_000).contains(count), "--count must be from 1 to 1000000000."),
@@ -88,12 +89,12 @@ struct Pub: AsyncParsableCommand {
         try await client.guarded {
             // Read first, so that a bad file creates no topic.
             let body = try payload.map { Array($0.utf8) } ?? file.map(PayloadFile.read)
-            if core { return try publishLive(body, isStorageExpected: false) }
+            if core { return try await publishLive(body, isStorageExpected: false) }
             let line = try LineClient(servers: client.server)
-            guard line.isWiber else { return try publishLive(body, isStorageExpected: false) }
+            guard line.isWiber else { return try await publishLive(body, isStorageExpected: false) }
             let found = try line.findTopic(topic.text)
             guard found != nil || topic.isPlainName else {
-                return try publishLive(body, isStorageExpected: true)
+                return try await publishLive(body, isStorageExpected: true)
             }
             var report = PublishReport(
                 topic: found?.name ?? topic.text,
@@ -102,7 +103,7 @@ struct Pub: AsyncParsableCommand {
             )
             if !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: line)
-                try storeOverNATS(body, at: line.connection.address, &report)
+                try await storeOverNATS(body, at: line.connection.address, report)
             } else if let body {
                 try store(String(decoding: body, as: UTF8.self), on: line, &report)
             } else {
@@ -168,27 +169,56 @@ struct Pub: AsyncParsableCommand {
     private func storeOverNATS(
         _ body: [UInt8]?,
         at address: ServerAddress,
-        _ report: inout PublishReport
-    ) throws {
-        let server = try NATSCommandClient(servers: "\(address)", name: "wiber pub")
-        try forEachPayload(body) { payload in
-            let stored = try awaitingAcknowledgement {
-                try server.store(topic.text, payload, headers: headers)
-            }
-            report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
+        _ report: PublishReport
+    ) async throws {
+        try await WiberClient.withCommandConnection("\(address)", name: "wiber pub") { server in
+            try await store(body, on: server, report)
         }
     }
 
-    private func publishLive(_ body: [UInt8]?, isStorageExpected: Bool) throws {
-        let server = try NATSCommandClient(servers: client.server, name: "wiber pub")
-        var published = 0
-        try forEachPayload(body) { payload in
-            try server.publish(topic.text, payload, headers: headers, reply: reply?.text)
-            published += 1
-            // The next line may not arrive for a long time.
-            if readsLines { try server.flush() }
+    @MainActor
+    private func store(
+        _ body: [UInt8]?,
+        on server: WiberClient,
+        _ report: PublishReport
+    ) async throws {
+        var report = report
+        try await forEachPayload(body) { payload in
+            do {
+                let stored = try await server.storeOnce(
+                    topic.text,
+                    payload,
+                    headers: headers,
+                    in: report.topic
+                )
+                report.stored(stored.sequence, isDuplicate: stored.isDuplicate)
+            } catch let error as WiberError where error.mayBeStored {
+                throw ClientError.undecided(topic: topic.text, cause: error.message)
+            }
         }
-        try server.flush()
+    }
+
+    /// Returns the number of messages, once the server has all of them.
+    @MainActor private func publish(_ body: [UInt8]?, on server: WiberClient) async throws -> Int {
+        var published = 0
+        try await forEachPayload(body) { payload in
+            try await server.publish(
+                topic.text,
+                Payload(payload),
+                headers: headers,
+                replyTo: reply?.text
+            )
+            published += 1
+        }
+        try await server.flush()
+        return published
+    }
+
+    private func publishLive(_ body: [UInt8]?, isStorageExpected: Bool) async throws {
+        // A reconnect would hide the loss of the messages in transit.
+        let published = try await client.connected(as: "pub", reconnects: false) { server in
+            try await publish(body, on: server)
+        }
         var fields: [String: Any] = ["subject": topic.text, "published": published]
         var text = "Published \(Plural.of(published, "message")) to \(topic)."
         if isStorageExpected {
@@ -201,23 +231,27 @@ struct Pub: AsyncParsableCommand {
         }
     }
 
-    private var headers: [NATSHeaderField] {
-        var lines: [String] = []
-        if let id { lines.append("Nats-Msg-Id:\(id)") }
-        if let eventTime { lines.append("\(EventTimeArgument.header):\(eventTime.text)") }
-        return message.fields + lines.compactMap { NATSHeaderField($0) }
+    private var headers: Headers {
+        var headers = message.headers
+        if let id { headers.add("Nats-Msg-Id", id.text) }
+        if let eventTime { headers.add(EventTimeArgument.header, eventTime.text) }
+        return headers
     }
 
-    private func forEachPayload(_ body: [UInt8]?, _ send: ([UInt8]) throws -> Void) throws {
+    @MainActor
+    private func forEachPayload(
+        _ body: [UInt8]?,
+        _ send: @MainActor ([UInt8]) async throws -> Void
+    ) async throws {
         guard let body else {
             promptForLines()
             var number = 0
-            return try PayloadFile.forEachLine { line in
+            return try await PayloadFile.forEachLine { line in
                 number += 1
-                try send(message.expand(line, number: number))
+                try await send(message.expand(line, number: number))
             }
         }
-        for number in 1...count { try send(message.expand(body, number: number)) }
+        for number in 1...count { try await send(message.expand(body, number: number)) }
     }
 
     private func promptForLines() {

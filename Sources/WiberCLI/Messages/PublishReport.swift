@@ -2,7 +2,7 @@ import WiberConfig
 
 /// Prints the result of `wiber pub`, and reports once if the topic was created.
 struct PublishReport {
-    private let topic: String
+    let topic: String
     private let format: OutputFormat
     private var isNew: Bool
 

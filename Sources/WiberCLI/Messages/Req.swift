@@ -1,9 +1,10 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 import WiberConfig
 
 /// The command `wiber req`.
-struct Req: ParsableCommand {
+struct Req: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Send a request and show the replies.",
         discussion: """
@@ -38,35 +39,58 @@ struct Req: ParsableCommand {
         }
     }
 
-    func run() throws {
-        try client.guarded {
+    func run() async throws {
+        try await client.guarded {
             let body = try payload.map { Array($0.utf8) } ?? PayloadFile.read("-")
-            let server = try NATSCommandClient(servers: client.server, name: "wiber req")
-            var shown = 0
-            for number in 1...count {
-                let answers = try server.request(
-                    subject.text,
-                    message.expand(body, number: number),
-                    headers: message.fields,
-                    count: replies,
-                    within: timeout.duration
+            try await client.connected(as: "req") { try await send(body, on: $0) }
+        }
+    }
+
+    @MainActor private func send(_ body: [UInt8], on server: WiberClient) async throws {
+        var shown = 0
+        for number in 1...count {
+            let answers = try await answers(to: message.expand(body, number: number), on: server)
+            guard answers.count == replies else {
+                throw ClientError.refused(
+                    "Received \(answers.count) of \(replies) replies from '\(subject)' within "
+                        + "\(timeout.duration). Use --timeout to wait longer."
                 )
-                for answer in answers {
-                    shown += 1
-                    MessagePrinter(client.output, isRaw: raw).print(answer, number: shown)
-                }
             }
+            for answer in answers {
+                shown += 1
+                MessagePrinter(client.output, isRaw: raw).print(answer, number: shown)
+            }
+        }
+    }
+
+    @MainActor
+    private func answers(to body: [UInt8], on server: WiberClient) async throws -> [Message] {
+        do {
+            return try await server.requestMany(
+                subject.text,
+                Payload(body),
+                headers: message.headers,
+                count: replies,
+                within: timeout.duration
+            )
+        } catch let error as WiberError where error.code == .timeout {
+            return []
+        } catch let error as WiberError where error.code == .noResponders {
+            throw ClientError.refused(
+                "No responders for '\(subject)' (status 503). Start one with `wiber reply`."
+            )
         }
     }
 }
 
 /// The command `wiber reply`.
-struct Reply: ParsableCommand {
+struct Reply: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Reply to requests.",
         discussion: """
             Works with any NATS server, and runs until Ctrl-C or --count. Several instances share \
-            the requests unless each has its own --queue.
+            the requests unless each has its own --queue. If the connection is lost, the command \
+            reconnects for up to 30 seconds.
 
             Examples:
               wiber reply echo --echo
@@ -90,25 +114,37 @@ struct Reply: ParsableCommand {
         }
     }
 
-    func run() throws {
-        try client.guarded {
-            let server = try NATSCommandClient(servers: client.server, name: "wiber reply")
-            try server.subscribe(subject.text, queue: queue?.text ?? "wiber-reply")
-            Terminal.printError("Replying to requests on \(subject).")
-            let body = Array((payload ?? "").utf8)
-            var number = 0
-            while number < count ?? .max, let request = try server.next() {
-                number += 1
-                MessagePrinter(client.output).print(request, number: number)
-                guard let reply = request.reply else { continue }
-                let answer =
-                    echo
-                    ? request.payload
-                    : message.expand(body, number: number, request: request.payload)
-                let headers = echo ? request.headers + message.fields : message.fields
-                try server.publish(reply, answer, headers: headers)
-            }
-            try server.flush()
+    func run() async throws {
+        try await client.guarded {
+            try await client.connected(as: "reply") { try await serve(on: $0) }
+        }
+    }
+
+    @MainActor private func serve(on server: WiberClient) async throws {
+        let group = queue?.text ?? "wiber-reply"
+        let requests = try await LiveSubscription(to: subject.text, queue: group, on: server)
+        Terminal.printError("Replying to requests on \(subject).")
+        var number = 0
+        try await requests.run { request in
+            number += 1
+            MessagePrinter(client.output).print(request, number: number)
+            if request.replyTo != nil { try await answer(request, number: number, on: server) }
+            return number != count
+        }
+    }
+
+    @MainActor
+    private func answer(_ request: Message, number: Int, on server: WiberClient) async throws {
+        let (own, received) = (Array((payload ?? "").utf8), request.payload.bytes)
+        let body = echo ? received : message.expand(own, number: number, request: received)
+        let echoed = echo ? request.headers.filter(\.isValid) : []
+        let headers = Headers(fields: echoed + message.headers)
+        do {
+            try await server.reply(to: request, Payload(body), headers: headers)
+        } catch let error as WiberError where [.invalidArgument, .tooLarge].contains(error.code) {
+            // One bad request must not stop the service.
+            let reason = Terminal.safe(error.message)
+            Terminal.printError("wiber: Cannot reply to request \(number). \(reason)")
         }
     }
 }

@@ -1,8 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 /// The command `wiber sub`.
-struct Sub: ParsableCommand {
+struct Sub: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Subscribe to a topic or a subject.",
         discussion: """
@@ -13,7 +14,9 @@ struct Sub: ParsableCommand {
 
             With a subject (anything with a dot or a wildcard), --core or --queue, shows live \
             messages whether or not they are stored, like `nats sub`. This works with any NATS \
-            server. Add --from, --since or --all to read a subject from the topic that captures it.
+            server. Add --from, --since or --all to read a subject from the topic that captures it. \
+            Live messages are missed during a reconnect, and dropped once 64 MiB wait for the \
+            output. The command reports both on standard error.
 
             With --order event-time, messages are held back and shown in the order of their event \
             times (see `wiber pub --event-time`). A message is late if an earlier one has an event \
@@ -68,13 +71,13 @@ struct Sub: ParsableCommand {
         }
     }
 
-    func run() throws {
-        try read.client.guarded {
-            if core || queue != nil || !topic.isName && !needsTopic { return try listen() }
+    func run() async throws {
+        try await read.client.guarded {
+            if core || queue != nil || !topic.isName && !needsTopic { return try await listen() }
             let line = try LineClient(servers: read.client.server)
-            if !line.isWiber, !needsTopic { return try listen() }
+            if !line.isWiber, !needsTopic { return try await listen() }
             if !topic.isPlainName, !needsTopic, try line.findTopic(topic.text)?.name != topic.text {
-                return try listen()
+                return try await listen()
             }
             var subscription = try subscription(on: line)
             try subscription.run(on: line)
@@ -112,15 +115,19 @@ struct Sub: ParsableCommand {
         }
     }
 
-    private func listen() throws {
-        let server = try NATSCommandClient(servers: read.client.server, name: "wiber sub")
-        try server.subscribe(topic.text, queue: queue?.text)
+    private func listen() async throws {
+        try await read.client.connected(as: "sub") { try await listen(on: $0) }
+    }
+
+    @MainActor private func listen(on server: WiberClient) async throws {
+        let live = try await LiveSubscription(to: topic.text, queue: queue?.text, on: server)
         if read.printer == .text { Terminal.printError("Listening for live messages on \(topic).") }
         var number = 0
-        while number < count ?? .max, let message = try server.next() {
-            guard read.subject?.matches(message.subject) ?? true else { continue }
+        try await live.run { message in
+            guard read.subject?.matches(message.subject) ?? true else { return true }
             number += 1
             read.printer.print(message, number: number)
+            return number != count
         }
     }
 }

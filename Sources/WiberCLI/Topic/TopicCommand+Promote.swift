@@ -1,8 +1,9 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberClient
 
 extension TopicCommand {
-    struct Promote: ParsableCommand {
+    struct Promote: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Turn a mirror into an ordinary topic.",
             discussion: """
@@ -16,14 +17,28 @@ extension TopicCommand {
         @Argument(help: "The mirror.") var topic: ProtocolToken
         @OptionGroup var client: ClientOptions
 
-        func run() throws {
-            try client.guarded {
-                let session = try JetStreamSession(servers: client.server, name: "wiber topic")
-                try session.promoteMirror(topic.text, subjects: [topic.text, "\(topic.text).>"])
+        func run() async throws {
+            try await client.guarded {
+                try await client.connected(as: "topic") { try await promote(on: $0) }
                 switch client.output {
                 case .text: Terminal.say("Promoted \(topic). It now accepts publishes.")
                 case .json: Terminal.printJSON(["status": "done"])
                 }
+            }
+        }
+
+        private func promote(on server: WiberClient) async throws {
+            do {
+                try await server.jetStream.topic(topic.text).update { settings in
+                    guard settings.mirror != nil else {
+                        throw ClientError.refused("Topic \(topic) is not a mirror.")
+                    }
+                    settings.mirror = nil
+                    settings.subjects = [topic.text, "\(topic.text).>"]
+                }
+            } catch let error as WiberError where !error.mayBeStored {
+                guard let reason = error.serverDescription else { throw error }
+                throw ClientError.refused("Cannot promote \(topic): \(reason).")
             }
         }
     }

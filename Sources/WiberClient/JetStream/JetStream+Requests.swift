@@ -60,7 +60,7 @@ extension JetStream {
         _ effect: Effect
     ) async throws -> (payload: Payload, json: JSON) {
         let message = try Outgoing(try subject(for: endpoint), payload)
-        let patience = effect == .singleWrite ? nil : client.options.timeout
+        let patience = effect == .singleWrite || makesOneAttempt ? nil : client.options.timeout
         return try await retrying(effect) { deadline in
             let reply: Message
             do {
@@ -111,7 +111,7 @@ extension JetStream {
     }
 
     func canRetry(after error: WiberError) -> Bool {
-        error.isTemporary && !client.connection.isClosed
+        error.isTemporary && !makesOneAttempt && !client.connection.isClosed
     }
 
     private var withoutAPI: WiberError {

@@ -11,6 +11,8 @@ public struct JetStream: Sendable {
     ///
     /// Keep it shorter than the topics' ``Topic/Configuration/duplicateWindow``.
     public var timeout: Duration
+    /// Whether the first failure ends an operation, for a caller that reports it to a person.
+    package var makesOneAttempt = false
 
     /// Creates a handle with other settings than those of ``WiberClient/jetStream``.
     public init(_ client: WiberClient, domain: String? = nil, timeout: Duration = .seconds(20)) {

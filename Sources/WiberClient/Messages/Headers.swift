@@ -48,7 +48,26 @@ public struct Headers: Sendable, Hashable, RandomAccessCollection, ExpressibleBy
     }
 }
 
+extension Headers.Field {
+    /// Parses `Key:Value` or `Key: Value`; `nil` unless the result is valid.
+    package init?(parsing text: String) {
+        guard let colon = text.firstIndex(of: ":") else { return nil }
+        let value = text[colon...].dropFirst().drop { $0 == " " }
+        self.init(name: String(text[..<colon]), value: String(value))
+        guard isValid else { return nil }
+    }
+
+    /// Whether a message can carry the field.
+    package var isValid: Bool {
+        !name.isEmpty && name.utf8.allSatisfy { $0 > 32 && $0 < 127 && $0 != 58 }
+            && value.utf8.allSatisfy { $0 != 10 && $0 != 13 }
+    }
+}
+
 extension Headers {
+    /// Creates headers from fields, in their order.
+    package init(fields: some Sequence<Field>) { self.fields = Array(fields) }
+
     /// Parses a header block, and skips its first line and all lines without a name.
     init(block: [UInt8]) {
         var rest = block.drop { $0 != 10 }
@@ -71,9 +90,7 @@ extension Headers {
     func block() throws -> [UInt8] {
         var block = Array("NATS/1.0\r\n".utf8)
         for field in fields {
-            let isName = field.name.utf8.allSatisfy { $0 > 32 && $0 < 127 && $0 != 58 }
-            let isValue = field.value.utf8.allSatisfy { $0 != 10 && $0 != 13 }
-            guard isName, isValue, !field.name.isEmpty else {
+            guard field.isValid else {
                 throw WiberError(
                     .invalidArgument,
                     "Invalid header \(field.name.debugDescription): a name has only printable ASCII"

@@ -21,6 +21,8 @@ extension Topic {
         public var consumers: Int { fields["state"]["consumer_count"].count ?? 0 }
         /// The name of the server that leads the topic, if one is known.
         public var leader: String? { fields["cluster"]["leader"].text }
+        /// Whether the topic lacks a leader; a single nats-server names none, but needs none.
+        package var isLeaderless: Bool { fields["cluster"] != .null && leader == nil }
 
         /// Returns the server's whole description as JSON.
         public func json() throws -> Payload { try fields.payload() }

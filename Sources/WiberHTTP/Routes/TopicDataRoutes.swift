@@ -2,6 +2,7 @@ import Foundation
 import Hummingbird
 import NIOCore
 import WiberAdminClient
+import WiberClient
 import WiberNIO
 import WiberNode
 import WiberShard
@@ -20,6 +21,7 @@ struct TopicDataRoutes: Sendable {
     /// This node's client port.
     let server: ServerAddress
     private let calls = BlockingCalls(limit: 16)
+    private let publishes = CallLimit(16)
 
     private struct Publish: RequestBody {
         static let keys = ["subject", "data", "data_base64", "headers"]
@@ -82,7 +84,7 @@ struct TopicDataRoutes: Sendable {
     }
 
     private func publish(_ body: Data, to topic: String) async throws -> Response {
-        let (message, payload, headers): (Publish, [UInt8], [NATSHeaderField])
+        let (message, payload, headers): (Publish, [UInt8], Headers)
         let limit = try await host.inspect { $0.clientLimits.payloadBytes }
         do {
             message = try AdminRoutes.decode(Publish.self, body, Self.example)
@@ -103,13 +105,14 @@ struct TopicDataRoutes: Sendable {
                 + " not stored."
             return .error(.badRequest, text)
         }
-        return await calls.respond {
-            Self.attempt {
-                let client = try NATSCommandClient(servers: server.description, name: "HTTP API")
+        return await publishes.respond {
+            await Self.attempt {
                 do {
-                    let stored = try client.store(subject, payload, headers: headers)
+                    let stored = try await WiberClient.withRouteConnection(server) { client in
+                        try await client.storeOnce(subject, payload, headers: headers, in: topic)
+                    }
                     return ["sequence": stored.sequence, "duplicate": stored.isDuplicate]
-                } catch ClientError.timeout {
+                } catch let error as WiberError where error.mayBeStored {
                     throw ClientError.unavailable(
                         "No acknowledgement arrived, so the message may or may not be stored."
                             + " Retry with the same message ID, or check the topic's history."
@@ -138,11 +141,12 @@ struct TopicDataRoutes: Sendable {
         return payload
     }
 
-    private static func headers(of message: Publish) throws(Invalid) -> [NATSHeaderField] {
-        var fields: [NATSHeaderField] = []
+    private static func headers(of message: Publish) throws(Invalid) -> Headers {
+        var fields: [Headers.Field] = []
         for (name, values) in (message.headers ?? [:]).sorted(by: { $0.key < $1.key }) {
             for value in values {
-                guard let field = NATSHeaderField("\(name):\(value)"), field.name == name else {
+                guard let field = Headers.Field(parsing: "\(name):\(value)"), field.name == name
+                else {
                     throw Invalid(
                         description: "Invalid header '\(name.prefix(64))'. Names are ASCII without"
                             + " spaces or colons, and values have no line breaks."
@@ -151,7 +155,7 @@ struct TopicDataRoutes: Sendable {
                 fields.append(field)
             }
         }
-        return fields
+        return Headers(fields: fields)
     }
 
     /// Turns a client's result or failure into a response.

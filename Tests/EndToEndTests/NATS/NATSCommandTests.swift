@@ -10,20 +10,29 @@ extension EndToEnd {
             _ arguments: [String],
             on cluster: Cluster,
             subject: String
-        ) throws -> (process: ChildProcess, text: () throws -> String) {
+        ) throws -> (process: ChildProcess, text: () throws -> String, errors: () throws -> String)
+        {
             let node = cluster.nodes[0]
             let output = cluster.folder.appending(path: "\(arguments[0])-\(subject).out")
+            let errors = output.appendingPathExtension("err")
             let process = try ChildProcess(
                 [try Settings.binary()] + arguments + ["--server", url(node)],
                 folder: cluster.folder,
                 output: output,
-                errors: URL(filePath: "/dev/null")
+                errors: errors
             )
+            try awaitSubscription(to: subject, on: node)
+            return (
+                process, { try String(contentsOf: output, encoding: .utf8) },
+                { try String(contentsOf: errors, encoding: .utf8) }
+            )
+        }
+
+        private func awaitSubscription(to subject: String, on node: Node) throws {
             try eventually("it has subscribed") {
                 try HTTP.get("/subsz?subs=1&test=\(subject)", port: node.httpPort).text
                     .contains("\"total\":1")
             }
-            return (process, { try String(contentsOf: output, encoding: .utf8) })
         }
 
         private func url(_ node: Node) -> String { "nats://127.0.0.1:\(node.port)" }
@@ -93,6 +102,81 @@ extension EndToEnd {
 
             let nobody = try Command.wiber(["req", "nobody", "x"] + server)
             #expect(!nobody.isSuccess && nobody.errors.contains("No responders for 'nobody'"))
+        }
+
+        @Test func `sub and reply survive the loss of their node, and say so`() throws {
+            let cluster = try Cluster.started(nodes: 1)
+            let node = cluster.nodes[0]
+            let server = ["--server", url(node)]
+            let sub = try start(["sub", "a.b", "--count", "1"], on: cluster, subject: "a.b")
+            let reply = try start(["reply", "c", "yes", "--count", "1"], on: cluster, subject: "c")
+            try node.kill()
+            try node.startAndWait()
+            for subject in ["a.b", "c"] { try awaitSubscription(to: subject, on: node) }
+            #expect(try Command.wiber(["pub", "a.b", "later", "--core"] + server).isSuccess)
+            #expect(try Command.wiber(["req", "c", "", "--raw"] + server).output == "yes\n")
+            for command in [sub, reply] {
+                #expect(try command.process.wait(within: .seconds(10)) == .code(0))
+                let errors = try command.errors()
+                #expect(errors.contains("Lost the connection to 127.0.0.1:\(node.port)."))
+                #expect(errors.contains("Reconnected to 127.0.0.1:\(node.port)."))
+            }
+            #expect(try sub.text() == "[#1] a.b\nlater\n")
+        }
+
+        @Test func `sub reports what a full pipe made it drop, and ends when the pipe closes`()
+            throws
+        {
+            let cluster = try Cluster.started(nodes: 1)
+            let node = cluster.nodes[0]
+            let path = cluster.folder.appending(path: "sub-big.a.out").path
+            try #require(mkfifo(path, 0o600) == 0)
+            let pipe = FileHandle(
+                fileDescriptor: open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC),
+                closeOnDealloc: true
+            )
+            let sub = try start(["sub", "big.a", "--raw"], on: cluster, subject: "big.a")
+            let publish = ["pub", "big.a", "--core", "--file", "-", "--server", url(node)]
+            let megabyte = String(repeating: "x", count: 1 << 20)
+            // The subscription holds 64 MiB. Each round stays below the server's own limit.
+            for _ in 0..<3 {
+                #expect(try Command.wiber(publish + ["--count", "28"], input: megabyte).isSuccess)
+                try eventually("the command reads on although its output is blocked") {
+                    try !HTTP.get("/connz", port: node.httpPort).text.contains(
+                        /"pending_bytes":[1-9]/
+                    )
+                }
+            }
+            var chunk = [UInt8](repeating: 0, count: 1 << 16)
+            try eventually("the drops are reported") {
+                var input = pollfd(fd: pipe.fileDescriptor, events: Int16(POLLIN), revents: 0)
+                while poll(&input, 1, 100) > 0, read(input.fd, &chunk, chunk.count) > 0 {}
+                return try sub.errors().contains("wiber: Dropped messages")
+            }
+            try pipe.close()
+            #expect(try Command.wiber(publish, input: "last").isSuccess)
+            #expect(try sub.process.wait(within: .seconds(10)) == .signal(SIGPIPE))
+        }
+
+        @Test func `reply skips a request that it cannot answer, and req reports the silence`()
+            throws
+        {
+            let cluster = try Cluster.started(nodes: 1)
+            let request = ["req", "twice", "--raw", "--server", url(cluster.nodes[0])]
+            let reply = try start(
+                [
+                    "reply", "twice", "{{Request}}{{Request}}", "--templates", "--count", "2",
+                    "--json",
+                ],
+                on: cluster,
+                subject: "twice"
+            )
+            let large = String(repeating: "x", count: 600_000)
+            let silent = try Command.wiber(request + ["--timeout", "100ms"], input: large)
+            #expect(silent.errors.contains("Received 0 of 1 replies from 'twice'"))
+            #expect(try Command.wiber(request, input: "a").output == "aa\n")
+            #expect(try reply.process.wait(within: .seconds(10)) == .code(0))
+            #expect(try reply.errors().contains("Cannot reply to request 1."))
         }
 
         @Test func `sub joins a queue group, and invalid options are refused`() throws {

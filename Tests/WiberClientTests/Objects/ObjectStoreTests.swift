@@ -97,6 +97,25 @@ struct ObjectStoreTests {
     }
 
     @Test(arguments: ServerKind.allCases)
+    func `an upload names the chunks that it could not delete`(kind: ServerKind) async throws {
+        try await withServers(kind) { servers in
+            let client = try await servers.connect(options: .quiet { $0.reconnectTimeout = .zero })
+            let store = try await client.jetStream.createObjectStore(.init(name: "b"))
+            let (source, writer) = AsyncStream.makeStream(of: [UInt8].self)
+            writer.yield(Self.contents.bytes)
+            let upload = Task { try await store.put("f", from: source, options: Self.smallChunks) }
+            try await eventually("Two chunks") { try await store.bucket.status().messages == 2 }
+            let subjects = try await store.bucket.topic.subjects()
+            servers.nodes[0].kill()
+            writer.finish()
+            let error = await #expect(throws: WiberError.self) { try await upload.value }
+            let chunks = try #require(error?.cause as? ObjectStore.UnusedChunks)
+            #expect(subjects == [chunks.subject: 2])
+            #expect(error?.mayBeStored == false)
+        }
+    }
+
+    @Test(arguments: ServerKind.allCases)
     func `concurrent writers of one object leave the chunks of only one`(
         kind: ServerKind
     ) async throws {

@@ -101,18 +101,15 @@ extension WiberClient {
     ) async throws -> Subscription {
         try Subjects.validate(subject, allowsWildcards: true)
         if let queue { try Subjects.validate(queue) }
+        // A server hangs up on a longer line, and would do so again after each reconnect.
+        guard subject.utf8.count + (queue?.utf8.count ?? 0) <= Subjects.lineLengthMax else {
+            throw WiberError(.invalidArgument, "The subject and the queue exceed 4,000 bytes.")
+        }
         let deadline = ContinuousClock.now + options.timeout
         let interest = try Interest(subject, queue: queue, buffer: buffer, of: self)
-        while true {
-            do {
-                try await connection.flush(until: deadline)
-                break
-            } catch var error as WiberError {
-                // The next connection restores the subscription.
-                if error.code == .disconnected, .now < deadline, !connection.isClosed { continue }
-                error.mayBeStored = false
-                throw error
-            }
+        // If the connection ends, the next one restores the subscription.
+        try await jetStream.retrying(.read, until: deadline) {
+            try await connection.flush(until: $0)
         }
         if let error = interest.mailbox.end { throw error }
         return Subscription(interest, overflow: buffer.overflow)

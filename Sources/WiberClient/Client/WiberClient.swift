@@ -73,7 +73,8 @@ public final class WiberClient: Sendable {
     /// - Throws: The errors of ``flush()``, if the server may have missed a message that was
     ///   published without a reply subject. The client is closed nevertheless.
     public func close() async throws {
-        let result = await Task { if connection.needsFlush { try await flush() } }.result
+        let needsFlush = !supervisor.isCancelled && connection.needsFlush
+        let result = await Task { if needsFlush { try await flush() } }.result
         supervisor.cancel()
         await supervisor.value
         try result.get()

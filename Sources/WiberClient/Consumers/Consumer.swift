@@ -109,7 +109,6 @@ public struct Consumer: Sendable {
         let puller = try Puller(self, priority: priority)
         var messages: [TopicMessage] = []
         do {
-            var isCutShort: Bool
             repeat {
                 await puller.start(count: count - messages.count, expiry: deadline - .now)
                 while puller.isPulling, messages.count < count {
@@ -119,8 +118,8 @@ public struct Consumer: Sendable {
                     case .failed(let error): try await puller.recover(from: error, until: deadline)
                     }
                 }
-                isCutShort = puller.wasLimited
-            } while messages.count < count && (.now < deadline || isCutShort)
+            } while messages.count < count
+                && .now < deadline + (puller.wasLimited ? Puller.grace : .zero)
         } catch  where !messages.isEmpty {
             // The next call reports a lasting problem.
         }

@@ -27,7 +27,7 @@ extension Topic {
             follows: follows,
             end: end
         )
-        let first = try await TemporaryConsumer(plan)
+        let first = try await TemporaryConsumer.create(plan)
         if start == .new || start == .last { plan.resume(after: first.info.deliveredSequence) }
         return OrderedMessages(plan, first)
     }

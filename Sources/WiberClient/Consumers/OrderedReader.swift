@@ -107,7 +107,7 @@ final class OrderedReader {
             let text = "Topic \(plan.topic.name) was deleted and created again. Start over."
             throw WiberError(.topicNotFound, text)
         }
-        let consumer = try await TemporaryConsumer(plan)
+        let consumer = try await TemporaryConsumer.create(plan)
         (self.consumer, deliveryCount, pending) = (consumer, 0, consumer.info.pending)
         return consumer
     }
@@ -121,17 +121,40 @@ final class TemporaryConsumer: Sendable {
     /// The state at the time of creation.
     let info: Consumer.Info
 
-    init(_ plan: OrderedReader.Plan) async throws {
+    /// Creates a consumer, with a new name for each attempt.
+    ///
+    /// nats-server may assign a name to a node that has just failed, and then never answers for it.
+    static func create(_ plan: OrderedReader.Plan) async throws -> TemporaryConsumer {
+        let jetStream = plan.topic.jetStream
+        var attempts = 0
+        return try await jetStream.retrying(.read) { deadline in
+            attempts += 1
+            // Most attempts are short, but a slow server must get its time as well.
+            let patience = attempts % 4 == 0 ? jetStream.client.options.timeout : .seconds(1)
+            return try await TemporaryConsumer(plan, within: min(patience, deadline - .now))
+        }
+    }
+
+    private init(_ plan: OrderedReader.Plan, within timeout: Duration) async throws {
         var configuration = Consumer.Configuration(filters: plan.filters)
         configuration.start = plan.start
         configuration.ackPolicy = .none
         configuration.headersOnly = plan.headersOnly
         (configuration.fields["mem_storage"], configuration.fields["num_replicas"]) = (true, 1)
-        info = try await plan.topic.store(configuration, action: "create")
         handle = Consumer(plan.topic, configuration)
+        var jetStream = plan.topic.jetStream
+        jetStream.timeout = timeout
+        do {
+            info = try await jetStream.topic(plan.topic.name).store(configuration, action: "create")
+        } catch let error as WiberError where error.mayBeStored {
+            Self.delete(handle)
+            throw error
+        }
     }
 
-    deinit {
+    deinit { Self.delete(handle) }
+
+    private static func delete(_ handle: Consumer) {
         // If this fails, the server deletes the consumer once it has been inactive.
         let subject = try? handle.topic.jetStream.subject(for: "CONSUMER.DELETE.\(handle.path)")
         guard let subject, let request = try? Outgoing(subject, Payload()) else { return }

@@ -69,16 +69,15 @@ final class Puller {
     /// Sends a request within the consumer's limits; it does not wait if `expiry` is not positive.
     func start(count: Int, expiry: Duration) async {
         let limits = consumer.configuration.fields
+        // A shorter limit is invalid, and would turn every request into one that does not wait.
+        let longest = limits["max_expires"].duration.flatMap { $0 < .milliseconds(1) ? nil : $0 }
         pullCount += 1
         var pull = Pull(
             replyTo: replyPrefix + String(pullCount),
             count: isNextLarge ? 1 : min(count, Self.countMax, limits["max_batch"].limit ?? .max),
             bytes: isNextLarge || count == 1
                 ? nil : min(Self.bytesMax, limits["max_bytes"].limit ?? .max),
-            expiry: max(
-                .zero,
-                min(expiry, Self.expiryMax, limits["max_expires"].duration ?? expiry)
-            )
+            expiry: max(.zero, min(expiry, Self.expiryMax, longest ?? expiry))
         )
         (isNextLarge, wasLimited) = (false, false)
         let request: JSON = [

@@ -19,10 +19,12 @@ enum JSON: Sendable, Equatable {
 
     /// The size of the largest text that is parsed, whose tree takes many times as much memory.
     private static let sizeMax = 16 << 20
+    /// Decoding takes time in proportion to the number of values times their depth.
+    private static let (valuesMax, depthMax) = (500_000, 32)
 
     /// Fails unless the bytes are one JSON object.
     init?(object bytes: some Collection<UInt8>) {
-        guard bytes.count <= Self.sizeMax,
+        guard bytes.count <= Self.sizeMax, Self.isWithinLimits(bytes),
             let value = try? JSONDecoder().decode(JSON.self, from: Data(bytes)),
             case .object = value
         else { return nil }
@@ -67,6 +69,23 @@ enum JSON: Sendable, Equatable {
     var texts: [String] { elements.compactMap(\.text) }
 
     func payload() throws -> Payload { try .json(self) }
+
+    private static func isWithinLimits(_ bytes: some Collection<UInt8>) -> Bool {
+        var (values, depth, isInText, isEscaped) = (0, 0, false, false)
+        for byte in bytes {
+            switch Unicode.Scalar(byte) {
+            case _ where isEscaped: isEscaped = false
+            case "\"": isInText.toggle()
+            case let letter where isInText: isEscaped = letter == "\\"
+            case "[", "{": (values, depth) = (values + 1, depth + 1)
+            case "]", "}": depth -= 1
+            case ",": values += 1
+            case _: continue
+            }
+            guard values <= valuesMax, depth <= depthMax else { return false }
+        }
+        return true
+    }
 }
 
 extension JSON: Codable {

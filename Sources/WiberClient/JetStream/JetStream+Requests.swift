@@ -144,6 +144,8 @@ extension WiberError {
             case (10_059, _): .topicNotFound
             case (10_014, _), (10_149, _): .consumerNotFound
             case (10_037, _), (10_043, _): .messageNotFound
+            case (10_057, _) where text.hasSuffix("EOF") || text == "no message found":
+                .messageNotFound
             case (10_058, _), (10_013, _), (10_148, _): .alreadyExists
             case (10_060, _), (10_070, _), (10_071, _), (10_164, _): .conflict
             case (10_054, _), (10_097, _): .tooLarge

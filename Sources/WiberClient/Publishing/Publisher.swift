@@ -48,6 +48,8 @@ public final class Publisher: Sendable {
             let isSent = try await window.wait(until: nil) { window -> Bool? in
                 if let failure = window.failure { throw Self.refusal(after: failure) }
                 if window.isEmpty { window.epoch = epoch }
+                // Another task has already sent on a later connection.
+                if window.epoch > epoch { return false }
                 guard window.hasSpace, window.epoch == epoch else { return nil }
                 let replyTo = replyPrefix + String(window.nextNumber)
                 guard try connection.send(publication.message, replyTo: replyTo, during: epoch)
@@ -84,10 +86,14 @@ public final class Publisher: Sendable {
             while true {
                 let oldest = window.access { $0.oldest?.entry.sentAt }
                 let deadline = (oldest ?? .now) + JetStream.firstResendDelay
-                let item = try await inbox.mailbox.next(until: deadline)
-                if let item { handle(item) }
+                if let item = try await inbox.mailbox.next(until: deadline) { handle(item) }
                 let needsRecovery = window.access { window in
-                    if item == nil, oldest != nil { window.isRecovering = true }
+                    // A steady flow of other replies must not hide an overdue message.
+                    if let sentAt = window.oldest?.entry.sentAt,
+                        .now >= sentAt + JetStream.firstResendDelay
+                    {
+                        window.isRecovering = true
+                    }
                     return window.isRecovering
                 }
                 if needsRecovery { try await recover() }
@@ -125,10 +131,8 @@ public final class Publisher: Sendable {
     private func recover() async throws {
         while true {
             // The limit keeps a flood of replies from delaying the deadlines.
-            for _ in 0..<100_000 {
-                guard let item = try inbox.mailbox.poll() else { break }
-                handle(item)
-            }
+            let end = ContinuousClock.now + .milliseconds(100)
+            while .now < end, let item = try inbox.mailbox.poll() { handle(item) }
             let oldest = window.update { window in
                 window.isRecovering = !window.isEmpty
                 return window.oldest

@@ -21,6 +21,7 @@ final class ServerProcess: Sendable {
 
     var address: String { "127.0.0.1:\(port)" }
     var url: String { "nats://\(address)" }
+    var isRunning: Bool { pid.withLock { $0 != nil } }
 
     /// The end of the log, for failure messages.
     var logTail: String {

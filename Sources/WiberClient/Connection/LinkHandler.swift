@@ -20,6 +20,8 @@ final class LinkHandler: ChannelInboundHandler {
     /// Consecutive messages of one subscription, which share one lock and one wake-up.
     private var batch: [Message] = []
     private var batchID: UInt64 = 0
+    /// The last `INFO` of a read, since parsing each one of a flood would block the event loop.
+    private var info: [UInt8]?
     private var isSendingPong = false
     private var owesPong = false
     private var hasFailed = false
@@ -44,6 +46,10 @@ final class LinkHandler: ChannelInboundHandler {
             defer { deliverBatch() }
             while let length = try handleNext(in: bytes) {
                 bytes.moveReaderIndex(forwardBy: length)
+            }
+            if let bytes = info.take() {
+                guard let json = JSON(object: bytes) else { throw .unexpected(bytes) }
+                status.update { $0.server = ServerDetails(json, address: address) }
             }
         } catch {
             return fail(error, context)
@@ -96,9 +102,7 @@ final class LinkHandler: ChannelInboundHandler {
             // A flush promises that the earlier messages have arrived.
             deliverBatch()
             status.update { $0.pongs &+= 1 }
-        case .info(let bytes):
-            guard let info = JSON(object: bytes) else { throw .unexpected(bytes) }
-            status.update { $0.server = ServerDetails(info, address: address) }
+        case .info(let bytes): info = Array(bytes)
         case .error(let bytes):
             let text = String(decoding: bytes.prefix(8_192), as: UTF8.self)
             guard Self.harmlessErrors.contains(where: text.lowercased().hasPrefix) else {

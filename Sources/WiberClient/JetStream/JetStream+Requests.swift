@@ -72,8 +72,12 @@ extension JetStream {
             guard let json = JSON(object: reply.payload.bytes) else {
                 throw WiberError.unexpected(reply.payload.bytes).afterSending
             }
-            guard let error = WiberError(response: json, to: endpoint) else {
+            guard var error = WiberError(response: json, to: endpoint) else {
                 return (reply.payload, json)
+            }
+            // On nats-server, "offline" lasts until a replica returns. On Wiber, until a restore.
+            if WiberError.offlineCodes.contains(error.serverCode ?? 0), !client.server.isWiber {
+                error.code = .unavailable
             }
             // A leader that fails during a change leaves its outcome open.
             throw error.serverCode == WiberError.noLeaderCode ? error.afterSending : error
@@ -131,6 +135,7 @@ extension JetStream {
 extension WiberError {
     static let noLeaderCode = 10_008
     static let badRequestCode = 10_003
+    static let offlineCodes = [10_118, 10_119]
     /// With this code, nats-server says that it is still storing a message with the same ID.
     static let duplicateInProgressCode = 10_158
 

@@ -29,6 +29,38 @@ struct FailoverTests {
         }
     }
 
+    @Test(arguments: ServerKind.allCases)
+    func `readers and publishers outlast a restart of the only node`(kind: ServerKind) async throws
+    {
+        try await withServers(kind) { servers in
+            let jetStream = JetStream(try await servers.connect(), timeout: .seconds(60))
+            let topic = try await jetStream.createTopic("jobs", replicas: 1)
+            let consumer = try await topic.createConsumer("worker")
+            let ordered = try await topic.ordered()
+            async let worked = consumer.messages().prefix(100).all()
+            async let read = ordered.prefix(100).all()
+            try await eventually("Two waiting readers") {
+                try await topic.consumers().map(\.waiting) == [1, 1]
+            }
+            try await jetStream.withPublisher(window: 5) { publisher in
+                servers.nodes[0].pause()
+                try await publisher.publish("jobs.new")
+                try await withThrowingTaskGroup { group in
+                    for _ in 1..<100 {
+                        group.addTask { _ = try await publisher.publish("jobs.new") }
+                    }
+                    servers.nodes[0].kill()
+                    try await servers.nodes[0].restart()
+                    try await group.waitForAll()
+                }
+            }
+            for messages in try await [worked, read] {
+                #expect(messages.map(\.sequence) == Array(1...100))
+            }
+            #expect(try await topic.info().messages == 100)
+        }
+    }
+
     @Test(arguments: ServerKind.allCases, Victim.allCases)
     func `every message is stored exactly once`(kind: ServerKind, victim: Victim) async throws {
         try await withCluster(kind, victim) { topic, victim in

@@ -17,7 +17,7 @@ final class FakeServer: Sendable {
         var isPull: Bool { subject.hasPrefix("$JS.API.CONSUMER.MSG.NEXT.") }
     }
 
-    /// Reacts to an operation after the handshake. The server answers `PING` by itself.
+    /// Reacts to an operation after the handshake; the server itself answers `PING`.
     typealias Script = @Sendable (Operation, Peer) -> Void
 
     /// The server's end of one connection.

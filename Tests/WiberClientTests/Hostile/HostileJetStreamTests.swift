@@ -123,6 +123,31 @@ extension Hostile {
             }
         }
 
+        @Test func `a request is repeated while its topic is offline`() async throws {
+            let attempts = Counter()
+            let offline =
+                #"{"error":{"code":500,"err_code":10118,"description":"stream is offline"}}"#
+            try await FakeServer.run { request, peer in
+                guard request.subject.hasPrefix("$JS.API.") else { return }
+                peer.reply(to: request, attempts.next() == 1 ? offline : FakeJetStream.topic)
+            } body: { server in
+                let info = try await server.connect().jetStream.topic("jobs").info()
+                #expect(info.messages == 2)
+            }
+        }
+
+        @Test func `a server without JetStream is reported at once`() async throws {
+            try await FakeServer.run {
+                $0.send("INFO {\"headers\":true}\r\n")
+            } script: {
+                $1.reply(to: $0, status: "503")
+            } body: { server in
+                let jetStream = try await server.connect().jetStream
+                await expectError(.unsupported) { try await jetStream.topics() }
+                await expectError(.unsupported) { try await jetStream.publish("jobs") }
+            }
+        }
+
         @Test func `a list with endless pages times out`() async throws {
             let page = #"{"total":18446744073709551615,"streams":[{}]}"#
             try await FakeServer.run {

@@ -243,7 +243,7 @@ let package = Package(
             name: "WiberAdminClient",
             dependencies: [
                 "WiberBackup", "WiberBase", "WiberClient", "WiberConfig", "WiberConsumer",
-                "WiberJetStream", "WiberNATSProtocol", "WiberSubject", "WiberTopic", "WiberWire",
+                "WiberJetStream", "WiberSubject", "WiberTopic", "WiberWire",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -255,7 +255,8 @@ let package = Package(
         .target(
             name: "WiberBench",
             dependencies: [
-                "WiberAdminClient", "WiberBase", "WiberNATSProtocol", "WiberWire",
+                "WiberAdminClient", "WiberBase", "WiberConfig", "WiberNATSProtocol",
+                "WiberWire",
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
             swiftSettings: settings
@@ -447,7 +448,9 @@ let package = Package(
         ),
         tests(
             "WiberAdminClientTests",
-            ["WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench"]
+            [
+                "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench", "WiberClient",
+            ]
         ),
         tests(
             "WiberHTTPTests",

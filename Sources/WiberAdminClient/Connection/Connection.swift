@@ -14,7 +14,8 @@ package final class Connection {
 
     /// The server's address.
     package let address: ServerAddress
-    let socket: Int32
+    /// The descriptor, for a caller that reads into its own buffer.
+    package let socket: Int32
     private var buffer: [UInt8] = []
     private var offset = 0
     private var chunk = [UInt8](repeating: 0, count: 64 << 10)
@@ -132,7 +133,7 @@ package final class Connection {
     }
 
     /// - Throws: ``ClientError/closed(address:)`` if the other side has closed.
-    func checkOpen() throws {
+    package func checkOpen() throws {
         guard canRead(within: 0) else { return }
         var byte: UInt8 = 0
         guard recv(socket, &byte, 1, Int32(MSG_PEEK)) > 0 else {
@@ -143,7 +144,7 @@ package final class Connection {
     /// Checks, without waiting, that the server has not refused this connection after its INFO.
     ///
     /// - Throws: ``ClientError/refused(_:)`` if the server has reached its connection limit.
-    func checkAccepted() throws {
+    package func checkAccepted() throws {
         let count = recv(socket, &chunk, chunk.count, Int32(MSG_PEEK) | Int32(MSG_DONTWAIT))
         let text = String(decoding: buffer[offset...] + chunk[..<max(0, count)], as: UTF8.self)
         guard text.firstRange(of: "-ERR 'maximum connections exceeded'") != nil else { return }

@@ -25,7 +25,7 @@ extension ObjectCommand {
             help: "A header, as Key:Value. Can be repeated.",
             transform: Self.header
         )
-        var header: [NATSHeaderField] = []
+        var header: [Headers.Field] = []
         @Option(
             help: ArgumentHelp("The size of each chunk. (default: 128KiB)", valueName: "size"),
             transform: BucketOptions.size
@@ -65,8 +65,10 @@ extension ObjectCommand {
             }
         }
 
-        private static func header(_ text: String) throws -> NATSHeaderField {
-            guard let field = NATSHeaderField(text) else { throw ValidationError("Use Key:Value.") }
+        private static func header(_ text: String) throws -> Headers.Field {
+            guard let field = Headers.Field(parsing: text) else {
+                throw ValidationError("Use Key:Value.")
+            }
             return field
         }
     }

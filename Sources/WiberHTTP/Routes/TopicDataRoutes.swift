@@ -52,7 +52,9 @@ struct TopicDataRoutes: Sendable {
                 return Response.error(.badRequest, error.description)
             }
             return try await host.withTopic(context.name) { json in
-                await calls.respond { Self.attempt { try history(query, ofTopic: json) } }
+                await calls.respond {
+                    Self.response { try history(query, ofTopic: json) }
+                }
             }
         }
         router.post("/api/topics/:name/messages") { request, context in
@@ -159,7 +161,10 @@ struct TopicDataRoutes: Sendable {
     }
 
     /// Turns a client's result or failure into a response.
-    static func attempt(isChange: Bool = false, _ body: () throws -> [String: Any]) -> Response {
+    private static func response(
+        isChange: Bool = false,
+        _ body: () throws -> [String: Any]
+    ) -> Response {
         do {
             let options: JSONSerialization.WritingOptions = [.sortedKeys, .withoutEscapingSlashes]
             return .json(
@@ -178,16 +183,12 @@ struct TopicDataRoutes: Sendable {
         isChange: Bool = false,
         _ body: () async throws -> [String: Any]
     ) async -> Response {
-        let result: Result<[String: Any], any Error>
-        do { result = .success(try await body()) } catch { result = .failure(error) }
-        return response(to: result, isChange: isChange)
-    }
-
-    private static func response(
-        to result: Result<[String: Any], any Error>,
-        isChange: Bool
-    ) -> Response {
-        attempt(isChange: isChange) { try result.get() }
+        do {
+            let fields = try await body()
+            return response { fields }
+        } catch {
+            return response(isChange: isChange) { throw error }
+        }
     }
 
     private static func status(of error: ClientError, isChange: Bool) -> HTTPResponse.Status {

@@ -43,7 +43,9 @@ extension EndToEnd {
             var first: NATSSocket? = try NATSSocket(node)
             #expect(first?.info.hasPrefix("INFO ") == true)
             #expect(try node.client().readLine() == "-ERR 'maximum connections exceeded'")
-            #expect(try node.run("topic ls").errors.contains("max_connections"))
+            for command in ["topic ls", "consumer ls"] {
+                #expect(try node.run(command).errors.contains("max_connections"))
+            }
             #expect(try varz(node).contains("\"max_connections\":1,"))
             first = nil
             try eventually("a new connection is accepted") {

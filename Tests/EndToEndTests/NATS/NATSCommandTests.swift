@@ -35,6 +35,19 @@ extension EndToEnd {
             }
         }
 
+        /// The bytes that wait in the kernel for the client port of a node.
+        private func unreadBytes(at node: Node) throws -> Int {
+            // The kernel returns one page for each read, and Foundation stops at a short read.
+            let file = try FileHandle(forReadingFrom: URL(filePath: "/proc/net/tcp"))
+            var table = Data()
+            while case let page = file.availableData, !page.isEmpty { table += page }
+            let port = String(format: ":%04X", node.port)
+            return String(decoding: table, as: UTF8.self).split(separator: "\n")
+                .filter { $0.contains(port) }.map { $0.split(separator: " ") }
+                .filter { $0[1].hasSuffix(port) }
+                .compactMap { Int($0[4].suffix(8), radix: 16) }.reduce(0, +)
+        }
+
         private func url(_ node: Node) -> String { "nats://127.0.0.1:\(node.port)" }
 
         @Test func `pub supports headers, a count and templates, for stored and core messages`()
@@ -69,6 +82,39 @@ extension EndToEnd {
             #expect(plain.isSuccess, "\(plain.errors)")
             let last = try node.client().history("orders", from: 5).messages.first
             #expect(last?.data == "{{Count}}", "templates are expanded only with --templates")
+        }
+
+        @Test func `pub adds no ID, and reports an unknown outcome when its node dies`() throws {
+            let cluster = try Cluster.started(nodes: 1, topics: "  - name: orders\n")
+            let node = cluster.nodes[0]
+            let (input, log) = (
+                cluster.folder.appending(path: "in"), cluster.folder.appending(path: "pub.out")
+            )
+            try #require(mkfifo(input.path, 0o600) == 0)
+            let lines = try FileHandle(forUpdating: input)
+            let pub = try ChildProcess(
+                [try Settings.binary(), "pub", "orders", "-H", "A:b", "--server", url(node)],
+                folder: cluster.folder,
+                input: input,
+                output: log,
+                errors: log
+            )
+            func printed() throws -> String { try String(contentsOf: log, encoding: .utf8) }
+            try lines.write(contentsOf: Data("one\n".utf8))
+            try eventually("the first line is stored") { try printed().contains("sequence 1.") }
+            #expect(try !node.run("history orders").output.contains("Nats-Msg-Id"))
+            node.process?.signal(SIGSTOP)
+            let status = "/proc/\(try #require(node.process).pid)/status"
+            try eventually("the node has stopped") {
+                try String(contentsOfFile: status, encoding: .utf8).contains("(stopped)")
+            }
+            try lines.write(contentsOf: Data("two\n".utf8))
+            try eventually("the second line waits in the node's socket") {
+                try unreadBytes(at: node) > "PING\r\n".utf8.count
+            }
+            try node.kill()
+            #expect(try pub.wait(within: .seconds(10)) == .code(1))
+            #expect(try printed().contains("The message may have been stored"))
         }
 
         @Test func `req is answered by reply, with echo, templates and headers`() throws {

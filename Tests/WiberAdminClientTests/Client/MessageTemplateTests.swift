@@ -2,7 +2,7 @@ import Testing
 
 @testable import WiberAdminClient
 
-@Suite("Templates and headers of messages")
+@Suite("Templates of messages")
 struct MessageTemplateTests {
     private func text(_ template: String, number: Int = 7) -> String {
         let template = MessageTemplate(template)
@@ -28,20 +28,5 @@ struct MessageTemplateTests {
         #expect(Int(text("{{Unix}}")) ?? 0 > 1_700_000_000)
         #expect(text("{{TimeStamp}}").contains("T"))
         #expect(text("{{Time}}").contains(":"))
-    }
-
-    @Test func `a header needs a valid name and a value without line breaks`() {
-        #expect(NATSHeaderField("Key:Value")?.value == "Value")
-        #expect(NATSHeaderField("Key:  a: b")?.value == "a: b")
-        for text in ["", "Key", ":x", "a b:c", "Key:a\r\nX:y", "Ké:x"] {
-            #expect(NATSHeaderField(text) == nil, "\(text)")
-        }
-        let fields = ["A:b", "C:d e", "A:f"].compactMap { NATSHeaderField($0) }
-        let block = NATSHeaderField.block(fields)
-        #expect(
-            String(decoding: block, as: UTF8.self) == "NATS/1.0\r\nA: b\r\nC: d e\r\nA: f\r\n\r\n"
-        )
-        #expect(block.withUnsafeBytes { NATSHeaderField.fields(of: $0) } == fields)
-        #expect(NATSHeaderField.block([]).isEmpty)
     }
 }

@@ -1,15 +1,16 @@
 import Glibc
+import WiberAdminClient
 import WiberConfig
-package import WiberNATSProtocol
+import WiberNATSProtocol
 
 /// A fast, single-threaded connection to any NATS server.
 ///
 /// Messages are parsed in the receive buffer and are not copied.
-package final class NATSSession {
+final class NATSSession {
     /// The initial size of the receive buffer, in bytes.
     private static let chunkBytes = 256 << 10
 
-    package let connection: Connection
+    let connection: Connection
     /// `buffer[start..<end]` holds the bytes that are received but not yet consumed.
     private var buffer = [UInt8](repeating: 0, count: chunkBytes)
     private var start = 0
@@ -20,7 +21,7 @@ package final class NATSSession {
     /// Connects to the first server that answers, and completes the handshake.
     ///
     /// - Throws: ``ClientError``
-    package init(_ servers: [ServerAddress], name: String) throws {
+    init(_ servers: [ServerAddress], name: String) throws {
         connection = try Self.connect(servers)
         try receive(until: { self.hasInfo }, each: { _ in })
         let options =
@@ -50,18 +51,17 @@ package final class NATSSession {
         throw failure
     }
 
-    package func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
+    func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
 
     /// Returns once the server has processed everything that was sent.
-    package func flush(each body: (NATSDelivery) throws -> Void = { _ in }) throws {
+    func flush(each body: (NATSDelivery) throws -> Void = { _ in }) throws {
         let before = pongs
         try send(Array("PING\r\n".utf8))
         try receive(until: { self.pongs > before }, each: body)
     }
 
     /// Passes messages to `body` until `isDone` is true, which is checked after each read.
-    package func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws
-    {
+    func receive(until isDone: () -> Bool, each body: (NATSDelivery) throws -> Void) throws {
         try consume(body)
         while !isDone() {
             guard connection.canRead(within: Int32(connection.timeout * 1_000)) else {
@@ -76,7 +76,7 @@ package final class NATSSession {
     }
 
     /// Waits up to `milliseconds` for input, processes it, and returns whether any arrived.
-    package func poll(
+    func poll(
         milliseconds: Int32,
         each body: (NATSDelivery) throws -> Void = { _ in }
     ) throws -> Bool {

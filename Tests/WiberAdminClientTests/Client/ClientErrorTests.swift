@@ -1,0 +1,18 @@
+import Testing
+import WiberAdminClient
+import WiberClient
+
+@Suite("Errors of the library in the command line")
+struct ClientErrorTests {
+    @Test func `an error gets a remedy and a code`() {
+        let error = ClientError(WiberError(.topicNotFound, "No topic."))
+        #expect(error.code == "NO_TOPIC")
+        #expect(error.description == "No topic. List the topics with `wiber topic ls`. (NO_TOPIC)")
+    }
+
+    @Test func `an unknown outcome is never reported as a refusal`() {
+        let error = ClientError(WiberError(.conflict, "Conflict.", mayBeStored: true))
+        #expect(error.code == nil)
+        #expect(error.description == "Conflict. The operation may still have taken effect.")
+    }
+}

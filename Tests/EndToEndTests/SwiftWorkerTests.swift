@@ -13,7 +13,7 @@ extension EndToEnd {
                 FileManager.default.isExecutableFile(atPath: program),
                 "The example package is not built. Run ./dev check."
             )
-            let cluster = try Cluster.started(nodes: 1)
+            let cluster = try Cluster.started(nodes: 3)
             for run in 1...2 {
                 let output = cluster.folder.appending(path: "worker-\(run).out")
                 // Output to a file is not flushed after each line, as it is on a terminal.

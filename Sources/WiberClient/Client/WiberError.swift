@@ -1,3 +1,9 @@
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
+
 /// The error of every operation in this library.
 ///
 /// Branch on ``code``, and check ``mayBeStored`` before you repeat a write:
@@ -107,6 +113,11 @@ public struct WiberError: Error, Sendable, CustomStringConvertible {
     public var description: String {
         "\(message)\(mayBeStored ? " The operation may still have taken effect." : "") (\(code))"
     }
+}
+
+extension WiberError: LocalizedError {
+    /// The same as ``description``.
+    public var errorDescription: String? { description }
 }
 
 extension WiberError {

@@ -151,6 +151,10 @@ final class Connection: Sendable {
             }
             try await awaitPong(number, on: link, until: deadline)
         } catch let error as WiberError {
+            // The messages may still arrive, so closing the client must wait for them.
+            if error.code == .cancelled || error.code == .timeout {
+                state.access { $0.needsFlush = $0.end == nil }
+            }
             throw error.afterSending
         }
     }

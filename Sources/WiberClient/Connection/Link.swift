@@ -34,7 +34,10 @@ final class Link: Sendable {
                 return check(status)
             }
             guard let value else {
-                throw WiberError(.timeout, "No NATS handshake within \(options.connectTimeout).")
+                throw WiberError(
+                    .timeout,
+                    "No NATS handshake within \(options.connectTimeout). Check that this is the client port."
+                )
             }
             return value
         }

@@ -160,7 +160,11 @@ extension WiberError {
             case (Self.duplicateInProgressCode, _), (_, 429), (_, 503): .unavailable
             case _: .refused
             }
-        self.init(code, "The server refused \(request): \(text)\(text.hasSuffix(".") ? "" : ".")")
+        let reason = code == .topicNotFound ? "the topic does not exist. Create it first" : text
+        self.init(
+            code,
+            "The server refused \(request): \(reason)\(reason.hasSuffix(".") ? "" : ".")"
+        )
         serverCode = error["err_code"].count
         serverStatus = error["code"].count
         serverDescription = String(text)

@@ -42,10 +42,19 @@ public struct JetStream: Sendable {
 
     /// Creates a topic with default settings that captures `subjects`, by default its name.
     ///
+    /// Without `replicas`, the topic has the server's default, which is normally one. It then does
+    /// not survive the loss of its node.
+    ///
     /// - Throws: The errors of ``createTopic(_:)``.
     @discardableResult
-    public func createTopic(_ name: String, subjects: [String] = []) async throws -> Topic {
-        try await createTopic(Topic.Configuration(name: name, subjects: subjects))
+    public func createTopic(
+        _ name: String,
+        subjects: [String] = [],
+        replicas: Int? = nil
+    ) async throws -> Topic {
+        var configuration = Topic.Configuration(name: name, subjects: subjects)
+        configuration.replicas = replicas
+        return try await createTopic(configuration)
     }
 
     /// Returns all topics, or those that capture a subject pattern, in the order of their names.

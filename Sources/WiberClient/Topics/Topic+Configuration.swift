@@ -59,7 +59,7 @@ extension Topic {
             set { fields["subjects"] = JSON(newValue) }
         }
 
-        /// The number of servers that store the topic.
+        /// The number of servers that store the topic; the default is normally one.
         public var replicas: Int? {
             get { fields["num_replicas"].limit }
             set { fields["num_replicas"] = JSON(newValue) }

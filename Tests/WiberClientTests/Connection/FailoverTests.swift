@@ -17,7 +17,7 @@ struct FailoverTests {
         _ body: @escaping @Sendable (Topic, ServerProcess) async throws -> Void
     ) async throws {
         try await withServers(kind, nodes: 3) { servers in
-            let created = try await servers.connect().jetStream.createTopic("jobs", replicas: 3)
+            let created = try await servers.connect().jetStream.makeTopic("jobs", replicas: 3)
             let leader = try await servers.leader(of: created)
             let own = servers.others(than: leader)[0]
             let client = try await servers.connect(
@@ -34,7 +34,7 @@ struct FailoverTests {
     {
         try await withServers(kind) { servers in
             let jetStream = JetStream(try await servers.connect(), timeout: .seconds(60))
-            let topic = try await jetStream.createTopic("jobs", replicas: 1)
+            let topic = try await jetStream.makeTopic("jobs", replicas: 1)
             let consumer = try await topic.createConsumer("worker")
             let ordered = try await topic.ordered()
             async let worked = consumer.messages().prefix(100).all()

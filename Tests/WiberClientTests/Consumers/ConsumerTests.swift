@@ -8,7 +8,7 @@ func withJobs(
     _ body: @escaping @Sendable (Topic) async throws -> Void
 ) async throws {
     try await withClient(kind) { client in
-        let topic = try await client.jetStream.createTopic("jobs", replicas: 1)
+        let topic = try await client.jetStream.makeTopic("jobs", replicas: 1)
         if count > 0 { try await client.jetStream.fill("jobs.new", with: 1...count) }
         try await body(topic)
     }

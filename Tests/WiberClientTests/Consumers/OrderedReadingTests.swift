@@ -55,7 +55,7 @@ struct OrderedReadingTests {
             try await topic.jetStream.publish("jobs.new")
             #expect(try await reader.next()?.sequence == 6)
             try await topic.delete()
-            try await topic.jetStream.createTopic("jobs", replicas: 1)
+            try await topic.jetStream.makeTopic("jobs", replicas: 1)
             await expectError(.topicNotFound) { try await reader.next() }
         }
     }

@@ -43,7 +43,7 @@ struct WiberFeatureTests {
             let options = WiberClient.Options.quiet { $0.keepsCausalOrder = true }
             let first = try await servers.connect(options: options)
             let second = try await servers.connect(options: options)
-            let topic = try await first.jetStream.createTopic("orders", replicas: 1)
+            let topic = try await first.jetStream.makeTopic("orders", replicas: 1)
             let notices = try await second.subscribe("notices")
             first.advanceCausalPosition(to: CausalPosition(lamport: 1_000_000))
             try await first.jetStream.publish("orders.new")
@@ -63,7 +63,7 @@ struct WiberFeatureTests {
     @Test(arguments: [CausalPosition(time: 1 << 62), CausalPosition(lamport: .max)])
     func `an implausible position fails only one publish`(position: CausalPosition) async throws {
         try await withClient(.wiber, options: .quiet { $0.keepsCausalOrder = true }) { client in
-            try await client.jetStream.createTopic("orders", replicas: 1)
+            try await client.jetStream.makeTopic("orders", replicas: 1)
             client.advanceCausalPosition(to: position)
             await expectError(.refused) { try await client.jetStream.publish("orders.new") }
             #expect(try await client.jetStream.publish("orders.new").sequence == 1)

@@ -115,7 +115,7 @@ struct Servers {
                         _ = try await jetStream.topics()
                         return
                     }
-                    try await jetStream.createTopic("probe", replicas: nodes.count).delete()
+                    try await jetStream.makeTopic("probe", replicas: nodes.count).delete()
                 }
             }
         }
@@ -185,7 +185,7 @@ extension WiberClient.Options {
 extension JetStream {
     /// Creates a topic that captures `name.>`.
     @discardableResult
-    func createTopic(
+    func makeTopic(
         _ name: String,
         replicas: Int,
         _ change: (inout Topic.Configuration) -> Void = { _ in }

@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 import WiberClient
 
@@ -23,6 +24,7 @@ extension Hostile {
                     }
                 }
                 #expect((error?.cause as? WiberError)?.code == cause)
+                #expect(error?.localizedDescription == error?.description)
             }
         }
 
@@ -141,6 +143,22 @@ extension Hostile {
                 #expect(try await news.texts(10).count == 10)
                 await expectError(.slowConsumer) { try await news.all() }
                 #expect(try await news.all().isEmpty)
+            }
+        }
+
+        @Test func `closing waits for the messages of a cancelled flush`() async throws {
+            try await FakeServer.run { operation, peer in
+                if operation.verb == "PING" { peer.stopReading() }
+            } body: { server in
+                let client = try await server.connect { $0.timeout = .milliseconds(200) }
+                try await client.publish("news", "unconfirmed")
+                let flush = Task { try await client.flush() }
+                await expectError(.timeout, mayBeStored: true) {
+                    try await client.request("a", within: .milliseconds(50))
+                }
+                flush.cancel()
+                _ = await flush.result
+                await expectError(.timeout, mayBeStored: true) { try await client.close() }
             }
         }
 

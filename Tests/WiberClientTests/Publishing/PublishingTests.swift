@@ -6,7 +6,7 @@ struct PublishingTests {
     @Test(arguments: ServerKind.allCases)
     func `an ID and conditions decide whether a message is stored`(kind: ServerKind) async throws {
         try await withClient(kind) { client in
-            let topic = try await client.jetStream.createTopic("orders", replicas: 1)
+            let topic = try await client.jetStream.makeTopic("orders", replicas: 1)
             func publish(_ options: PublishOptions) async throws -> PublishReceipt {
                 try await client.jetStream.publish("orders.eu", options: options)
             }
@@ -38,7 +38,7 @@ struct PublishingTests {
         try await withClient(kind) { client in
             let jetStream = client.jetStream
             await expectError(.topicNotFound) { try await jetStream.publish("orders.eu") }
-            let topic = try await jetStream.createTopic("orders", replicas: 1) {
+            let topic = try await jetStream.makeTopic("orders", replicas: 1) {
                 ($0.maxMessages, $0.discard, $0.maxMessageSize) = (1, .new, 200)
             }
             for size in [201, 2 << 20] {
@@ -62,7 +62,7 @@ struct PublishingTests {
     @Test(arguments: ServerKind.allCases)
     func `a rollup and a time to live delete messages`(kind: ServerKind) async throws {
         try await withClient(kind) { client in
-            let topic = try await client.jetStream.createTopic("orders", replicas: 1) {
+            let topic = try await client.jetStream.makeTopic("orders", replicas: 1) {
                 ($0.allowsRollup, $0.allowsMessageTimeToLive) = (true, true)
             }
             try await client.jetStream.fill("orders.eu", with: 1...3)
@@ -80,7 +80,7 @@ struct PublishingTests {
             await expectError(.timeout, mayBeStored: true) {
                 try await JetStream(client, timeout: .milliseconds(100)).publish("orders.eu", "{}")
             }
-            try await client.jetStream.createTopic("orders", replicas: 1)
+            try await client.jetStream.makeTopic("orders", replicas: 1)
             #expect(try await client.jetStream.publish("orders.eu", "{}").sequence == 1)
         }
     }
@@ -89,7 +89,7 @@ struct PublishingTests {
     func `a publisher keeps the order, and stops after a failure`(kind: ServerKind) async throws {
         try await withClient(kind) { client in
             let jetStream = client.jetStream
-            let topic = try await jetStream.createTopic("orders", replicas: 1)
+            let topic = try await jetStream.makeTopic("orders", replicas: 1)
             var receipts: [PendingReceipt] = []
             try await jetStream.withPublisher(window: 50) { publisher in
                 for _ in 1...300 { receipts.append(try await publisher.publish("orders.eu")) }
@@ -120,7 +120,7 @@ struct PublishingTests {
     func `only a message that was sent may be stored`(kind: ServerKind) async throws {
         try await withServers(kind) { servers in
             let client = try await servers.connect()
-            try await client.jetStream.createTopic("orders", replicas: 1)
+            try await client.jetStream.makeTopic("orders", replicas: 1)
             let (hasty, events) = (JetStream(client, timeout: .milliseconds(100)), client.events())
             servers.nodes[0].pause()
             await expectError(.timeout, mayBeStored: true) { try await hasty.publish("orders.eu") }

@@ -38,7 +38,7 @@ struct TopicTests {
     func `messages are read, counted, deleted and purged`(kind: ServerKind) async throws {
         try await withClient(kind) { client in
             let jetStream = client.jetStream
-            let topic = try await jetStream.createTopic("orders", replicas: 1)
+            let topic = try await jetStream.makeTopic("orders", replicas: 1)
             try await jetStream.fill("orders.eu", with: 1...6)
             try await jetStream.publish(
                 "orders.us",

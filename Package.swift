@@ -1,7 +1,7 @@
 // swift-tools-version:6.2
 import PackageDescription
 
-/// The settings of the client library, which has no unsafe flags.
+/// The settings without unsafe flags. The client library adds one only for this package's tests.
 let librarySettings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
     // A fresh clone resolves the newest minor releases. Their deprecations must not break the
@@ -226,7 +226,7 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ],
             // Calls stay on the caller's actor, so a publish from the main actor costs no hop.
-            swiftSettings: librarySettings + [
+            swiftSettings: settings + [
                 .enableUpcomingFeature("NonisolatedNonsendingByDefault")
             ]
         ),

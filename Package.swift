@@ -1,7 +1,7 @@
 // swift-tools-version:6.2
 import PackageDescription
 
-/// The settings without unsafe flags. The client library adds one only for this package's tests.
+/// The settings without unsafe flags, to which only the `Testable` trait adds one.
 let librarySettings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
     // A fresh clone resolves the newest minor releases. Their deprecations must not break the

@@ -1,7 +1,7 @@
 // swift-tools-version:6.2
 import PackageDescription
 
-/// The settings without unsafe flags, to which only the `Testable` trait adds one.
+/// The settings without unsafe flags.
 let librarySettings: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
     // A fresh clone resolves the newest minor releases. Their deprecations must not break the
@@ -222,11 +222,12 @@ let package = Package(
                 "WiberNATSProtocol",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ],
             // Calls stay on the caller's actor, so a publish from the main actor costs no hop.
-            swiftSettings: settings + [
+            swiftSettings: librarySettings + [
                 .enableUpcomingFeature("NonisolatedNonsendingByDefault")
             ]
         ),

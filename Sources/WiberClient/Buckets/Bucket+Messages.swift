@@ -1,7 +1,7 @@
 extension Bucket {
     private static let conflictsMax = 16
     /// The most that the messages of one list may add up to, in bytes.
-    private static let listSizeMax = 1 << 30
+    package static let listSizeMax = 1 << 30
     /// The memory that an entry of a list needs besides its message, in bytes.
     private static let entryOverhead = 256
 
@@ -21,7 +21,7 @@ extension Bucket {
     }
 
     /// Passes the existing messages that match a filter to `body`, which may keep all of them.
-    func list(
+    package func list(
         _ filter: String,
         from start: StartPosition,
         headersOnly: Bool = false,

@@ -1,5 +1,5 @@
+import NIOConcurrencyHelpers
 import NIOCore
-import Synchronization
 
 /// A value behind a lock, on which tasks can wait for a condition.
 ///
@@ -12,22 +12,23 @@ final class Monitor<Value: Sendable>: Sendable {
         var waiters: [CheckedContinuation<Void, Never>] = []
     }
 
-    private let state: Mutex<State>
+    /// The standard `Mutex` hands a contended lock over in the kernel, which is far slower here.
+    private let state: NIOLockedValueBox<State>
     private let timers: any EventLoop
 
     init(_ value: Value, timers: any EventLoop) {
-        state = Mutex(State(value: value))
+        state = NIOLockedValueBox(State(value: value))
         self.timers = timers
     }
 
     /// Accesses the value in a way that no waiting task needs to see.
     func access<Result: Sendable>(_ body: (inout Value) throws -> Result) rethrows -> Result {
-        try state.withLock { try body(&$0.value) }
+        try state.withLockedValue { try body(&$0.value) }
     }
 
     /// Changes the value, and makes the waiting tasks check their conditions again.
     func update<Result: Sendable>(_ body: (inout Value) -> Result) -> Result {
-        let (result, waiters) = state.withLock { state in
+        let (result, waiters) = state.withLockedValue { state in
             let result = body(&state.value)
             state.generation &+= 1
             defer { state.waiters = [] }
@@ -46,7 +47,7 @@ final class Monitor<Value: Sendable>: Sendable {
     ) async throws -> Result? {
         while true {
             if Task.isCancelled { throw WiberError.taskCancelled }
-            let (result, generation) = try state.withLock { (try check(&$0.value), $0.generation) }
+            let (result, generation) = try state.withLockedValue { (try check(&$0.value), $0.generation) }
             if let result { return result }
             let remaining = deadline.map { $0 - .now }
             if let remaining, remaining <= .zero { return nil }
@@ -63,7 +64,7 @@ final class Monitor<Value: Sendable>: Sendable {
     private func suspend(during generation: UInt64) async {
         await withTaskCancellationHandler {
             await withCheckedContinuation { waiter in
-                let isWaiting = state.withLock { state in
+                let isWaiting = state.withLockedValue { state in
                     if state.generation == generation { state.waiters.append(waiter) }
                     return state.generation == generation
                 }

@@ -37,7 +37,7 @@ public struct ObjectInfo: Sendable {
     /// The last token of the chunks' subject.
     ///
     /// It is `nil` unless it is a plain token, because a wildcard would select other objects.
-    let chunkID: String?
+    package let chunkID: String?
 
     /// Fails if the message is not a description.
     init?(_ message: TopicMessage) {

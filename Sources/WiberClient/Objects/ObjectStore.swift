@@ -85,9 +85,9 @@ public struct ObjectStore: Sendable {
         }
     }
 
-    func chunkSubject(_ id: String) -> String { "\(bucket.subjectPrefix)C.\(id)" }
+    package func chunkSubject(_ id: String) -> String { "\(bucket.subjectPrefix)C.\(id)" }
 
-    func infoSubject(_ name: String) throws -> String {
+    package func infoSubject(_ name: String) throws -> String {
         guard (1...Self.nameLengthMax).contains(name.utf8.count) else {
             throw WiberError(.invalidArgument, "Invalid object name: use 1 to 1,024 bytes.")
         }

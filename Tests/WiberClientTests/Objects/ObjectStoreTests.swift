@@ -1,6 +1,5 @@
 import Testing
-
-@testable import WiberClient
+import WiberClient
 
 @Suite("Object stores")
 struct ObjectStoreTests {

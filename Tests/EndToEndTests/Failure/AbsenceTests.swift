@@ -53,7 +53,12 @@ extension EndToEnd {
             try eventually("\(away.id) has the same again") {
                 try away.topic("moving").firstSequence == expected.firstSequence
             }
-            #expect(segments(away).allSatisfy { $0.contains("/1/") })
+            // Each snapshot gets a subdirectory. Retention may have made a second one necessary.
+            let files = segments(away)
+            #expect(
+                ["/1/", "/2/"].contains { snapshot in files.allSatisfy { $0.contains(snapshot) } },
+                "\(files)\n\(away.logTail)"
+            )
         }
     }
 }

@@ -47,7 +47,9 @@ final class Monitor<Value: Sendable>: Sendable {
     ) async throws -> Result? {
         while true {
             if Task.isCancelled { throw WiberError.taskCancelled }
-            let (result, generation) = try state.withLockedValue { (try check(&$0.value), $0.generation) }
+            let (result, generation) = try state.withLockedValue {
+                (try check(&$0.value), $0.generation)
+            }
             if let result { return result }
             let remaining = deadline.map { $0 - .now }
             if let remaining, remaining <= .zero { return nil }

@@ -57,10 +57,13 @@ let package = Package(
     dependencies: [
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0"),
+        .package(url: "https://github.com/apple/swift-asn1", from: "1.7.0"),
+        .package(url: "https://github.com/apple/swift-certificates", from: "1.21.0"),
         .package(url: "https://github.com/apple/swift-crypto", from: "4.5.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.5.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
+        .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.37.0"),
         .package(
             url: "https://github.com/hummingbird-project/hummingbird",
             from: "2.28.0",
@@ -74,8 +77,8 @@ let package = Package(
         .target(
             name: "CWiber",
             cSettings: [.unsafeFlags(["-std=c17", "-Wall", "-Werror"])],
-            // Link zstd statically, so that the binary needs only the C and C++ runtimes.
-            linkerSettings: [.linkedLibrary(":libzstd.a")]
+            // Link statically, so that the binary needs only the C and C++ runtimes.
+            linkerSettings: [.linkedLibrary(":libzstd.a"), .linkedLibrary(":libcrypt.a")]
         ),
         .target(name: "WiberNATSProtocol", swiftSettings: librarySettings),
         pure("WiberBase", ["CWiber"]),
@@ -83,6 +86,7 @@ let package = Package(
         pure("WiberRaft", ["WiberBase"]),
         pure("WiberLog", ["WiberBase"]),
         pure("WiberSubject", ["WiberBase"]),
+        pure("WiberAuth", ["WiberBase", "WiberSubject"]),
         pure("WiberTopic", ["WiberBase", "WiberSubject"]),
         pure(
             "WiberMeta",
@@ -107,7 +111,7 @@ let package = Package(
         pure(
             "WiberShard",
             [
-                "WiberBackup", "WiberBase", "WiberLog", "WiberSubject", "WiberTime",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberLog", "WiberSubject", "WiberTime",
                 "WiberTopic", "WiberWire",
             ]
         ),
@@ -207,9 +211,22 @@ let package = Package(
         // Model checks for tests and developer tools. The `wiber` binary does not link them.
         pure("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),
         .target(
+            name: "WiberSecurity",
+            dependencies: [
+                "CWiber", "WiberAuth", "WiberBase", "WiberNATSProtocol",
+                .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "SwiftASN1", package: "swift-asn1"),
+                .product(name: "X509", package: "swift-certificates"),
+            ],
+            swiftSettings: settings
+        ),
+        .target(
             name: "WiberNIO",
             dependencies: [
-                "CWiber", "WiberBase", "WiberLog", "WiberNode", "WiberShard", "WiberTopic",
+                "CWiber", "WiberAuth", "WiberBase", "WiberLog", "WiberNode", "WiberSecurity",
+                "WiberShard", "WiberTopic",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),

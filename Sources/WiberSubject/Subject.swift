@@ -62,6 +62,41 @@ public enum Subject {
         return rights.next() == nil
     }
 
+    /// Whether the valid pattern `outer` matches every subject that the pattern `inner` matches.
+    public static func covers(
+        _ outer: UnsafeRawBufferPointer,
+        _ inner: UnsafeRawBufferPointer
+    ) -> Bool {
+        var outers = SubjectTokens(outer)
+        var inners = SubjectTokens(inner)
+        while let wide = outers.next() {
+            guard let narrow = inners.next() else { return false }
+            if wide.isOnly(rest) { return true }
+            if narrow.isOnly(rest) || !wide.isOnly(any) && !wide.isEqual(to: narrow) {
+                return false
+            }
+        }
+        return inners.next() == nil
+    }
+
+    /// The pattern of the subjects that match both patterns; `nil` if they do not overlap.
+    public static func intersection(_ left: [UInt8], _ right: [UInt8]) -> [UInt8]? {
+        guard left.withUnsafeBytes({ left in right.withUnsafeBytes { overlaps(left, $0) } })
+        else { return nil }
+        var tokens: [ArraySlice<UInt8>] = []
+        for (one, other) in zip(left.split(separator: separator), right.split(separator: separator))
+        {
+            if one == [rest] {
+                tokens.append(right[other.startIndex...])
+            } else if other == [rest] {
+                tokens.append(left[one.startIndex...])
+            } else {
+                tokens.append(one == [any] ? other : one)
+            }
+        }
+        return Array(tokens.joined(separator: [separator]))
+    }
+
     // MARK: Internal helpers
 
     /// Whether a subject is literal or a pattern, or `nil` if it is invalid.
@@ -81,7 +116,7 @@ public enum Subject {
     }
 
     /// Whether a subject without empty tokens matches a valid pattern.
-    static func fits(
+    package static func fits(
         _ pattern: UnsafeRawBufferPointer,
         _ subject: UnsafeRawBufferPointer
     ) -> Bool {

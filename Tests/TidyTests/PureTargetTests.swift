@@ -22,6 +22,7 @@ struct PureTargetTests {
         PureTarget("WiberRaft", ["WiberBase"]),
         PureTarget("WiberLog", ["WiberBase"]),
         PureTarget("WiberSubject", ["WiberBase"]),
+        PureTarget("WiberAuth", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
@@ -42,7 +43,7 @@ struct PureTargetTests {
     /// The targets below the shard, which every layer of the shard may import.
     static let foundations: Set<String> = [
         "WiberBase", "WiberTime", "WiberRaft", "WiberLog", "WiberSubject", "WiberTopic",
-        "WiberMeta", "WiberBackup", "WiberWire", "WiberConsumer", "WiberJetStream",
+        "WiberMeta", "WiberBackup", "WiberWire", "WiberConsumer", "WiberJetStream", "WiberAuth",
     ]
 
     /// The layers of a shard, from the bottom up.

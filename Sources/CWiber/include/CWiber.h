@@ -44,3 +44,10 @@ size_t wiber_zstd_compress(void *frame, size_t capacity, const void *bytes, size
 /// Decompresses a zstd frame into at most `capacity` bytes.
 /// Returns their number, or -1 if the frame is damaged or does not fit.
 long wiber_zstd_expand(void *bytes, size_t capacity, const void *frame, size_t count);
+
+/// Writes a bcrypt setting with a random salt to `setting`, which has 64 bytes. Returns 0 or -1.
+int wiber_bcrypt_salt(int cost, char *setting);
+
+/// Hashes `password` with the cost and salt of `setting`, which may be a whole hash.
+/// Writes the result to `hash`, which has 64 bytes. Returns 0 or -1.
+int wiber_bcrypt(const char *password, const char *setting, char *hash);

@@ -3,6 +3,7 @@ import NIOCore
 import NIOPosix
 import WiberBase
 import WiberNode
+import WiberSecurity
 import WiberShard
 
 /// Accepts and dials the shard's connections.
@@ -159,7 +160,7 @@ extension ShardHost {
         case .client:
             clientCount += 1
             connections[connection] = handler
-            handle(.clientOpened(connection, address: address))
+            handle(.clientOpened(connection, address: address, nonce: authenticator.makeNonce()))
         case .peer:
             peerCount += 1
             connections[connection] = handler

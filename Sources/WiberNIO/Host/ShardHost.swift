@@ -4,6 +4,7 @@ import Synchronization
 import WiberBase
 public import WiberLog
 public import WiberNode
+public import WiberSecurity
 public import WiberShard
 
 // SAFETY: the shard and all variables are accessed only on `loop`. Public methods such as `start`,
@@ -67,6 +68,8 @@ public final class ShardHost: @unchecked Sendable {
     let clock: SystemClock
     /// The maximum number of client connections.
     public let clientsMax: Int
+    /// Checks credentials, for the HTTP port too.
+    public let authenticator: Authenticator
     let threads = DiskThreads()
     let archive: ArchiveThreads?
     var connections: [ConnectionID: ConnectionHandler] = [:]
@@ -108,6 +111,7 @@ public final class ShardHost: @unchecked Sendable {
         archive: (any ArchiveStore)? = nil,
         clientsMax: Int = ClientLimits.connectionsMax,
         clock: SystemClock = SystemClock(),
+        authenticator: Authenticator = Authenticator(),
         callbacks: Callbacks
     ) {
         loop = group.any()
@@ -118,6 +122,7 @@ public final class ShardHost: @unchecked Sendable {
         self.archive = archive.map { ArchiveThreads($0) }
         self.clientsMax = clientsMax
         self.clock = clock
+        self.authenticator = authenticator
         self.callbacks = callbacks
         watchdog = Watchdog(disk: disk as? PosixDisk, loop: loop)
     }
@@ -313,6 +318,7 @@ public final class ShardHost: @unchecked Sendable {
         case .setReading(let connection, let isReading):
             connections[connection]?.channel?.setOption(.autoRead, value: isReading)
                 .whenFailure { _ in }  // This fails only on a closed channel.
+        case .authenticate(let connection, let login): authenticate(connection, login)
         case .stopListening: stopListening()
         case .runLog(let job): run(job)
         case .runFlush(let job): run(job)

@@ -125,7 +125,9 @@ public final class ShardCore {
         shard.setTime(time)
         shard.markPendingWork()
         switch event {
-        case .clientOpened(let connection, let address): frontend.openSession(connection, address)
+        case .clientOpened(let connection, let address, _):
+            frontend.openSession(connection, address)
+        case .identified, .authenticated, .accessReloaded: break
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
         case .dialed(let connection):

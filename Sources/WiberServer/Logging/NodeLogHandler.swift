@@ -40,7 +40,7 @@ extension Logger {
         let level: Logger.Level =
             switch event.level {
             case .debug: .debug
-            case .info: .info
+            case .info, .audit: .info
             case .warning: .warning
             case .error: .error
             }

@@ -8,6 +8,7 @@ import WiberHTTP
 package import WiberLog
 import WiberNIO
 import WiberNode
+import WiberSecurity
 package import WiberShard
 
 /// Runs one node until it is asked to stop.
@@ -252,6 +253,7 @@ package struct NodeRunner: Sendable {
             archive: archive.map { DirectoryArchive($0) },
             clientsMax: clientsMax,
             clock: clock,
+            authenticator: Authenticator(configuration.access),
             callbacks: ShardHost.Callbacks(
                 trace: { logger.log($0) },
                 tracesConnections: isVerbose,

@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberLog
 
 /// An action that the host performs for a shard.
@@ -18,6 +19,10 @@ public enum ShardEffect: Sendable {
     case dial(ConnectionID, host: String, port: Int)
     /// Resumes (`true`) or pauses reading from a connection.
     case setReading(ConnectionID, Bool)
+    /// Checks a client's credentials on another thread.
+    ///
+    /// The host answers with `.authenticated`.
+    indirect case authenticate(ConnectionID, Login)
     /// Stops accepting clients.
     case stopListening
     /// Runs a job on the log thread.

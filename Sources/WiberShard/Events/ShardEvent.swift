@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 public import WiberLog
 
@@ -6,7 +7,15 @@ public import WiberLog
 /// Large, rare cases are `indirect` to keep the enum small.
 public enum ShardEvent: Sendable {
     /// A client connected.
-    case clientOpened(ConnectionID, address: String)
+    ///
+    /// `nonce` is an unpredictable text for an NKey to sign, or `nil` if no user has an NKey.
+    indirect case clientOpened(ConnectionID, address: String, nonce: String? = nil)
+    /// The host has verified the other end of an open connection, before any of its bytes.
+    indirect case identified(ConnectionID, ConnectionIdentity)
+    /// An `.authenticate` has finished.
+    indirect case authenticated(ConnectionID, Verdict)
+    /// The users were reloaded.
+    indirect case accessReloaded(AccessPolicy)
     /// Another node connected to the RPC port.
     case peerAccepted(ConnectionID, address: String)
     /// A `.dial` succeeded.

@@ -10,6 +10,8 @@ public struct TraceEvent: Sendable {
         case warning
         /// A failure that needs an operator.
         case error
+        /// An administrative action or its refusal, for the audit log.
+        case audit
     }
     /// The severity.
     public var level: Level

@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 public import WiberTime
 
@@ -45,6 +46,10 @@ public struct NodeConfiguration: Sendable {
     public var cleanup = CleanupSettings()
     /// The settings of the JetStream API.
     public var jetStream = JetStreamSettings()
+    /// The users, until a reload replaces them.
+    public var access = AccessPolicy()
+    /// The TLS settings, with the paths of this node's files.
+    public var tls = TLSSettings()
     /// Whether the node has an archive, in which expired messages stay readable.
     public var hasArchive = false
     /// The node's tags for replica placement, in the syntax of `NodeTag`.

@@ -1,0 +1,96 @@
+public import WiberBase
+import WiberSubject
+
+/// The subjects that a user may publish and subscribe to, with the rules of nats-server.
+///
+/// Each check costs one comparison per rule.
+public struct Permissions: Equatable, Sendable {
+    /// The limits on replies to one request (`allow_responses`).
+    public struct Responses: Equatable, Sendable {
+        /// The number of replies.
+        public var count = 1
+        /// The time after the request's delivery in which replies are permitted.
+        public var lifetime = Instant.Span.seconds(120)
+
+        /// Creates the defaults of nats-server.
+        public init() {}
+    }
+
+    /// The rules for publishing.
+    public var publish: SubjectRules
+    /// The rules for subscribing.
+    public var subscribe: SubjectRules
+    /// Permits replies to received requests; `nil` if ``publish`` alone decides.
+    public let responses: Responses?
+
+    /// Permits all subscriptions, and only the JetStream requests that change nothing.
+    public static let readOnly = Permissions(
+        publish: SubjectRules(
+            allow: [
+                "INFO", "STREAM.NAMES", "STREAM.LIST", "STREAM.INFO.*", "STREAM.MSG.GET.*",
+                "DIRECT.GET.>", "CONSUMER.NAMES.*", "CONSUMER.LIST.*", "CONSUMER.INFO.*.*",
+            ].compactMap { SubjectRule("$JS.API." + $0) }
+        )
+    )
+
+    /// Creates permissions, which permit everything by default.
+    ///
+    /// With `responses` and no `allow` list for publishing, the user may publish only replies.
+    public init(
+        publish: SubjectRules = SubjectRules(),
+        subscribe: SubjectRules = SubjectRules(),
+        responses: Responses? = nil
+    ) {
+        self.publish = publish
+        self.subscribe = subscribe
+        self.responses = responses
+        if responses != nil, publish.allow == nil { self.publish.allow = [] }
+    }
+
+    /// Whether everything is permitted.
+    public var isUnrestricted: Bool { self == Permissions() }
+
+    /// Whether the rules permit a publish to `subject`, in which no token is a wildcard.
+    public func mayPublish(to subject: UnsafeRawBufferPointer) -> Bool {
+        publish.allow?.contains { $0.matches(subject) } != false
+            && !publish.deny.contains { $0.matches(subject) }
+    }
+
+    /// Whether the rules permit a publish to `subject`, in which no token is a wildcard.
+    public func mayPublish(to subject: String) -> Bool {
+        Array(subject.utf8).withUnsafeBytes { mayPublish(to: $0) }
+    }
+
+    /// Whether the rules permit a publish to every subject that matches `pattern`.
+    public func mayPublish(toAll pattern: [UInt8]) -> Bool {
+        pattern.withUnsafeBytes { pattern in
+            publish.allow?.contains { $0.covers(pattern) } != false
+                && !publish.deny.contains {
+                    $0.subject.withUnsafeBytes { Subject.overlaps($0, pattern) }
+                }
+        }
+    }
+
+    /// Whether one `allow` rule covers the whole subscription, and no `deny` rule does.
+    ///
+    /// A `deny` rule that covers only a part applies to each message, by ``denies(_:queue:)``.
+    public func maySubscribe(to pattern: UnsafeRawBufferPointer, queue: [UInt8]?) -> Bool {
+        if subscribe.deny.contains(where: { $0.applies(toQueue: queue) && $0.covers(pattern) }) {
+            return false
+        }
+        guard let covering = subscribe.allow?.filter({ $0.covers(pattern) }) else { return true }
+        // If the subject's rules name queues, the user may join no other queue.
+        let named = covering.filter { $0.queue != nil }
+        return (queue == nil || named.isEmpty ? covering : named).contains {
+            $0.applies(toQueue: queue)
+        }
+    }
+
+    /// Whether a message on `subject` must be kept from a subscription in `queue`.
+    public func denies(_ subject: UnsafeRawBufferPointer, queue: [UInt8]?) -> Bool {
+        subscribe.deny.contains { $0.matches(subject) && $0.applies(toQueue: queue) }
+    }
+
+    /// The patterns of the stored messages that the user must not read on any path.
+    public var unreadable: [[UInt8]] { subscribe.deny.filter { $0.queue == nil }.map(\.subject) }
+}

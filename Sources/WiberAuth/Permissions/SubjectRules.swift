@@ -1,0 +1,53 @@
+import WiberSubject
+
+/// An entry of an `allow` or `deny` list: a subject pattern, and optionally a queue pattern.
+public struct SubjectRule: Equatable, Sendable, CustomStringConvertible {
+    /// The subject pattern.
+    public let subject: [UInt8]
+    /// The pattern of the queue groups to which the rule is limited; `nil` for no limit.
+    public let queue: [UInt8]?
+
+    /// Parses `subject` or `subject queue`, and returns `nil` unless each is a valid pattern.
+    public init?(_ text: String) {
+        let words = text.utf8.split { $0 == 0x20 || $0 == 0x09 }.map { Array($0) }
+        guard 1...2 ~= words.count, words.allSatisfy({ $0.withUnsafeBytes(Subject.isValid) })
+        else { return nil }
+        subject = words[0]
+        queue = words.dropFirst().first
+    }
+
+    /// The rule as the configuration file gives it.
+    public var description: String {
+        String(decoding: subject + (queue.map { [0x20] + $0 } ?? []), as: UTF8.self)
+    }
+
+    func applies(toQueue name: [UInt8]?) -> Bool {
+        guard let queue else { return true }
+        guard let name else { return false }
+        return queue.withUnsafeBytes { pattern in
+            name.withUnsafeBytes { Subject.fits(pattern, $0) }
+        }
+    }
+
+    func matches(_ literal: UnsafeRawBufferPointer) -> Bool {
+        subject.withUnsafeBytes { Subject.fits($0, literal) }
+    }
+
+    func covers(_ pattern: UnsafeRawBufferPointer) -> Bool {
+        subject.withUnsafeBytes { Subject.covers($0, pattern) }
+    }
+}
+
+/// The `allow` and `deny` lists for publishing or for subscribing, of which `deny` always wins.
+public struct SubjectRules: Equatable, Sendable {
+    /// The permitted subjects; `nil` permits all, and an empty list permits none.
+    public var allow: [SubjectRule]?
+    /// The forbidden subjects.
+    public var deny: [SubjectRule]
+
+    /// Creates the lists, which permit everything by default.
+    public init(allow: [SubjectRule]? = nil, deny: [SubjectRule] = []) {
+        self.allow = allow
+        self.deny = deny
+    }
+}

@@ -1,0 +1,49 @@
+public import WiberBase
+
+/// The TLS settings of a node's three ports, each `nil` if the port is not encrypted.
+public struct TLSSettings: Equatable, Sendable {
+    /// The settings of one port.
+    public struct Port: Equatable, Sendable {
+        /// The PEM file with the node's certificate chain (`cert_file`).
+        public var certificateFile: String
+        /// The PEM file with the node's private key (`key_file`).
+        public var keyFile: String
+        /// The PEM file with the authorities that sign the other side's certificates (`ca_file`).
+        public var authorityFile: String?
+        /// Whether the other side must present a certificate (`verify`), as peers always must.
+        public var requiresCertificate = false
+
+        /// Creates the settings from paths.
+        public init(certificateFile: String, keyFile: String, authorityFile: String? = nil) {
+            self.certificateFile = certificateFile
+            self.keyFile = keyFile
+            self.authorityFile = authorityFile
+        }
+    }
+
+    /// When a client starts its handshake (`handshake_first`).
+    public enum Handshake: Equatable, Sendable {
+        /// After it has read INFO in plain text.
+        case afterInfo
+        /// Before the node sends anything.
+        case first
+        /// Either way: the node sends INFO in plain text if the client is silent for this long.
+        case firstOrAfter(Instant.Span)
+    }
+
+    /// The client port.
+    public var clients: Port?
+    /// The HTTP port.
+    public var http: Port?
+    /// The peer port, and the connections that this node dials.
+    public var peers: Port?
+    /// When a client starts its handshake.
+    public var handshake = Handshake.afterInfo
+    /// Whether the client port also accepts plain text (`allow_non_tls`).
+    public var allowsPlainClients = false
+    /// The time limit of a handshake.
+    public var timeout = Instant.Span.seconds(2)
+
+    /// Creates settings without TLS.
+    public init() {}
+}

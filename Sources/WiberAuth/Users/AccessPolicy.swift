@@ -1,0 +1,36 @@
+public import WiberBase
+
+/// The users of a node, which a reload replaces as a whole.
+public struct AccessPolicy: Equatable, Sendable {
+    /// The bytes that a connection may send before it has authenticated.
+    public static let unauthenticatedBytesMax = 4 << 10
+
+    /// Whether clients must authenticate, which stays true if the last user is removed.
+    public let isEnabled: Bool
+    /// The users, in the order of the file.
+    public let users: [User]
+    /// The user of the client connections that present no credentials (`no_auth_user`).
+    public let anonymousUser: User?
+    /// The time that a connection has to send its credentials (`auth_timeout`).
+    public var timeout = Instant.Span.seconds(2)
+    /// Whether a user has an NKey, so that INFO must carry a nonce.
+    public let needsNonce: Bool
+    private let indexOfName: [String: Int]
+
+    /// Creates a policy, which requires authentication unless `users` is `nil`.
+    public init(users: [User]? = nil, anonymousUser: String? = nil) {
+        isEnabled = users != nil
+        self.users = users ?? []
+        self.anonymousUser = self.users.first { $0.name == anonymousUser }
+        needsNonce = self.users.contains { if case .nkey = $0.proof { true } else { false } }
+        indexOfName = Dictionary(zip(self.users.map(\.name), 0...)) { first, _ in first }
+    }
+
+    /// The user with this name.
+    public subscript(name: String) -> User? { indexOfName[name].map { users[$0] } }
+
+    /// The current form of a user that logged in earlier; `nil` if it is gone or its proof changed.
+    public func current(_ user: User) -> User? {
+        self[user.name].flatMap { $0.proof == user.proof ? $0 : nil }
+    }
+}

@@ -1,0 +1,33 @@
+/// The credentials that a client presents.
+public struct Login: Equatable, Sendable {
+    /// The user's name, which goes with ``password``.
+    public var user: String?
+    /// The password.
+    public var password: Secret?
+    /// The token.
+    public var token: Secret?
+    /// The public NKey, which goes with ``signature``.
+    public var nkey: String?
+    /// The Ed25519 signature of ``nonce``, in either base64 alphabet.
+    public var signature: String?
+    /// The text that the node issued to be signed, which never comes from the client.
+    public var nonce: String?
+    /// The names in the client's verified certificate.
+    public var certificateNames: [CertificateName] = []
+
+    /// Creates a login without credentials.
+    public init() {}
+
+    /// Whether the client sent no credentials, apart from a certificate.
+    public var isAnonymous: Bool { user == nil && password == nil && token == nil && nkey == nil }
+}
+
+/// The result of checking a ``Login``.
+public enum Verdict: Equatable, Sendable {
+    /// The credentials are those of this user.
+    case accepted(User)
+    /// The credentials are missing or wrong.
+    case rejected
+    /// The credentials were not checked, because too many checks are waiting.
+    case busy
+}

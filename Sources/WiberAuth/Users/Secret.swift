@@ -1,0 +1,18 @@
+/// A password, a token or a hash, which prints as `[redacted]` in logs, errors and dumps.
+public struct Secret: Equatable, Sendable, CustomStringConvertible, CustomReflectable {
+    /// The text itself.
+    public let revealed: String
+
+    /// Wraps the text.
+    public init(_ text: String) { revealed = text }
+
+    /// Whether the text is meant as a bcrypt hash, even a malformed one.
+    public var isHash: Bool {
+        ["$2a$", "$2b$", "$2x$", "$2y$"].contains(where: revealed.hasPrefix)
+    }
+
+    /// Always `[redacted]`.
+    public var description: String { "[redacted]" }
+    /// A mirror without children.
+    public var customMirror: Mirror { Mirror(self, children: []) }
+}

@@ -1,0 +1,54 @@
+/// A user from the configuration file.
+public struct User: Equatable, Sendable {
+    /// How a client proves that it is this user.
+    public enum Proof: Equatable, Sendable {
+        /// The user's name and a password, given here as plain text or as a bcrypt hash.
+        case password(Secret)
+        /// A token, given here as plain text or as a bcrypt hash.
+        case token(Secret)
+        /// A signature of the connection's nonce, made with the seed of this public NKey.
+        case nkey(String)
+        /// A verified client certificate that has this name.
+        case certificate(CertificateName)
+        /// No client can log in as this user. It can still be the `no_auth_user`.
+        case none
+    }
+
+    /// The unique name that appears in logs and monitoring.
+    public var name: String
+    /// How a client logs in.
+    public var proof: Proof
+    /// The access to the HTTP API and the console; `nil` for none.
+    public var role: Role?
+    /// The subjects that the user may use, on every port.
+    public var permissions: Permissions
+
+    /// Creates a user.
+    ///
+    /// Without `permissions`, a reader gets ``Permissions/readOnly``, and others are unrestricted.
+    public init(name: String, proof: Proof, role: Role? = nil, permissions: Permissions? = nil) {
+        self.name = name
+        self.proof = proof
+        self.role = role
+        self.permissions = permissions ?? (role == .reader ? .readOnly : Permissions())
+    }
+}
+
+/// A level of access to the HTTP API and the console, which includes the lower levels.
+public enum Role: Comparable, CaseIterable, Sendable {
+    /// Reads status, metrics and messages.
+    case reader
+    /// Also publishes, and manages topics and consumers.
+    case `operator`
+    /// Also manages nodes and the cluster.
+    case admin
+
+    /// The name in the configuration file.
+    public var name: String {
+        switch self {
+        case .reader: "reader"
+        case .operator: "operator"
+        case .admin: "admin"
+        }
+    }
+}

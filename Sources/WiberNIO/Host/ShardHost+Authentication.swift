@@ -1,0 +1,22 @@
+import NIOCore
+public import WiberAuth
+import WiberSecurity
+import WiberShard
+
+/// Connects the shard to the authenticator.
+extension ShardHost {
+    /// Replaces the users, also for the connections that are open.
+    public func reload(_ policy: AccessPolicy) {
+        loop.execute {
+            self.authenticator.reload(policy)
+            self.handle(.accessReloaded(policy))
+        }
+    }
+
+    func authenticate(_ connection: ConnectionID, _ login: Login) {
+        let source = connections[connection]?.channel?.remoteAddress?.ipAddress ?? ""
+        authenticator.verify(login, from: source) { verdict in
+            self.loop.execute { self.handle(.authenticated(connection, verdict)) }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+import Crypto
+import Dispatch
+import Foundation
+import Synchronization
+public import WiberAuth
+
+/// Checks credentials for all ports of a node, away from the event loops.
+///
+/// One thread computes bcrypt hashes, so wrong passwords can use one core at most. A password that
+/// was accepted before needs no hash, and so does not wait behind them.
+public final class Authenticator: Sendable {
+    /// The number of logins that may wait for each of the two threads.
+    static let waitingMax = 1_024
+    /// The longest wait for a thread, after which most clients have given up.
+    private static let waitMax = Duration.seconds(5)
+
+    private typealias Digest = HashedAuthenticationCode<SHA256>
+
+    private struct State {
+        var policy: AccessPolicy
+        /// The users by a keyed digest of their last accepted password or token.
+        var accepted: [Digest: User] = [:]
+    }
+
+    private struct Job {
+        let login: Login
+        let source: String
+        let since = ContinuousClock.now
+        let completion: @Sendable (Verdict) -> Void
+    }
+
+    /// A thread and the jobs that wait for it.
+    private final class Worker: Sendable {
+        private let queue = DispatchQueue(label: "wiber.authentication")
+        private let jobs = Mutex(FairQueue<Job>(capacity: waitingMax))
+
+        func submit(_ job: Job, perform: @escaping @Sendable (Job) -> Void) {
+            if let evicted = jobs.withLock({ $0.append(job, from: job.source) }) {
+                return evicted.completion(.busy)
+            }
+            queue.async {
+                guard let next = self.jobs.withLock({ $0.popFirst() }) else { return }
+                if next.since + waitMax < .now { next.completion(.busy) } else { perform(next) }
+            }
+        }
+    }
+
+    private let state: Mutex<State>
+    private let key = SymmetricKey(size: .bits256)
+    private let quickWorker = Worker()
+    private let hashWorker = Worker()
+
+    /// Creates an authenticator for the users of `policy`.
+    public init(_ policy: AccessPolicy) { state = Mutex(State(policy: policy)) }
+
+    /// Creates an authenticator for a node without authentication.
+    public convenience init() { self.init(AccessPolicy()) }
+
+    /// The policy in force.
+    public var policy: AccessPolicy { state.withLock { $0.policy } }
+
+    /// Replaces the users, also for the logins that are waiting.
+    public func reload(_ policy: AccessPolicy) {
+        state.withLock {
+            $0 = State(policy: policy, accepted: $0.accepted.compactMapValues(policy.current))
+        }
+    }
+
+    /// Returns 128 random bits in hexadecimal, for a client to sign; `nil` without NKey users.
+    public func makeNonce() -> String? {
+        policy.needsNonce ? String(UInt128.random(in: .min ... .max), radix: 16) : nil
+    }
+
+    /// Checks a login from the IP address `source`, and calls `completion` on any thread.
+    ///
+    /// The `no_auth_user` is not considered, because it applies only to the client port.
+    public func verify(
+        _ login: Login,
+        from source: String,
+        completion: @escaping @Sendable (Verdict) -> Void
+    ) {
+        quickWorker.submit(Job(login: login, source: source, completion: completion)) { job in
+            let check = LoginCheck(login: job.login, policy: self.policy)
+            guard check.needsHash, self.remembered(check) == nil else { return self.finish(job) }
+            self.hashWorker.submit(job) { self.finish($0) }
+        }
+    }
+
+    /// Checks a login from the IP address `source`.
+    public func verify(_ login: Login, from source: String) async -> Verdict {
+        await withCheckedContinuation { continuation in
+            verify(login, from: source) { continuation.resume(returning: $0) }
+        }
+    }
+
+    private func finish(_ job: Job) {
+        let check = LoginCheck(login: job.login, policy: policy)
+        if let user = remembered(check) { return job.completion(.accepted(user)) }
+        guard let user = check.user else { return job.completion(.rejected) }
+        let digest = check.needsHash ? digest(check) : nil
+        let current: User? = state.withLock { state in
+            // A reload may have changed the user during the check.
+            guard let user = state.policy.current(user) else { return nil }
+            if let digest {
+                state.accepted = state.accepted.filter { $0.value.name != user.name }
+                state.accepted[digest] = user
+            }
+            return user
+        }
+        job.completion(current.map { .accepted($0) } ?? .rejected)
+    }
+
+    private func remembered(_ check: LoginCheck) -> User? {
+        guard check.needsHash else { return nil }
+        let digest = digest(check)
+        return state.withLock { $0.accepted[digest] }
+    }
+
+    private func digest(_ check: LoginCheck) -> Digest {
+        HMAC<SHA256>.authenticationCode(for: check.fingerprint, using: key)
+    }
+}

@@ -1,0 +1,66 @@
+import Crypto
+import Foundation
+import WiberAuth
+import WiberNATSProtocol
+
+/// Finds the user whose credentials a client has presented.
+struct LoginCheck: Sendable {
+    let login: Login
+    let policy: AccessPolicy
+
+    /// Whether ``user`` computes a bcrypt hash.
+    var needsHash: Bool { candidates.contains { $0.expected.isHash } }
+
+    /// The user, or `nil` if the credentials are wrong.
+    ///
+    /// Credentials that the client sent take precedence over its certificate.
+    var user: User? {
+        if let nkey = login.nkey {
+            return hasValidSignature(nkey) ? policy.users.first { $0.proof == .nkey(nkey) } : nil
+        }
+        if login.isAnonymous {
+            return login.certificateNames.lazy.compactMap { name in
+                policy.users.first { $0.proof == .certificate(name) }
+            }.first
+        }
+        return candidates.first { PasswordHash.matches(secret, $0.expected) }?.user
+    }
+
+    /// The bytes that identify a login by password or token.
+    var fingerprint: [UInt8] {
+        let name = login.token == nil ? login.user ?? "" : nil
+        return Array("\(name?.utf8.count ?? -1) \(name ?? "")\(secret.revealed)".utf8)
+    }
+
+    private var secret: Secret { login.token ?? login.password ?? Secret("") }
+
+    private var candidates: [(user: User?, expected: Secret)] {
+        guard login.nkey == nil, !login.isAnonymous else { return [] }
+        if login.token != nil {
+            return policy.users.compactMap {
+                if case .token(let expected) = $0.proof { ($0, expected) } else { nil }
+            }
+        }
+        if let user = policy[login.user ?? ""], case .password(let expected) = user.proof {
+            return [(user, expected)]
+        }
+        // An unknown name costs a hash too, so that timing does not reveal which names exist.
+        for user in policy.users {
+            if case .password(let decoy) = user.proof, decoy.isHash { return [(nil, decoy)] }
+        }
+        return []
+    }
+
+    private func hasValidSignature(_ nkey: String) -> Bool {
+        guard let nonce = login.nonce, !nonce.isEmpty, let text = login.signature,
+            let bytes = NKeyText.publicKey.decode(nkey),
+            let key = try? Curve25519.Signing.PublicKey(rawRepresentation: bytes)
+        else { return false }
+        // A signature has 64 bytes, so its padding is always two characters.
+        let standard = text.replacing("-", with: "+").replacing("_", with: "/")
+            .replacing("=", with: "")
+        guard let signature = Data(base64Encoded: standard + "=="), signature.count == 64
+        else { return false }
+        return key.isValidSignature(signature, for: Array(nonce.utf8))
+    }
+}

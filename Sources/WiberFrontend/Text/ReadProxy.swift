@@ -255,7 +255,7 @@ package final class ReadProxy {
         reads[connection]?.lastHeard = shard.now
         reads[connection]?.node = peers[peerIndex].id
         let address = peers[peerIndex].address
-        shard.emit(.dial(connection, host: address.host, port: address.port))
+        shard.emit(.dial(connection, node: address.name, host: address.host, port: address.port))
     }
 
     /// Handles a read for which there is no other node to ask.

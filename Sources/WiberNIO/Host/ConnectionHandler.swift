@@ -1,5 +1,7 @@
 import NIOCore
+import WiberAuth
 import WiberNode
+import WiberSecurity
 import WiberShard
 
 /// Passes a connection's bytes and events to the shard, which makes all protocol decisions.
@@ -22,6 +24,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     let origin: Origin
     /// Whether there was a write since the last flush.
     var isUnflushed = false
+    /// `nil` on a port without TLS.
+    weak var gate: TLSGate?
     /// `nil` before the connection is open.
     private(set) var channel: (any Channel)?
     private(set) var isClosing = false
@@ -44,9 +48,30 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         channel = context.channel
-        host.opened(self, address: context.remoteAddress.map(Self.text) ?? "unknown")
+        // The shard hears of a node only once its certificate is verified.
+        if origin == .client || gate == nil { host.opened(self, address: address) }
         context.fireChannelActive()
     }
+
+    /// Reports a complete TLS handshake.
+    func identified(_ identity: ConnectionIdentity) {
+        if origin != .client { host.opened(self, address: address) }
+        if origin != .dialed { host.handle(.identified(connection, identity)) }
+    }
+
+    /// Notes why the connection is about to close.
+    func failed(_ reason: String) {
+        wasReset = true
+        if origin == .dialed { host.dialFailed(connection, reason) }
+    }
+
+    /// Whether the connection can do nothing without credentials.
+    var needsLogin: Bool {
+        let policy = host.authenticator.policy
+        return origin == .client && policy.isEnabled && policy.anonymousUser == nil
+    }
+
+    private var address: String { channel?.remoteAddress.map(Self.text) ?? "unknown" }
 
     private static func text(_ address: SocketAddress) -> String {
         let host = address.ipAddress ?? "unknown"
@@ -55,7 +80,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let buffer = unwrapInboundIn(data)
-        host.buffers.noteReceiveBuffer(of: self, grewBy: receiveBuffer.note(buffer))
+        if gate == nil { noteReceiveBuffer(buffer) }
         host.outsideTurn {
             guard !self.isClosing else { return }
             buffer.withUnsafeReadableBytes { self.host.received(self.connection, $0) }
@@ -63,9 +88,13 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
-        unwritableSince = context.channel.isWritable ? nil : .now()
-        host.handle(.writable(connection, context.channel.isWritable))
+        writabilityChanged(context.channel.isWritable)
         context.fireChannelWritabilityChanged()
+    }
+
+    func writabilityChanged(_ isWritable: Bool) {
+        unwritableSince = isWritable ? nil : .now()
+        host.handle(.writable(connection, isWritable))
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
@@ -86,6 +115,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
+        if origin == .dialed { host.dialFailed(connection, "connection closed") }
         host.outsideTurn { self.host.closed(self, wasReset: self.wasReset) }
         context.fireChannelInactive()
     }
@@ -102,6 +132,11 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard !isClosing, let channel else { return }
         channel.write(shared.buffer, promise: nil)
         meter?.add(shared)
+    }
+
+    /// Notes the buffer into which the socket has read.
+    func noteReceiveBuffer(_ buffer: ByteBuffer) {
+        host.buffers.noteReceiveBuffer(of: self, grewBy: receiveBuffer.note(buffer))
     }
 
     /// Frees the buffer that the channel keeps for its next read.

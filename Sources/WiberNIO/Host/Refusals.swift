@@ -28,13 +28,20 @@ final class Refusals {
     /// Sends `reply` on a connection that was just accepted, and closes it.
     ///
     /// Closing a socket with unread input resets the connection, and the client may then lose the
-    /// reply. So up to `lingeringMax` connections stay open until the client closes its side.
-    func refuse(_ channel: any Channel, with reply: [UInt8], lingeringMax: Int) throws {
+    /// reply. So up to `lingeringMax` connections stay open until the client closes its side. With
+    /// `tls`, only those get a handshake, and so more than INFO.
+    func refuse(
+        _ channel: any Channel,
+        with reply: [UInt8],
+        tls: TLSPort?,
+        lingeringMax: Int
+    ) throws {
+        if let tls { try TLSGate(.client, on: channel, port: tls, owner: nil) }
         let lingers = lingering < lingeringMax
         try channel.pipeline.syncOperations.addHandler(Handler(reply: reply, lingers: lingers))
         guard lingers else { return }
         lingering += 1
-        let limit = channel.eventLoop.scheduleTask(in: Self.lingerTime) {
+        let limit = channel.eventLoop.scheduleTask(in: Self.lingerTime + (tls?.timeout ?? .zero)) {
             channel.close(promise: nil)
         }
         channel.closeFuture.assumeIsolated().whenComplete { _ in
@@ -55,8 +62,10 @@ final class Refusals {
         }
 
         func channelActive(context: ChannelHandlerContext) {
-            context.channel.writeAndFlush(ByteBuffer(bytes: reply), promise: nil)
-            context.close(mode: lingers ? .output : .all, promise: nil)
+            let channel = context.channel
+            let written = channel.writeAndFlush(ByteBuffer(bytes: reply))
+            guard lingers else { return channel.close(promise: nil) }
+            written.whenSuccess { channel.close(mode: .output, promise: nil) }
         }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {}

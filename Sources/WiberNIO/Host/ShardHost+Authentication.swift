@@ -7,6 +7,7 @@ import WiberShard
 extension ShardHost {
     /// Replaces the users, also for the connections that are open.
     public func reload(_ policy: AccessPolicy) {
+        tls.update(for: policy)
         loop.execute {
             self.authenticator.reload(policy)
             self.handle(.accessReloaded(policy))
@@ -16,7 +17,10 @@ extension ShardHost {
     func authenticate(_ connection: ConnectionID, _ login: Login) {
         let source = connections[connection]?.channel?.remoteAddress?.ipAddress ?? ""
         authenticator.verify(login, from: source) { verdict in
-            self.loop.execute { self.handle(.authenticated(connection, verdict)) }
+            self.loop.execute {
+                if case .accepted = verdict { self.connections[connection]?.gate?.release() }
+                self.handle(.authenticated(connection, verdict))
+            }
         }
     }
 }

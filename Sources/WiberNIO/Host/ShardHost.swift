@@ -70,20 +70,15 @@ public final class ShardHost: @unchecked Sendable {
     public let clientsMax: Int
     /// Checks credentials, for the HTTP port too.
     public let authenticator: Authenticator
+    /// The certificates of all ports.
+    public let tls: TLSContexts
     let threads = DiskThreads()
     let archive: ArchiveThreads?
     var connections: [ConnectionID: ConnectionHandler] = [:]
-    /// Outgoing connections that are not open yet.
-    var dialing: Set<ConnectionID> = []
-    let names: NameResolver
-    let connectTimeouts: ConnectTimeouts
-    var clientCount = 0
-    var peerCount = 0
-    let refusals = Refusals()
+    let acceptor: Acceptor
+    let dialer: Dialer
     let watchdog: Watchdog
     private let firstFailure = AtomicLazyReference<ShardFailure>()
-    var listeners: [any Channel] = []
-    var clientListeners: [any Channel] = []
     var nextConnection: UInt64 = 2
     private var effects: [ShardEffect] = []
     private var unflushed: [ConnectionHandler] = []
@@ -112,11 +107,13 @@ public final class ShardHost: @unchecked Sendable {
         clientsMax: Int = ClientLimits.connectionsMax,
         clock: SystemClock = SystemClock(),
         authenticator: Authenticator = Authenticator(),
+        tls: TLSContexts = TLSContexts(),
         callbacks: Callbacks
     ) {
         loop = group.any()
-        names = NameResolver(loop: loop)
-        connectTimeouts = ConnectTimeouts(loop: loop)
+        acceptor = Acceptor(loop: loop, tls: tls, trace: callbacks.trace)
+        dialer = Dialer(loop: loop, tls: tls, trace: callbacks.trace)
+        self.tls = tls
         self.core = core
         self.disk = disk
         self.archive = archive.map { ArchiveThreads($0) }
@@ -138,8 +135,8 @@ public final class ShardHost: @unchecked Sendable {
     ) async throws(ListenError) -> Ports {
         threads.start()
         var ports = Ports(client: 0, peer: nil)
-        if let peer { ports.peer = try await listen(peer, .peer) }
-        ports.client = try await listen(client, .client)
+        if let peer { ports.peer = try await acceptor.listen(peer, .peer, for: self) }
+        ports.client = try await acceptor.listen(client, .client, for: self)
         startTurns()
         return ports
     }
@@ -166,9 +163,9 @@ public final class ShardHost: @unchecked Sendable {
         if isDualStack, client.host == "0.0.0.0", client.port != 0 {
             // This fails on a machine without IPv6.
             let ipv6 = ListenAddress(host: "::", port: client.port)
-            _ = try? await listen(ipv6, .client, isIPv6Only: true)
+            _ = try? await acceptor.listen(ipv6, .client, for: self, isIPv6Only: true)
         }
-        return Ports(client: try await listen(client, .client), peer: nil)
+        return Ports(client: try await acceptor.listen(client, .client, for: self), peer: nil)
     }
 
     private func startTurns() {
@@ -220,7 +217,8 @@ public final class ShardHost: @unchecked Sendable {
         timer?.task.cancel()
         for inspection in inspections { inspection() }
         inspections = []
-        for listener in listeners + clientListeners { listener.close(promise: nil) }
+        acceptor.stopListening(.client)
+        acceptor.stopListening(.peer)
         let handlers = Array(connections.values)
         for handler in handlers { handler.close() }
         return handlers.compactMap(\.channel)
@@ -290,11 +288,6 @@ public final class ShardHost: @unchecked Sendable {
         }
     }
 
-    private func stopListening() {
-        for listener in clientListeners { listener.close(promise: nil) }
-        clientListeners = []
-    }
-
     private func armTimer() {
         let deadline = core.nextDeadline
         if let timer, timer.at <= deadline { return }
@@ -314,12 +307,13 @@ public final class ShardHost: @unchecked Sendable {
         case .writeShared(let connection, let payload): write(payload, to: connection)
         case .close(let connection, _): close(connection)
         case .abort(let connection): connections[connection]?.channel?.close(promise: nil)
-        case .dial(let connection, let host, let port): dial(connection, host, port)
+        case .dial(let connection, let node, let host, let port):
+            dialer.dial(connection, node: node, at: host, port: port, for: self)
         case .setReading(let connection, let isReading):
             connections[connection]?.channel?.setOption(.autoRead, value: isReading)
                 .whenFailure { _ in }  // This fails only on a closed channel.
         case .authenticate(let connection, let login): authenticate(connection, login)
-        case .stopListening: stopListening()
+        case .stopListening: acceptor.stopListening(.client)
         case .runLog(let job): run(job)
         case .runFlush(let job): run(job)
         case .runMark(let job): run(job)

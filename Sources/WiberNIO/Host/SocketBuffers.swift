@@ -19,7 +19,7 @@ final class SharedBuffer {
 /// that first, small buffer keeps NIO from growing it.
 struct ReceiveBuffer {
     /// NIO's default for reads per event, which is also the size of the pool.
-    private static let poolSize: UInt = 4
+    fileprivate static let poolSize: UInt = 4
     /// A buffer up to this size is not worth freeing, in bytes.
     private static let smallSize = 4 << 10
 
@@ -68,6 +68,16 @@ final class SocketBuffers {
     /// Connections with a large receive buffer, some of them more than once.
     private var readers: [ConnectionHandler] = []
     private var receiveBytes = 0
+
+    /// Limits a channel to one read of 1 KiB per event, or lifts that limit.
+    static func setSmallReads(_ isSmall: Bool, on channel: any Channel) {
+        let allocator: any RecvByteBufferAllocator =
+            isSmall ? FixedSizeRecvByteBufferAllocator(capacity: 1_024) : receiveAllocator
+        let reads = isSmall ? 1 : ReceiveBuffer.poolSize
+        // This fails only on a closed channel.
+        try? channel.syncOptions?.setOption(.recvAllocator, value: allocator)
+        try? channel.syncOptions?.setOption(.maxMessagesPerRead, value: reads)
+    }
 
     /// The one buffer for all connections that get `payload` in this turn.
     func buffer(of payload: SharedBytes) -> SharedBuffer {

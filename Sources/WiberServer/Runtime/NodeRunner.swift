@@ -2,6 +2,7 @@ import CWiber
 import Glibc
 import Logging
 import UnixSignals
+import WiberAuth
 import WiberBase
 package import WiberConfig
 import WiberHTTP
@@ -76,7 +77,7 @@ package struct NodeRunner: Sendable {
 
     /// Opens the data, listens, and serves until SIGTERM or SIGINT, or SIGUSR2 for lame duck mode.
     ///
-    /// SIGHUP reloads the limits, and SIGUSR1 reopens the log file.
+    /// SIGHUP reloads the limits, users and certificates, and SIGUSR1 reopens the log file.
     ///
     /// - Throws: an error whose description is one line that says what to do.
     package func run() async throws {
@@ -247,6 +248,7 @@ package struct NodeRunner: Sendable {
             )
         }
         let (address, configuration) = resolveListenAddress(logger)
+        let tls = try loadCertificates()
         let host = ShardHost(
             core: try openShard(configuration, data.disk, logger, clientsMax),
             disk: data.disk,
@@ -254,6 +256,7 @@ package struct NodeRunner: Sendable {
             clientsMax: clientsMax,
             clock: clock,
             authenticator: Authenticator(configuration.access),
+            tls: tls,
             callbacks: ShardHost.Callbacks(
                 trace: { logger.log($0) },
                 tracesConnections: isVerbose,
@@ -273,6 +276,14 @@ package struct NodeRunner: Sendable {
             version: configuration.version,
             events: events
         )
+    }
+
+    private func loadCertificates() throws -> TLSContexts {
+        var settings = configuration.tls
+        // A node without a peer port needs no node certificate.
+        if own.rpcPort == nil { settings.peers = nil }
+        let node = NodeIdentity(cluster: configuration.cluster, node: configuration.nodeName)
+        return try TLSContexts(settings, node: node, access: configuration.access)
     }
 
     private func openShard(

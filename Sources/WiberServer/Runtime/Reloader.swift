@@ -1,6 +1,7 @@
 import Logging
 import WiberConfig
 import WiberNIO
+import WiberSecurity
 import WiberShard
 
 /// A request that a running node handles without stopping.
@@ -27,15 +28,30 @@ struct Reloader: Sendable {
         var limits = limits
         for await request in requests {
             switch request {
-            case .reload: limits = reload(replacing: limits)
+            case .reload:
+                if host.tls.isEnabled { reloadCertificates() }
+                limits = reload(replacing: limits)
             case .reopenLog: reopenLog()
             }
+        }
+    }
+
+    private func reloadCertificates() {
+        do {
+            try host.tls.reload()
+            logger.info("certificates reloaded")
+        } catch {
+            logger.error(
+                "certificates not reloaded: the old ones stay in force",
+                metadata: ["why": "\(error)"]
+            )
         }
     }
 
     /// Returns the limits that are in force afterwards.
     private func reload(replacing old: ClientLimits) -> ClientLimits {
         guard let path else {
+            if host.tls.isEnabled { return old }
             logger.info("nothing to reload: the node was started without --config")
             return old
         }

@@ -15,8 +15,9 @@ public enum ShardEffect: Sendable {
     case abort(ConnectionID)
     /// Connects to another node.
     ///
-    /// The host answers with `.dialed` or `.dialFailed`.
-    case dial(ConnectionID, host: String, port: Int)
+    /// The host answers with `.dialed` or `.dialFailed`. With peer TLS, the other side's
+    /// certificate must name `node`.
+    indirect case dial(ConnectionID, node: String, host: String, port: Int)
     /// Resumes (`true`) or pauses reading from a connection.
     case setReading(ConnectionID, Bool)
     /// Checks a client's credentials on another thread.

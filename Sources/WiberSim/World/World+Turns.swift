@@ -84,7 +84,7 @@ extension World {
             trace.note(reason)
             close(machineIndex, connection)
         case .abort: break  // The simulated host has no backlog to discard.
-        case .dial(let connection, _, let port):
+        case .dial(let connection, _, _, let port):
             trace.note(.dial, machineIndex, connection.rawValue, UInt64(port), now)
             dial(machineIndex, connection, port)
         case .setReading(let connection, let isReading):

@@ -56,7 +56,8 @@ package final class PeerTransport {
             peers[index].dial.dueAt = shard.now
             nodeOfOutgoing[connection] = peers[index].id
             outgoingReaders[connection] = FrameReader()
-            shard.emit(.dial(connection, host: address.host, port: port))
+            let name = peers[index].address.name
+            shard.emit(.dial(connection, node: name, host: address.host, port: port))
         }
     }
 

@@ -347,7 +347,7 @@ final class NodeHarness {
             note(nodeIndex, "close \(connection) \(reason)")
             close(nodeIndex, connection)
         case .abort(let connection): note(nodeIndex, "abort \(connection)")
-        case .dial(let connection, _, let port): dial(nodeIndex, connection, port)
+        case .dial(let connection, _, _, let port): dial(nodeIndex, connection, port)
         case .adminDone(_, let outcome): machine.outcomes.append(outcome)
         case .setReading(let connection, let isReading):
             note(nodeIndex, "reading \(connection) \(isReading)")

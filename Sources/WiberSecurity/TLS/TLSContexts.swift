@@ -1,0 +1,153 @@
+import NIOCore
+public import NIOSSL
+import Synchronization
+public import WiberAuth
+
+/// The certificates and trusted authorities of a node's ports.
+///
+/// Each port has contexts of its own, so a session of one port cannot be resumed on another. Ask
+/// for the context once per connection, because a reload replaces it.
+public final class TLSContexts: Sendable {
+    /// The TLS 1.2 suites with forward secrecy and authenticated encryption, as in TLS 1.3.
+    private static let cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
+
+    /// The contexts of the client port or the HTTP port.
+    private struct Port {
+        let usual: NIOSSLContext
+        /// Asks for an optional certificate, which makes some browsers show a dialog.
+        let asking: NIOSSLContext?
+    }
+
+    private struct Loaded {
+        var clients: Port?
+        var http: Port?
+        var peers: NIOSSLContext?
+    }
+
+    /// The settings with which the node started.
+    public let settings: TLSSettings
+    private let own: NodeIdentity
+    private let loaded = Mutex(Loaded())
+    private let hasCertificateUsers = Atomic(false)
+
+    /// Creates the contexts of a node without TLS.
+    public init() {
+        settings = TLSSettings()
+        own = NodeIdentity(cluster: "", node: "")
+    }
+
+    /// Reads the files of `node`, which blocks.
+    public init(
+        _ settings: TLSSettings,
+        node: NodeIdentity,
+        access: AccessPolicy
+    ) throws(CertificateProblem) {
+        self.settings = settings
+        own = node
+        update(for: access)
+        try reload()
+    }
+
+    /// Whether any port uses TLS.
+    public var isEnabled: Bool { (settings.clients ?? settings.http ?? settings.peers) != nil }
+    /// The context of the client port, or `nil` if the port is not encrypted.
+    public var clients: NIOSSLContext? { choose(loaded.withLock { $0.clients }) }
+    /// The context of the HTTP port, or `nil` if the port is not encrypted.
+    public var http: NIOSSLContext? { choose(loaded.withLock { $0.http }) }
+    /// The context of connections from and to other nodes, or `nil` if they are not encrypted.
+    ///
+    /// It verifies the chain only. The caller must also check ``nodeID(in:)``.
+    public var peers: NIOSSLContext? { loaded.withLock { $0.peers } }
+
+    /// Reads all files again, which blocks, and changes nothing if one of them is invalid.
+    public func reload() throws(CertificateProblem) {
+        var new = Loaded()
+        if let port = settings.clients { new.clients = try Self.load(port, closeTime: .zero) }
+        if let port = settings.http { new.http = try Self.load(port, closeTime: .seconds(1)) }
+        if let port = settings.peers {
+            let files = try PortFiles(port)
+            try files.requireIdentity(own)
+            new.peers = try Self.context(files, .noHostnameVerification, closeTime: .zero)
+        }
+        loaded.withLock { $0 = new }
+    }
+
+    /// Asks new clients for an optional certificate if a user of `policy` logs in with one.
+    public func update(for policy: AccessPolicy) {
+        let found = policy.users.contains {
+            if case .certificate = $0.proof { true } else { false }
+        }
+        hasCertificateUsers.store(found, ordering: .relaxed)
+    }
+
+    /// The alternative names and then the subject of a certificate that a handshake has verified.
+    public static func names(in certificate: NIOSSLCertificate) -> [CertificateName] {
+        // A resumed session can outlive its certificate.
+        guard let facts = CertificateFacts(certificate), facts.validityProblem == nil else {
+            return []
+        }
+        return facts.names
+    }
+
+    /// The node of this cluster that a verified certificate names, or `nil` unless there is just one.
+    public func nodeID(in certificate: NIOSSLCertificate) -> String? {
+        NodeIdentity(among: Self.names(in: certificate), cluster: own.cluster)?.node
+    }
+
+    private func choose(_ port: Port?) -> NIOSSLContext? {
+        (hasCertificateUsers.load(ordering: .relaxed) ? port?.asking : nil) ?? port?.usual
+    }
+
+    private static func load(
+        _ port: TLSSettings.Port,
+        closeTime: TimeAmount
+    ) throws(CertificateProblem) -> Port {
+        let files = try PortFiles(port)
+        let usual: CertificateVerification =
+            port.requiresCertificate ? .noHostnameVerification : .none
+        let mayAsk = !port.requiresCertificate && !files.authorities.isEmpty
+        return Port(
+            usual: try context(files, usual, closeTime: closeTime),
+            asking: mayAsk ? try context(files, .optionalVerification, closeTime: closeTime) : nil
+        )
+    }
+
+    /// `closeTime` is how long a closing connection waits for the other side's `close_notify`.
+    private static func context(
+        _ files: PortFiles,
+        _ verification: CertificateVerification,
+        closeTime: TimeAmount
+    ) throws(CertificateProblem) -> NIOSSLContext {
+        let (certificateFile, keyFile) = (files.port.certificateFile, files.port.keyFile)
+        if verification == .noHostnameVerification, files.authorities.isEmpty {
+            throw CertificateProblem(
+                "The port that uses \(certificateFile) requires certificates, but has no authority"
+                    + " to verify them. Set `ca_file`."
+            )
+        }
+        var configuration = TLSConfiguration.makeServerConfiguration(
+            certificateChain: files.chain.map { .certificate($0) },
+            privateKey: .privateKey(files.key)
+        )
+        configuration.minimumTLSVersion = .tlsv12
+        configuration.cipherSuites = cipherSuites
+        configuration.certificateVerification = verification
+        // The system's authorities are never trusted.
+        configuration.trustRoots = .certificates(files.authorities)
+        configuration.sendCANameList = verification == .optionalVerification
+        configuration.shutdownTimeout = closeTime
+        do {
+            return try NIOSSLContext(configuration: configuration)
+        } catch NIOSSLError.failedToLoadPrivateKey {
+            throw CertificateProblem(
+                "The key in \(keyFile) does not match the first certificate in \(certificateFile)."
+                    + " Check `key_file` and `cert_file`."
+            )
+        } catch {
+            throw CertificateProblem(
+                "Cannot use the certificate in \(certificateFile): \(error). Use a certificate"
+                    + " with an RSA or ECDSA key."
+            )
+        }
+    }
+}

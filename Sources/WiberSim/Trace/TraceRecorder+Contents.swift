@@ -34,6 +34,7 @@ extension TraceRecorder {
         case .info: mix(1)
         case .warning: mix(2)
         case .error: mix(3)
+        case .audit: mix(4)
         }
         note(event.message.description)
         for (name, value) in event.metadata {

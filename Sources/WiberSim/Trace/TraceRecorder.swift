@@ -54,6 +54,7 @@ package struct TraceRecorder {
             case .info: "info"
             case .warning: "warning"
             case .error: "error"
+            case .audit: "audit"
             }
         write(time, level, "\(event.message)", [("node_id", node)] + event.metadata)
     }

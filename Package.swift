@@ -254,9 +254,15 @@ let package = Package(
         .target(
             name: "WiberConfig",
             dependencies: [
-                "WiberBase", "WiberShard", "WiberTime", "WiberWire",
+                "WiberAuth", "WiberBase", "WiberNATSProtocol", "WiberShard", "WiberTime",
+                "WiberWire",
                 .product(name: "Yams", package: "Yams"),
             ],
+            swiftSettings: settings
+        ),
+        .target(
+            name: "WiberNATSConfig",
+            dependencies: ["WiberAuth", "WiberBase", "WiberConfig", "WiberShard"],
             swiftSettings: settings
         ),
         .target(
@@ -321,7 +327,7 @@ let package = Package(
         .target(
             name: "WiberDropIn",
             dependencies: [
-                "WiberBase", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
+                "WiberConfig", "WiberLog", "WiberNATSConfig", "WiberNIO", "WiberServer",
                 "WiberShard", "WiberWire",
             ],
             swiftSettings: settings
@@ -329,7 +335,7 @@ let package = Package(
         .target(
             name: "WiberEmbedded",
             dependencies: [
-                "WiberClient", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
+                "WiberAuth", "WiberClient", "WiberConfig", "WiberLog", "WiberNIO", "WiberServer",
                 "WiberShard", "WiberWire",
                 .product(name: "Logging", package: "swift-log"),
             ],
@@ -463,7 +469,7 @@ let package = Package(
         tests(
             "WiberConfigTests",
             [
-                "WiberBase", "WiberConfig", "WiberNode", "WiberShard", "WiberTime",
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberNode", "WiberShard", "WiberTime",
             ]
         ),
         tests(
@@ -509,9 +515,9 @@ let package = Package(
             exclude: ["Consumers/create-requests.txt"]
         ),
         tests(
-            "WiberDropInTests",
+            "WiberNATSConfigTests",
             [
-                "WiberBase", "WiberConfig", "WiberDropIn", "WiberShard",
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberNATSConfig", "WiberShard",
             ]
         ),
         tests(

@@ -131,7 +131,7 @@ struct StartedNode: Sendable {
         var runner = NodeRunner(
             configuration: try cluster.node(name),
             directory: directory + "/" + name,
-            warnings: cluster.warnings,
+            warnings: cluster.warnings + cluster.exposureWarnings,
             http: cluster.http
         )
         runner.limits = cluster.limits

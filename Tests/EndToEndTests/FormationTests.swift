@@ -27,6 +27,7 @@ extension EndToEnd {
             let node = scratch.nodes[0]
             // The second address is reserved for documentation, so no node answers there.
             let yaml = """
+                insecure_peers: true
                 nodes:
                   - { id: n1, host: localhost, port: \(node.port), rpc_port: \(node.rpcPort), \
                 http_port: \(node.httpPort), listen: 127.0.0.1 }

@@ -24,7 +24,7 @@ struct ClusterCommand: AsyncParsableCommand {
 
                 The command also serves the web console, with buttons to stop and start each node.
 
-                SIGHUP and SIGUSR1 are passed on to the nodes, which reload their limits or reopen \
+                SIGHUP and SIGUSR1 are passed on to the nodes, which reload the file or reopen \
                 their log files. Closing the terminal stops the cluster.
 
                 Examples:
@@ -71,6 +71,7 @@ struct ClusterCommand: AsyncParsableCommand {
             } else {
                 (cluster, path) = try ownConfiguration()
             }
+            try requireProtectedPeers(cluster)
             for warning in cluster.warnings { Terminal.printError(warning) }
             let launcher = ClusterLauncher(
                 configuration: cluster,

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Foundation
 import WiberBase
 import WiberConfig
 import WiberShard
@@ -38,9 +39,13 @@ struct ConfigCommand: ParsableCommand {
             }
             do {
                 let cluster = try ClusterConfiguration.read(path)
+                // This is no error, because the nodes may run in another environment.
+                let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment)
+                let exposure = refusal.map { [$0] } ?? cluster.exposureWarnings
+                let warnings = cluster.warnings + exposure.map { "\(path): warning: \($0)" }
                 switch output {
                 case .text:
-                    for warning in cluster.warnings { Terminal.say(warning) }
+                    for warning in warnings { Terminal.say(warning) }
                     let nodes = Plural.of(cluster.nodes.count, "node")
                     let topics = Plural.of(cluster.topics.count, "topic")
                     Terminal.say("\(path) is valid: \(nodes), \(topics).")
@@ -49,7 +54,7 @@ struct ConfigCommand: ParsableCommand {
                 case .json:
                     Terminal.printJSON([
                         "good": true, "nodes": cluster.nodes.map(\.name),
-                        "topics": cluster.topics.map(\.name), "warnings": cluster.warnings,
+                        "topics": cluster.topics.map(\.name), "warnings": warnings,
                         "limits": Self.json(cluster.limits),
                     ])
                 }

@@ -19,7 +19,10 @@ struct Serve: AsyncParsableCommand {
 
             On SIGTERM or Ctrl-C, the node transfers its leadership and stops. On SIGUSR2, it \
             first enters lame duck mode and asks its clients to reconnect elsewhere. SIGHUP \
-            reloads the limits from the configuration file, and SIGUSR1 reopens the log file.
+            reloads the limits, the users and the certificates, and SIGUSR1 reopens the log file.
+
+            If a configured node is not on a loopback address, the nodes need TLS between them. \
+            On a trusted network, WIBER_INSECURE_PEERS=1 lifts that rule.
 
             For demos and tests, the environment variable WIBER_CLOCK_OFFSET shifts the node's \
             clock by a signed duration, such as +2s or -300ms.
@@ -73,6 +76,7 @@ struct Serve: AsyncParsableCommand {
         let name = try chosenNode(cluster)
         let folder = data ?? cluster.dataDirectory
         try check(folder)
+        try requireProtectedPeers(cluster)
         let directory = folder + "/" + name
         do {
             var configuration = try cluster.node(name, onlyJoins: join)
@@ -83,7 +87,7 @@ struct Serve: AsyncParsableCommand {
                 archive: cluster.archiveDirectory,
                 logFormat: logFormat == .json ? .json : .text,
                 configurationPath: config,
-                warnings: cluster.warnings,
+                warnings: cluster.warnings + cluster.exposureWarnings,
                 clockOffset: try ClockOffset.read(from: ProcessInfo.processInfo.environment),
                 http: cluster.http
             )
@@ -162,6 +166,13 @@ struct Serve: AsyncParsableCommand {
         if let only = cluster.nodes.first, cluster.nodes.count == 1 { return only.name }
         let names = cluster.nodes.map(\.name).joined(separator: ", ")
         throw ValidationError("Choose a node with --node. The configuration lists \(names).")
+    }
+}
+
+/// Exits with status 1 if the peer ports would be open to the network by accident.
+func requireProtectedPeers(_ cluster: ClusterConfiguration) throws {
+    if let refusal = cluster.peerRefusal(environment: ProcessInfo.processInfo.environment) {
+        throw OutputFormat.text.failure(refusal)
     }
 }
 

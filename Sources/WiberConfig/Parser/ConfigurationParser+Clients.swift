@@ -5,7 +5,7 @@ import Yams
 /// The limits on clients, and the record of the other settings that a reload compares.
 extension ConfigurationParser {
     /// The top-level keys that SIGHUP reloads.
-    static let clientLimitKeys = [
+    static let reloadedKeys = accessKeys + [
         "client_memory", "max_payload", "max_connections", "max_pending", "ping_interval",
         "max_topics",
     ]
@@ -75,7 +75,7 @@ extension ConfigurationParser {
 
     /// A hash of each top-level setting that takes effect only when the node starts.
     static func startupSettings(_ fields: [String: Node]) -> [String: Int] {
-        fields.filter { !clientLimitKeys.contains($0.key) }.mapValues { node in
+        fields.filter { !reloadedKeys.contains($0.key) }.mapValues { node in
             var hasher = Hasher()
             hash(node, into: &hasher, depth: 0)
             return hasher.finalize()

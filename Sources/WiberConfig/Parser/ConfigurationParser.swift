@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberShard
 import WiberTime
@@ -19,10 +20,10 @@ struct ConfigurationParser {
             "data_dir", "durability", "sync_interval", "auto_create_topics",
             "clock", "lame_duck", "disk_reserve", "disk_quota", "feature_level_max", "archive",
             "dedup_memory", "subject_memory", "ttl_memory", "consumer_memory", "jetstream", "http",
-            "topics",
+            "topics", "tls", "insecure_peers",
         ]
         let excluded = isEmbedded ? ["nodes", "data_dir", "archive"] : []
-        let keys = known.filter { !excluded.contains($0) } + Self.clientLimitKeys
+        let keys = known.filter { !excluded.contains($0) } + Self.reloadedKeys
         guard let fields = reader.fields(root, "the configuration", known: keys) else {
             return configuration
         }
@@ -54,6 +55,10 @@ struct ConfigurationParser {
         configuration.topics = parseTopics(fields["topics"], nodes: nodeCount)
         configuration.jetStream = parseJetStream(fields["jetstream"], nodes: nodeCount)
         configuration.limits = parseClientLimits(fields, topicCount: configuration.topics.count)
+        configuration.tls = parseTLS(fields["tls"])
+        configuration.access = parseAccess(fields, tls: configuration.tls)
+        configuration.allowsInsecurePeers =
+            reader.flag(fields["insecure_peers"], "insecure_peers") == true
         if reader.errors.isEmpty { configuration.startupSettings = Self.startupSettings(fields) }
         configuration.warnings = reader.warnings.map {
             "\(path):\($0.line):\($0.column): warning: \($0.text)"

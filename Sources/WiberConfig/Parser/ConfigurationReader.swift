@@ -10,7 +10,7 @@ struct ConfigurationReader {
     private(set) var errors: [ConfigurationProblem] = []
     private(set) var warnings: [ConfigurationProblem] = []
     private var omittedCount = 0
-    /// Keys that are already reported as duplicates, and that ``fields(_:_:known:)`` skips.
+    /// Keys that are already reported as duplicates, and that `fields` skips.
     private let duplicates: [ConfigurationProblem]
 
     init(duplicates: [ConfigurationProblem] = []) {
@@ -57,7 +57,10 @@ struct ConfigurationReader {
     }
 
     /// The fields of a mapping; unknown and repeated keys are errors.
-    mutating func fields(_ node: Node, _ what: String, known: [String]) -> [String: Node]? {
+    ///
+    /// With `hasSecrets`, an unknown key is not shown, because YAML reads `password:x` as a key.
+    mutating func fields(
+        _ node: Node, _ what: String, known: [String], hasSecrets: Bool = false) -> [String: Node]? {
         guard let mapping = node.mapping else {
             error(
                 node,
@@ -70,7 +73,8 @@ struct ConfigurationReader {
             let name = key.string ?? ""
             if !known.contains(name) {
                 let hint = Suggestion.text(for: name, among: known)
-                error(key, "Unknown key '\(Self.shown(name))' in \(what)\(hint)")
+                let shown = hasSecrets ? "" : " '\(Self.shown(name))'"
+                error(key, "Unknown key\(shown) in \(what)\(hint)")
             } else if fields.updateValue(value, forKey: name) != nil {
                 error(key, "Duplicate key '\(name)' in \(what). Keep only one.")
             }

@@ -1,4 +1,5 @@
 package import Foundation
+package import WiberAuth
 package import WiberBase
 package import WiberShard
 package import WiberTime
@@ -43,6 +44,12 @@ package struct ClusterConfiguration: Sendable {
     package var clock = ClockSettings()
     /// The allowed host names and the console's access level.
     package var http = HTTPSettings()
+    /// The TLS settings, in whose paths `{node}` stands for a node's ID.
+    package var tls = TLSSettings()
+    /// The users.
+    package var access = AccessPolicy()
+    /// Whether nodes may run beyond loopback without peer TLS (`insecure_peers`).
+    package var allowsInsecurePeers = false
     /// The topics to create.
     package var topics: [TopicConfiguration] = []
     /// Warnings about the file, each formatted as `file:line:column: …`.
@@ -179,7 +186,9 @@ package struct ClusterConfiguration: Sendable {
                     + duplicates.map { ConfigurationReader.shown("\($0)") }.sorted()
                     .joined(separator: "', '") + "'. Keep only one."
             )
-        case let other: (nil, text(other.map { "\($0)" } ?? "unreadable"))
+        // The library's own description quotes the line, which may have a password.
+        case .reader(let problem, _, _, _): (nil, text(problem))
+        case _: (nil, text("unreadable"))
         }
     }
 
@@ -207,6 +216,8 @@ package struct ClusterConfiguration: Sendable {
         node.memory = memory
         node.jetStream = jetStream
         node.clock = clock
+        node.access = access
+        node.tls = tls.resolved(for: name)
         node.hasArchive = archiveDirectory != nil
         node.tags = tags[name] ?? []
         node.advertisesNodes = advertisesNodes

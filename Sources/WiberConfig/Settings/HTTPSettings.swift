@@ -4,6 +4,8 @@ package struct HTTPSettings: Equatable, Sendable {
     package var allowedHosts: [String] = []
     /// The console's access level.
     package var console = ConsoleAccess.enabled
+    /// Whether `/varz` answers `{}` without credentials, for fixtures that wait for nats-server.
+    package var treatsVarzAsProbe = false
 
     /// Creates the default settings.
     package init() {}

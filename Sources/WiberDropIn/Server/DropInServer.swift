@@ -1,6 +1,7 @@
 import Foundation
 import WiberConfig
 import WiberLog
+import WiberNATSConfig
 import WiberNIO
 import WiberServer
 import WiberShard
@@ -88,7 +89,7 @@ package struct DropInServer {
         _ client: ListenAddress,
         _ http: ListenAddress?
     ) throws -> NodeRunner {
-        var cluster = options.configuration
+        var cluster = try options.configuration()
         cluster.nodes[0].host = client.host
         cluster.nodes[0].listen = client.host
         cluster.nodes[0].port = client.port
@@ -101,11 +102,12 @@ package struct DropInServer {
             logFormat: .nats,
             isVerbose: options.isDebug || options.isTrace,
             configurationPath: arguments.file,
-            warnings: warnings
+            warnings: warnings + cluster.warnings + cluster.exposureWarnings,
+            http: cluster.http
         )
         runner.limits = cluster.limits
         runner.startupSettings = cluster.startupSettings
-        runner.readConfiguration = { [arguments] _ in try arguments.options().configuration }
+        runner.readConfiguration = { [arguments] _ in try arguments.options().configuration() }
         runner.logFile = options.logFile
         runner.listeners.http = http.map { .at($0.host) } ?? .off
         runner.listeners.waitsUntilReady = true
@@ -132,20 +134,5 @@ package struct DropInServer {
     private static func printError(_ line: String) {
         // A closed standard error must not change the exit status.
         try? FileHandle.standardError.write(contentsOf: Data((line + "\n").utf8))
-    }
-}
-
-extension ServerOptions {
-    /// The configuration of a single node, without its addresses.
-    var configuration: ClusterConfiguration {
-        var cluster = ClusterConfiguration.single()
-        cluster.autoCreateTopics = false
-        cluster.jetStream.isEnabled = hasJetStream
-        cluster.jetStream.domain = domain
-        cluster.diskQuota = diskQuota
-        cluster.limits = limits
-        cluster.lameDuck = lameDuck
-        cluster.startupSettings = startupSettings
-        return cluster
     }
 }

@@ -1,4 +1,5 @@
 import Logging
+import WiberAuth
 import WiberConfig
 import WiberNIO
 import WiberSecurity
@@ -6,7 +7,7 @@ import WiberShard
 
 /// A request that a running node handles without stopping.
 enum MaintenanceRequest: Sendable {
-    /// SIGHUP: read the limits from the configuration file again.
+    /// SIGHUP: read the limits and the users from the configuration file again.
     case reload
     /// SIGUSR1: open the log file again, after another program has renamed it.
     case reopenLog
@@ -67,8 +68,9 @@ struct Reloader: Sendable {
             return old
         }
         host.reload(file.limits)
-        let changes = zip(old.settings, file.limits.settings).filter { $0.value != $1.value }
+        var changes = zip(old.settings, file.limits.settings).filter { $0.value != $1.value }
             .map { "\($1.key): \($0.value) to \($1.value)" }
+        if reloadUsers(file.access) { changes.append("users") }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])
         let ignored = Set(startupSettings.keys).union(file.startupSettings.keys)
@@ -80,6 +82,18 @@ struct Reloader: Sendable {
             )
         }
         return file.limits
+    }
+
+    /// Returns whether the users have changed.
+    private func reloadUsers(_ policy: AccessPolicy) -> Bool {
+        let old = host.authenticator.policy
+        // A file that was cut short is often still valid, and must not open a running node.
+        guard policy.isEnabled || !old.isEnabled else {
+            logger.warning("the old users stay in force: turning authentication off needs a restart")
+            return false
+        }
+        host.reload(policy)
+        return policy != old
     }
 
     private func reopenLog() {

@@ -3,27 +3,29 @@ import WiberConfig
 import WiberShard
 
 /// The settings from nats-server's flags and configuration file.
-struct ServerOptions: Equatable, Sendable {
+package struct ServerOptions: Equatable, Sendable {
     /// The port that stands for any free port.
-    static let anyPort = -1
+    package static let anyPort = -1
 
-    var host = "0.0.0.0"
+    package var host = "0.0.0.0"
     /// The client port, or ``anyPort``.
-    var port = 4_222
+    package var port = 4_222
     /// The address of the HTTP port; `nil` for ``host``.
-    var httpHost: String?
+    package var httpHost: String?
     /// The HTTP port, ``anyPort``, or `nil` for none.
-    var httpPort: Int?
-    var serverName: String?
-    var hasJetStream = false
+    package var httpPort: Int?
+    package var serverName: String?
+    package var hasJetStream = false
     var domain = ""
-    var storeDirectory: String?
+    package var storeDirectory: String?
     var diskQuota: UInt64?
-    var logFile: String?
-    var isDebug = false
-    var isTrace = false
+    package var logFile: String?
+    package var isDebug = false
+    package var isTrace = false
     var limits = ClientLimits()
     var lameDuck = LameDuckConfiguration()
+    var tls = TLSOptions()
+    var authorization = AuthorizationOptions()
 
     /// Applies one top-level key, in lower case.
     ///
@@ -36,13 +38,24 @@ struct ServerOptions: Equatable, Sendable {
             let address = try value.address()
             host = address.host ?? host
             setPort(address.port)
-        case "http_port", "monitor_port": setHTTPPort(try value.port())
-        case "http":
+        case "http_port", "monitor_port", "https_port": try setHTTPPort(try value.port(), key: key)
+        case "http", "https":
             let address = try value.address()
             httpHost = address.host
-            setHTTPPort(address.port)
+            try setHTTPPort(address.port, key: key)
         case "server_name": serverName = try Self.nonEmpty(value)
-        case "jetstream": hasJetStream = try value.flag()
+        case "jetstream":
+            guard case .map = value else { return try setJetStream("enabled", to: value) }
+            hasJetStream = true
+            try value.read { try setJetStream($0, to: $1) }
+        case "tls":
+            tls.isEnabled = true
+            try value.read { try tls.set($0, to: $1) }
+        case "allow_non_tls": tls.allowsPlainClients = try value.flag()
+        case "authorization":
+            authorization.hasBlock = true
+            try value.read { try authorization.set($0, to: $1) }
+        case "no_auth_user": authorization.anonymousUser = try value.nonEmptyString()
         case "store_dir", "storedir": storeDirectory = try Self.nonEmpty(value)
         case "log_file", "logfile": logFile = try Self.nonEmpty(value)
         case "debug": isDebug = try value.flag()
@@ -52,6 +65,16 @@ struct ServerOptions: Equatable, Sendable {
         case _: return try setLimit(key, to: value)
         }
         return true
+    }
+
+    /// Applies the key that a flag stands for, which may belong to a block.
+    mutating func override(_ key: String, with value: SettingValue) throws(OptionError) {
+        switch key {
+        case "tls": tls.isEnabled = try value.flag()
+        case "cert_file", "key_file", "ca_file", "verify": _ = try tls.set(key, to: value)
+        case "user", "password", "token": _ = try authorization.set(key, to: value)
+        case _: _ = try set(key, to: value)
+        }
     }
 
     /// Applies one key of the `jetstream` block, like ``set(_:to:)``.
@@ -78,7 +101,7 @@ struct ServerOptions: Equatable, Sendable {
             "jetstream": "\(hasJetStream) \(domain) \(diskQuota ?? 0)",
             "store_dir": storeDirectory ?? "", "debug": "\(isDebug || isTrace)",
             "lame_duck_duration": "\(lameDuck.duration.nanoseconds)",
-            "lame_duck_grace_period": "\(lameDuck.grace.nanoseconds)",
+            "lame_duck_grace_period": "\(lameDuck.grace.nanoseconds)", "tls": "\(tls)",
         ].mapValues { (text: String) in text.hashValue }
     }
 
@@ -101,7 +124,15 @@ struct ServerOptions: Equatable, Sendable {
 
     private mutating func setPort(_ number: Int) { port = number == 0 ? Self().port : number }
 
-    private mutating func setHTTPPort(_ number: Int) { httpPort = number == 0 ? nil : number }
+    private mutating func setHTTPPort(_ number: Int, key: String) throws(OptionError) {
+        let isSecure = key.hasPrefix("https")
+        guard httpPort == nil || tls.coversHTTP == isSecure else {
+            if number == 0 { return }
+            throw OptionError("use an HTTP port or an HTTPS port, not both")
+        }
+        httpPort = number == 0 ? nil : number
+        tls.coversHTTP = isSecure && number != 0
+    }
 
     private static func nonEmpty(_ value: SettingValue) throws(OptionError) -> String? {
         let text = try value.string()

@@ -1,3 +1,5 @@
+import WiberAuth
+
 /// Parses the syntax of nats-server's configuration file, which includes JSON.
 ///
 ///     # A comment. So is a line that starts with two slashes.
@@ -36,7 +38,14 @@ struct SettingsParser {
             let key = try quoted() ?? word(endingAt: ":={}[],;")
             guard !key.isEmpty else { throw expected(end == nil ? "a key" : "a key or '}'") }
             skipSpace()
-            if take(":") || take("=") { skipSpace() }
+            if take(":") || take("=") {
+                skipSpace()
+            } else if let last = settings.last, last.line == start, rest.first != "{",
+                ["pass", "password", "token"].contains(last.key.lowercased())
+            {
+                // The word may be the rest of a secret, which an error about a key would show.
+                throw failure("unexpected text after a password or token. Put it in quotes")
+            }
             settings.append(Setting(key: key, value: try value(depth: depth), line: start))
         }
     }
@@ -49,7 +58,7 @@ struct SettingsParser {
         let text = word(endingAt: "}],;")
         guard !text.isEmpty else { throw expected("a value") }
         guard text != ":", text != "=" else { throw failure("expected a value, found '\(text)'") }
-        guard !text.hasPrefix("$") else {
+        guard !text.hasPrefix("$") || Secret(text).isHash else {
             throw failure(
                 "variables are not supported. Write the value itself, or put it in quotes"
             )

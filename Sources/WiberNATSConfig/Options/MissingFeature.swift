@@ -1,8 +1,7 @@
 /// A feature of nats-server whose flags and keys are refused with an explanation.
 enum MissingFeature: CaseIterable {
     case cluster
-    case tls
-    case authentication
+    case accounts
 
     /// Finds the feature of a flag or key.
     init?(named name: String) {
@@ -18,9 +17,8 @@ enum MissingFeature: CaseIterable {
         case .cluster:
             "Under the name nats-server, it runs a single node. For a cluster, use `wiber serve"
                 + " --config` or `wiber cluster up`."
-        case .tls: "TLS is not available yet. Remove it, or terminate TLS in a proxy."
-        case .authentication:
-            "Authentication is not available yet. Remove it only if every client may connect."
+        case .accounts:
+            "Accounts and operator JWTs are not available. List the users under `authorization`."
         }
     }
 
@@ -31,16 +29,7 @@ enum MissingFeature: CaseIterable {
                 "cluster", "cluster_listen", "cluster_name", "cluster_advertise", "routes",
                 "no_advertise", "connect_retries",
             ]
-        case .tls:
-            [
-                "tls", "tlsverify", "tlscert", "tlskey", "tlscacert", "help_tls", "ms", "https",
-                "https_port", "allow_non_tls",
-            ]
-        case .authentication:
-            [
-                "user", "pass", "auth", "authorization", "accounts", "no_auth_user", "operator",
-                "resolver", "resolver_preload", "system_account",
-            ]
+        case .accounts: ["accounts", "operator", "resolver", "resolver_preload", "system_account"]
         }
     }
 }

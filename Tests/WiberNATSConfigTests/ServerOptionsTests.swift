@@ -4,7 +4,7 @@ import WiberBase
 import WiberConfig
 import WiberShard
 
-@testable import WiberDropIn
+@testable import WiberNATSConfig
 
 @Suite("The flags and keys of nats-server")
 struct ServerOptionsTests {
@@ -13,16 +13,14 @@ struct ServerOptionsTests {
     }
 
     private func options(file: String) throws(OptionError) -> ServerOptions {
-        var options = ServerOptions()
-        try options.apply(try SettingsParser.parse(file), path: "n.conf")
-        return options
+        try ServerOptions(text: file, path: "n.conf")
     }
 
     @Test func `the defaults are those of nats-server`() throws {
         let options = try options(flags: "-p 0 -m 0")
         #expect(options.host == "0.0.0.0" && options.port == 4_222 && options.httpPort == nil)
-        #expect(!options.configuration.jetStream.isEnabled)
-        #expect(!options.configuration.autoCreateTopics)
+        #expect(try !options.configuration().jetStream.isEnabled)
+        #expect(try !options.configuration().autoCreateTopics)
     }
 
     @Test(arguments: [
@@ -40,8 +38,8 @@ struct ServerOptionsTests {
 
     @Test(arguments: [
         ("--cluster nats://h:1", "flag --cluster. Under the name nats-server, it runs a single"),
-        ("-routes=nats://h:1", "flag -routes. Under"), ("--tlscert c", "flag --tlscert. TLS"),
-        ("--pass=secret", "flag --pass. Authentication"), ("--profile 1", "flag --profile. See"),
+        ("-routes=nats://h:1", "flag -routes. Under"),
+        ("--profile 1", "flag --profile. See"),
         ("-p", "-p needs a value"), ("-p 65536", "Invalid value for -p"),
         ("-js true", "Unexpected argument 'true'"), ("-t", "needs -c"),
         ("-c /nonexistent", "Cannot read the configuration file /nonexistent"),
@@ -64,7 +62,7 @@ struct ServerOptionsTests {
         )
         #expect(options.host == "localhost" && options.port == ServerOptions.anyPort)
         #expect(options.httpHost == "::1" && options.httpPort == 8 && options.storeDirectory == "d")
-        let cluster = options.configuration
+        let cluster = try options.configuration()
         #expect(cluster.limits.payloadBytes == 2_048 && cluster.limits.pendingBytes == 5_000_000)
         #expect(cluster.limits.connections == 7 && cluster.diskQuota == 1 << 30)
         #expect(cluster.limits.pingInterval == .milliseconds(100) && cluster.limits.pingsMax == 3)
@@ -81,8 +79,8 @@ struct ServerOptionsTests {
     }
 
     @Test(arguments: [
-        ("port: 1\ntls { timeout: 2 }", "n.conf:2: Wiber does not support the key `tls`. TLS"),
-        ("authorization { token: t }", "`authorization`. Authentication"),
+        ("port: 1\ncluster {}", "n.conf:2: Wiber does not support the key `cluster`. Under"),
+        ("accounts {}", "`accounts`. Accounts"),
         ("include ./other.conf", "the key `include`"),
         (
             "jetstream {\n cipher: aes }",

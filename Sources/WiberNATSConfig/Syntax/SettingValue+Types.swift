@@ -24,6 +24,11 @@ extension SettingValue {
         return text
     }
 
+    func nonEmptyString() throws(OptionError) -> String {
+        guard self != .text("") else { throw OptionError("expected non-empty text") }
+        return try string()
+    }
+
     func flag() throws(OptionError) -> Bool {
         switch try string().lowercased() {
         case "true", "yes", "on", "enable", "enabled", "1": true
@@ -50,7 +55,8 @@ extension SettingValue {
     /// A duration from 100 ms to 24 hours; a number without a unit means seconds.
     func duration() throws(OptionError) -> Instant.Span {
         let text = try string()
-        guard let nanoseconds = Quantities.nanoseconds(Int(text) == nil ? text : text + "s"),
+        let bare = Double(text).flatMap { UInt64(exactly: ($0 * 1e9).rounded()) }
+        guard let nanoseconds = bare ?? Quantities.nanoseconds(text),
             case let span = Instant.Span(nanoseconds: nanoseconds),
             span >= .milliseconds(100), span <= .seconds(86_400)
         else { throw OptionError("expected a duration from 100ms to 24h") }

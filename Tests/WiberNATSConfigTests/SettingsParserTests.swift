@@ -1,6 +1,6 @@
 import Testing
 
-@testable import WiberDropIn
+@testable import WiberNATSConfig
 
 @Suite("The syntax of nats-server's configuration file")
 struct SettingsParserTests {

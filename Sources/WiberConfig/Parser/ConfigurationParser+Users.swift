@@ -1,0 +1,184 @@
+import WiberAuth
+import WiberBase
+import Yams
+
+/// The `authorization` section.
+extension ConfigurationParser {
+    /// The top-level keys of the users, which SIGHUP reloads.
+    static let accessKeys = ["authorization", "auth_timeout"]
+    private static let proofKeys = ["password", "token", "nkey", "certificate"]
+
+    /// Reads the users; any `authorization` key requires authentication, even an empty one.
+    mutating func parseAccess(_ fields: [String: Node], tls: TLSSettings) -> AccessPolicy {
+        var policy = fields["authorization"].map { parseUsers($0, tls: tls) } ?? AccessPolicy()
+        policy.timeout = parseTimeout(fields["auth_timeout"], "auth_timeout") ?? policy.timeout
+        return policy
+    }
+
+    /// Reads a duration that cannot overflow a deadline.
+    mutating func parseTimeout(_ node: Node?, _ what: String) -> Instant.Span? {
+        guard let nanoseconds = reader.duration(node, what) else { return nil }
+        let span = Instant.Span(nanoseconds: nanoseconds)
+        if span < .milliseconds(1) || span > .seconds(86_400) {
+            reader.error(node, "`\(what)` must be from 1ms to 24h.")
+        }
+        return span
+    }
+
+    private mutating func parseUsers(_ node: Node, tls: TLSSettings) -> AccessPolicy {
+        let known = ["users", "no_auth_user"]
+        let fields = reader.fields(node, "authorization", known: known, hasSecrets: true) ?? [:]
+        let anonymous = reader.text(fields["no_auth_user"], "no_auth_user")
+        let entries = reader.list(fields["users"], "authorization.users") ?? []
+        var claims = UserClaims()
+        var users: [User] = []
+        for entry in entries {
+            guard let user = parseUser(entry) else { continue }
+            if let problem = claims.add(user) { reader.error(entry, problem + ".") }
+            check(user, at: entry, isAnonymous: user.name == anonymous, tls: tls)
+            users.append(user)
+        }
+        if entries.isEmpty {
+            reader.warn(node, "`authorization` has no users, so every client is refused.")
+        }
+        if let anonymous, !users.contains(where: { $0.name == anonymous }) {
+            reader.error(fields["no_auth_user"], "`no_auth_user` must name one of the `users`.")
+        }
+        return AccessPolicy(users: users, anonymousUser: anonymous)
+    }
+
+    private mutating func check(_ user: User, at node: Node, isAnonymous: Bool, tls: TLSSettings) {
+        let name = ConfigurationReader.shown(user.name)
+        switch user.proof {
+        case .password(let secret) where !secret.isHash:
+            reader.warn(
+                node,
+                "The password of '\(name)' is plain text. Use the hash that `wiber passwd` prints."
+            )
+        case .certificate where (tls.clients?.authorityFile ?? tls.http?.authorityFile) == nil:
+            reader.error(
+                node,
+                "The certificate of '\(name)' cannot be verified. Enable `tls` with a `ca_file`."
+            )
+        case .none where !isAnonymous:
+            reader.warn(
+                node,
+                "No client can log in as '\(name)'. Add a password, token, nkey or certificate."
+            )
+        case .password, .token, .nkey, .certificate, .none: break
+        }
+    }
+
+    private mutating func parseUser(_ node: Node) -> User? {
+        let known = ["user"] + Self.proofKeys + ["role", "permissions"]
+        guard let fields = reader.fields(node, "a user", known: known, hasSecrets: true) else {
+            return nil
+        }
+        if Self.proofKeys.count(where: { fields[$0] != nil }) > 1 {
+            reader.error(node, "Give a user only one of password, token, nkey and certificate.")
+        }
+        let proof = parseProof(fields)
+        let role = Role.allCases.first { $0.name == fields["role"]?.scalar?.string }
+        if role == nil, let given = fields["role"] {
+            reader.error(given, "Invalid role: expected admin, operator or reader.")
+        }
+        let permissions = fields["permissions"].map { parsePermissions($0, role: role) }
+        if fields["user"] == nil { reader.error(node, "The user has no name. Add `user: NAME`.") }
+        guard let name = reader.text(fields["user"], "user") else { return nil }
+        // The text protocol ends a name at a space, and HTTP ends it at a colon.
+        guard !name.utf8.contains(where: " :".utf8.contains) else {
+            reader.error(fields["user"], "Invalid user name: remove its spaces and colons.")
+            return nil
+        }
+        return User(name: name, proof: proof, role: role, permissions: permissions)
+    }
+
+    private mutating func parseProof(_ fields: [String: Node]) -> User.Proof {
+        if let text = credential(fields, "password") { return .password(Secret(text)) }
+        if let text = credential(fields, "nkey") { return .nkey(text) }
+        if let text = credential(fields, "token") {
+            if text.contains(" ") {
+                reader.error(fields["token"], "Invalid token: remove its spaces.")
+            }
+            return .token(Secret(text))
+        }
+        guard let text = credential(fields, "certificate") else { return .none }
+        if let name = CertificateName(text) { return .certificate(name) }
+        reader.error(
+            fields["certificate"],
+            "Invalid certificate name: expected a subject such as CN=alice,O=Acme, an email"
+                + " address, a URI or a DNS name."
+        )
+        return .none
+    }
+
+    private mutating func credential(_ fields: [String: Node], _ key: String) -> String? {
+        // A template that lacks a value must not yield the password "null".
+        guard fields[key]?.isNull != true else {
+            reader.error(fields[key], "Invalid \(key): expected non-empty text.")
+            return nil
+        }
+        return reader.text(fields[key], key, limit: 1_024)
+    }
+
+    // MARK: Permissions
+
+    private mutating func parsePermissions(_ node: Node, role: Role?) -> Permissions {
+        let fields = restrictions(node, "permissions", ["publish", "subscribe", "allow_responses"])
+        // Restricting a reader's subscriptions must not permit it to publish.
+        let unstated = role == .reader ? Permissions.readOnly.publish : SubjectRules()
+        return Permissions(
+            publish: parseRules(fields["publish"], "publish") ?? unstated,
+            subscribe: parseRules(fields["subscribe"], "subscribe") ?? SubjectRules(),
+            responses: parseResponses(fields["allow_responses"])
+        )
+    }
+
+    /// Refuses an empty mapping, which reads as "nothing" but would permit everything.
+    private mutating func restrictions(
+        _ node: Node,
+        _ what: String,
+        _ known: [String]
+    ) -> [String: Node] {
+        if node.mapping?.isEmpty == true {
+            reader.error(node, "`\(what)` is empty. Add `\(known[0])` or `\(known[1])`.")
+        }
+        return reader.fields(node, what, known: known) ?? [:]
+    }
+
+    private mutating func parseRules(_ node: Node?, _ action: String) -> SubjectRules? {
+        guard let node else { return nil }
+        guard node.mapping != nil else { return SubjectRules(allow: parseList(node, action)) }
+        let fields = restrictions(node, action, ["allow", "deny"])
+        return SubjectRules(
+            allow: fields["allow"].map { parseList($0, action) },
+            deny: fields["deny"].map { parseList($0, action) } ?? []
+        )
+    }
+
+    private mutating func parseList(_ node: Node, _ action: String) -> [SubjectRule] {
+        let entries = node.scalar != nil && !node.isNull ? [node] : reader.list(node, action) ?? []
+        return entries.compactMap { entry in
+            guard let text = reader.text(entry, "\(action) rule", limit: 1_024) else { return nil }
+            if let rule = SubjectRule(text, allowsQueue: action == "subscribe") { return rule }
+            let shown = ConfigurationReader.shown(text)
+            reader.error(entry, "Invalid \(action) rule '\(shown)': \(SubjectRule.syntax).")
+            return nil
+        }
+    }
+
+    private mutating func parseResponses(_ node: Node?) -> Permissions.Responses? {
+        var responses = Permissions.Responses()
+        guard let node, node.mapping != nil else {
+            return reader.flag(node, "allow_responses") == true ? responses : nil
+        }
+        let fields = reader.fields(node, "allow_responses", known: ["max", "expires"]) ?? [:]
+        if let count = reader.integer(fields["max"], "allow_responses.max", in: 1...1_000_000_000) {
+            responses.count = count
+        }
+        if let lifetime = parseTimeout(fields["expires"], "allow_responses.expires") {
+            responses.lifetime = lifetime
+        }
+        return responses
+    }
+}

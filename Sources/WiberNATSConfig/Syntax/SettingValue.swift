@@ -1,0 +1,30 @@
+/// A value in nats-server's configuration file, or the value of a flag.
+enum SettingValue: Equatable {
+    /// A string, number or Boolean, without its quotes.
+    case text(String)
+    case list([SettingValue])
+    case map([Setting])
+}
+
+/// A key with its value.
+struct Setting: Equatable {
+    var key: String
+    var value: SettingValue
+    /// The line of the key, counted from 1.
+    var line: Int
+}
+
+/// The reason why the server cannot start with the given flags and file.
+package struct OptionError: Error, CustomStringConvertible {
+    /// The cause, and what to do.
+    package var description: String
+    /// The path of the refused key, which grows as the error leaves each block.
+    var keys: [String] = []
+    /// The line of the refused key.
+    var line: Int?
+    /// Whether the key itself is refused, and not its value.
+    var isUnsupported = false
+
+    /// Creates an error that is not yet tied to a key.
+    package init(_ description: String) { self.description = description }
+}

@@ -390,6 +390,14 @@ let package = Package(
                 "WiberBase", "WiberConsumer", "WiberJetStream", "WiberSubject", "WiberWire",
             ]
         ),
+        .target(
+            name: "WiberFuzzTargets",
+            dependencies: [
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberFuzz", "WiberNATSConfig",
+                "WiberShard",
+            ],
+            swiftSettings: settings
+        ),
         // An in-memory disk, shared by the log and node tests.
         .target(
             name: "TestDisk",
@@ -407,15 +415,17 @@ let package = Package(
         ),
         tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
         tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
+        tests("WiberAuthTests", ["WiberAuth"]),
+        tests("WiberSecurityTests", ["WiberAuth", "WiberNATSProtocol", "WiberSecurity"]),
         tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),
         tests(
             "WiberFuzzTests",
             [
-                "WiberBase", "WiberFuzz",
+                "WiberBase", "WiberFuzz", "WiberFuzzTargets",
             ],
-            exclude: ["nats.corpus", "nats.dict"]
+            exclude: ["Corpus"]
         ),
         tests("WiberTopicTests", ["WiberBase", "WiberTopic"]),
         tests(
@@ -554,8 +564,8 @@ let package = Package(
 if Context.environment["WIBER_FUZZ"] != nil {
     package.targets.append(
         .executableTarget(
-            name: "FuzzNATS",
-            dependencies: ["WiberFuzz"],
+            name: "Fuzzer",
+            dependencies: ["WiberFuzzTargets"],
             swiftSettings: settings + [.unsafeFlags(["-parse-as-library"])]
         )
     )

@@ -2,6 +2,7 @@
 # tests check only that the embedded wiber.yaml is valid.
 #
 # Build the image from the Containerfile, push it to your registry, and set `image` below.
+# docs/how-to/run-in-containers.md shows how to create the Secret wiber-tls.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,6 +15,12 @@ data:
     no_advertise: true
     lame_duck: { duration: 30s, grace: 5s }
     http: { allowed_hosts: [wiber] }
+    # This protects only the peer port. docs/security.md adds TLS and users for clients.
+    tls:
+      peers:
+        ca_file: /etc/wiber-tls/ca.pem
+        cert_file: /etc/wiber-tls/{node}.pem
+        key_file: /etc/wiber-tls/{node}.key
     nodes:
       - { id: wiber-0, host: wiber-0.wiber-nodes, port: 4222, listen: 0.0.0.0 }
       - { id: wiber-1, host: wiber-1.wiber-nodes, port: 4222, listen: 0.0.0.0 }
@@ -123,10 +130,13 @@ spec:
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: configuration, mountPath: /etc/wiber, readOnly: true }
+            - { name: tls, mountPath: /etc/wiber-tls, readOnly: true }
             - { name: data, mountPath: /var/lib/wiber }
       volumes:
         - name: configuration
           configMap: { name: wiber }
+        - name: tls
+          secret: { secretName: wiber-tls, defaultMode: 0440 }
   volumeClaimTemplates:
     - metadata:
         name: data

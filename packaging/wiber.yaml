@@ -1,6 +1,7 @@
 # The configuration of the wiber service. Check it with: wiber config check /etc/wiber/wiber.yaml
 #
-# Wiber has no TLS or authentication yet. Make it reachable only from a trusted network.
+# Without `authorization`, anyone who reaches a port has full access. Before you add passwords or
+# tokens, run: chgrp wiber /etc/wiber/wiber.yaml && chmod 640 /etc/wiber/wiber.yaml
 
 cluster: wiber
 data_dir: /var/lib/wiber
@@ -16,6 +17,17 @@ nodes:
 #   - { id: n1, host: 10.0.0.1, port: 4222 }
 #   - { id: n2, host: 10.0.0.2, port: 4222 }
 #   - { id: n3, host: 10.0.0.3, port: 4222 }
+#
+# Nodes beyond loopback need TLS, or `insecure_peers: true` on a trusted network. Create the files
+# with `wiber tls generate`, and let the user wiber read this node's key.
+#
+# tls:
+#   ca_file: /etc/wiber/certs/ca.pem
+#   cert_file: /etc/wiber/certs/{node}.pem
+#   key_file: /etc/wiber/certs/{node}.key
+# authorization:
+#   users:
+#     - { user: alice, password: "", role: admin }   # Insert the hash from `wiber passwd`.
 
 # On `systemctl stop`, clients get this long to move to other nodes. Keep the duration at least
 # 15 seconds below the unit's TimeoutStopSec, which is 150 seconds.

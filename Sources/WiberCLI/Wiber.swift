@@ -37,7 +37,10 @@ struct Wiber: AsyncParsableCommand {
                     ConfigCommand.self, UpgradeCommand.self,
                 ]
             ),
-            CommandGroup(name: "Security", subcommands: [TLSCommand.self, PasswordCommand.self, NKeyCommand.self]),
+            CommandGroup(
+                name: "Security",
+                subcommands: [TLSCommand.self, PasswordCommand.self, NKeyCommand.self]
+            ),
             CommandGroup(
                 name: "Storage",
                 subcommands: [

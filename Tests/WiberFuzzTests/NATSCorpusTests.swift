@@ -13,7 +13,9 @@ struct NATSCorpusTests {
     }
 
     private func lines(of name: String) throws -> [Substring] {
-        let file = URL(filePath: #filePath).deletingLastPathComponent().appending(path: name)
+        let file = URL(filePath: #filePath).deletingLastPathComponent().appending(
+            path: "Corpus/" + name
+        )
         return try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
     }
 

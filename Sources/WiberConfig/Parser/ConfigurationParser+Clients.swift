@@ -5,10 +5,11 @@ import Yams
 /// The limits on clients, and the record of the other settings that a reload compares.
 extension ConfigurationParser {
     /// The top-level keys that SIGHUP reloads.
-    static let reloadedKeys = accessKeys + [
-        "client_memory", "max_payload", "max_connections", "max_pending", "ping_interval",
-        "max_topics",
-    ]
+    static let reloadedKeys =
+        accessKeys + [
+            "client_memory", "max_payload", "max_connections", "max_pending", "ping_interval",
+            "max_topics",
+        ]
 
     /// Reads the limits; `topicCount` is the number of topics that the file lists.
     mutating func parseClientLimits(_ fields: [String: Node], topicCount: Int) -> ClientLimits {

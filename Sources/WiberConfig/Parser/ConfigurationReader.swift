@@ -60,7 +60,11 @@ struct ConfigurationReader {
     ///
     /// With `hasSecrets`, an unknown key is not shown, because YAML reads `password:x` as a key.
     mutating func fields(
-        _ node: Node, _ what: String, known: [String], hasSecrets: Bool = false) -> [String: Node]? {
+        _ node: Node,
+        _ what: String,
+        known: [String],
+        hasSecrets: Bool = false
+    ) -> [String: Node]? {
         guard let mapping = node.mapping else {
             error(
                 node,

@@ -79,7 +79,9 @@ package struct ServerArguments: Sendable {
             }
             guard flag.hasPrefix("-") else {
                 // The argument may be a password without its flag, or the rest of one.
-                let isSecret = overrides.contains { ["user", "password", "token"].contains($0.key) }
+                let isSecret = overrides.contains {
+                    ["user", "password", "token"].contains($0.key)
+                }
                 let shown = isSecret ? "number \(arguments.count - rest.count)" : "'\(argument)'"
                 throw OptionError("Unexpected argument \(shown). See nats-server --help.")
             }

@@ -89,7 +89,9 @@ struct Reloader: Sendable {
         let old = host.authenticator.policy
         // A file that was cut short is often still valid, and must not open a running node.
         guard policy.isEnabled || !old.isEnabled else {
-            logger.warning("the old users stay in force: turning authentication off needs a restart")
+            logger.warning(
+                "the old users stay in force: turning authentication off needs a restart"
+            )
             return false
         }
         host.reload(policy)

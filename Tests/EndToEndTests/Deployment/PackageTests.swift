@@ -95,7 +95,7 @@ extension EndToEnd {
                 let file = folder.appending(path: "wiber.yaml")
                 try Data(block.joined(separator: "\n").utf8).write(to: file)
                 let check = try Command.wiber(["config", "check", file.path])
-                #expect(check.isSuccess, "\(check.errors)")
+                #expect(check.isSuccess && !check.output.contains("warning"), "\(check)")
             }
         }
     }

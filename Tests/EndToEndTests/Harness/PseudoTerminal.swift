@@ -32,13 +32,15 @@ final class PseudoTerminal {
         close(controller)
     }
 
+    /// The output up to the last ``waitFor(_:)``.
+    var screen: String { String(decoding: received, as: UTF8.self) }
+
     /// Waits until the terminal has shown `text`.
     func waitFor(_ text: String) throws {
         try eventually("the terminal shows \(text)") {
             var buffer = [UInt8](repeating: 0, count: 4_096)
             let count = read(controller, &buffer, buffer.count)
             received += buffer.prefix(max(0, count))
-            let screen = String(decoding: received, as: UTF8.self)
             guard screen.contains(text) else {
                 throw UnexpectedReply(request: "the terminal", reply: screen)
             }

@@ -159,6 +159,65 @@ extension EndToEnd {
             #expect(try server.end(SIGTERM) == .code(0))
         }
 
+        @Test func `users close both ports, and SIGHUP replaces them`() throws {
+            let dropIn = try DropIn()
+            let http = try FreePorts.take(1)[0]
+            try dropIn.write("authorization { token: first-secret, timeout: 60 }", to: "n.conf")
+            let (server, port) = try dropIn.start("-c", "n.conf", "-DV", "-m", "\(http)")
+            func connect(_ token: String) throws -> NATSSocket {
+                try NATSSocket(port: port, connect: "CONNECT {\"auth_token\":\"\(token)\"}\r\n")
+            }
+            let client = try connect("first-secret")
+            #expect(throws: (any Error).self) { try connect("second-secret") }
+            let probe = try HTTP.get("/varz", port: http)
+            #expect(probe.status == 200 && probe.text.hasPrefix("{}"))
+            #expect(try HTTP.get("/api/topics", port: http).status == 401)
+            let headers = ["Host: 127.0.0.1", "Authorization: Bearer first-secret"]
+            #expect(
+                try HTTP.send("GET /varz", headers: headers, port: http).text.contains("in_msgs")
+            )
+
+            try dropIn.write("authorization { token: second-secret, timeout: 60 }", to: "n.conf")
+            server.signal(SIGHUP)
+            #expect(try client.isClosed(within: .seconds(30)))
+            _ = try connect("second-secret")
+
+            try dropIn.write("", to: "n.conf")
+            server.signal(SIGHUP)
+            try eventually("the warning") { try dropIn.read("1.err").contains("old users stay") }
+            #expect(throws: (any Error).self) { try NATSSocket(port: port) }
+            #expect(try server.end(SIGTERM) == .code(0))
+            #expect(try !dropIn.read("1.err").contains("-secret"))
+        }
+
+        @Test func `client certificates are verified, and can select the user`() throws {
+            let dropIn = try DropIn()
+            let scratch = try Cluster(nodes: 1)
+            try scratch.succeed(
+                "wiber tls generate --config cluster.yaml --out '\(dropIn.path(""))'"
+                    + " --client alice --client bob"
+            )
+            func admits(_ name: String?, _ port: Int) throws -> Bool {
+                let own = name.map { ["--tlscert", $0 + ".pem", "--tlskey", $0 + ".key"] } ?? []
+                let ping = ["ping", "--count", "1", "-s", "127.0.0.1:\(port)", "--tlsca", "ca.pem"]
+                return try Command.run([Settings.binary()] + ping + own, folder: dropIn.folder)
+                    .isSuccess
+            }
+            let files = "cert_file: n1.pem, key_file: n1.key, ca_file: ca.pem, timeout: 60"
+            try dropIn.write("tls { \(files) }", to: "n.conf")
+            let http = scratch.nodes[0].httpPort
+            let (first, port) = try dropIn.start("-c=n.conf", "--tlsverify", "-m=\(http)")
+            #expect(try [admits("bob", port), admits(nil, port)] == [true, false])
+            #expect(try HTTP.get("/api/topics", port: http).status == 401)
+            try first.end(SIGTERM)
+
+            let users = "authorization { timeout: 60, users: [{ user: 'CN=alice' }] }"
+            try dropIn.write("tls { \(files), verify_and_map: true }\n\(users)", to: "n.conf")
+            let (second, next) = try dropIn.start("-c=n.conf")
+            #expect(try [admits("alice", next), admits("bob", next)] == [true, false])
+            try second.end(SIGTERM)
+        }
+
         @Test func `a failed start exits with status 1 and nats-server's words`() throws {
             let dropIn = try DropIn()
             let (server, port) = try dropIn.start()

@@ -1,0 +1,121 @@
+import Foundation
+import Glibc
+import Testing
+
+extension EndToEnd {
+    @Suite("The security guide and its commands")
+    struct SecurityGuideTests {
+        private static let password = "correct horse battery"
+
+        /// Runs the `sh` blocks in order, with free ports and with timeouts for a busy machine.
+        ///
+        /// A block must succeed, unless a `text` block follows it with the error to expect.
+        @Test func `the guide secures three nodes as printed`() throws {
+            let cluster = try Cluster(nodes: 3)
+            let log = cluster.folder.appending(path: "up.log")
+            var launcher: ChildProcess?
+            defer { _ = try? launcher?.end(SIGTERM) }
+            let blocks = try page(for: cluster).matches(of: /(?s)```(\w+)\n(.*?)```/)
+                .map { (String($0.1), String($0.2)) }
+            for ((language, script), next) in zip(blocks, blocks.dropFirst() + [("", "")])
+            where language == "sh" {
+                if script.hasPrefix("wiber cluster up") {
+                    let words = script.split(whereSeparator: \.isWhitespace).map(String.init)
+                    launcher = try ChildProcess(
+                        [try Settings.binary()] + words.dropFirst() + ["--console-port", "0"],
+                        folder: cluster.folder,
+                        output: log,
+                        errors: log
+                    )
+                    try wait(for: "Try this in another terminal", in: log)
+                    continue
+                }
+                let command = try run(script, on: cluster)
+                let isRight = next.0 == "text" ? command.output == next.1 : command.isSuccess
+                #expect(isRight, "\(script)\(command.output)")
+                for node in cluster.nodes where script.contains("kill -HUP") {
+                    let path = "wiber-data/\(node.id)/logs/console.log"
+                    try wait(
+                        for: "configuration reloaded",
+                        in: cluster.folder.appending(path: path)
+                    )
+                }
+            }
+            #expect(try run("wiber history orders", on: cluster).output.contains("order 1"))
+            try cluster.succeed("grep -q alice wiber-data/n*/logs/audit.log")
+            let secrets = #"-e "$WIBER_PASSWORD" -e "$METRICS_TOKEN" -e '$2a$' -f shop.nk"#
+            let leaks = try run("grep -rF \(secrets) up.log wiber-data/n*/logs", on: cluster)
+            #expect(leaks.exit == .code(1), "\(leaks.output)")
+        }
+
+        private func page(for cluster: Cluster) throws -> String {
+            let file = Settings.projectRoot.appending(path: "docs/security.md")
+            var text = try String(contentsOf: file, encoding: .utf8)
+            for (port, node) in zip(9_101..., cluster.nodes) {
+                let ports = "\(node.port), rpc_port: \(node.rpcPort), http_port: \(node.httpPort)"
+                text.replace(" \(port) }", with: " \(ports) }")
+                text.replace(":\(port)", with: ":\(node.port)")
+            }
+            return text.replacing("\ntls:\n", with: "\nauth_timeout: 1m\ntls:\n  timeout: 1m\n")
+        }
+
+        /// Keeps exported variables between scripts, and answers a prompt with the password.
+        private func run(_ script: String, on cluster: Cluster) throws -> Command {
+            try cluster.shell(
+                """
+                touch variables && source ./variables
+                trap 'export -p >variables' EXIT
+                exec <<<'\(Self.password)'
+                set -eo pipefail
+                \(script)
+                """
+            )
+        }
+
+        private func wait(for text: String, in file: URL) throws {
+            try eventually("\(file.lastPathComponent) says '\(text)'", within: .seconds(60)) {
+                try String(contentsOf: file, encoding: .utf8).contains(text)
+            }
+        }
+
+        @Test func `a peer port beyond loopback needs TLS or explicit consent`() throws {
+            let cluster = try Cluster(nodes: 1)
+            let serve = ["serve", "--config", cluster.configuration.path, "--listen", "0.0.0.0"]
+            let refused = try Command.wiber(serve)
+            #expect(refused.exit == .code(1) && refused.errors.contains("without peer TLS"))
+            let node = try BackgroundCommand(serve, environment: ["WIBER_INSECURE_PEERS": "1"])
+            try node.wait(forNote: "Server is ready")
+            try node.process.end(SIGKILL)
+            try cluster.succeed("sed -i s/127.0.0.1/192.0.2.1/ cluster.yaml")
+            try cluster.expectFailure("wiber cluster up --config cluster.yaml", saying: "peer TLS")
+            #expect(try cluster.succeed("wiber config check cluster.yaml").contains("peer TLS"))
+        }
+
+        @Test func `passwd never shows the password, and refuses one that bcrypt would cut`() throws
+        {
+            for (repeated, result) in [("hunter2", "$2a$04$"), ("hunter3", "differ")] {
+                let terminal = try PseudoTerminal(["passwd", "--cost", "4"])
+                try terminal.waitFor("Password: ")
+                try terminal.type("hunter2\n\(repeated)\n")
+                try terminal.waitFor(result)
+                #expect(!terminal.screen.contains("hunter"))
+            }
+            for input in ["", "a\0b", String(repeating: "a", count: 73)] {
+                #expect(
+                    try Command.wiber(["passwd"], input: input).errors.contains("1 to 72 bytes")
+                )
+            }
+            let argument = try Command.wiber(["passwd", "hunter2"])
+            #expect(!argument.isSuccess && !argument.errors.contains("hunter2"))
+        }
+
+        @Test func `nkey writes a private seed file, and never replaces it`() throws {
+            let scratch = try Cluster(nodes: 1)
+            let key = try scratch.succeed("umask 0; wiber nkey generate a.nk")
+            #expect(key.wholeMatch(of: /U[A-Z2-7]{55}\n/) != nil)
+            try scratch.expectFailure("wiber nkey generate a.nk", saying: "File exists")
+            #expect(try scratch.succeed("wiber nkey show a.nk; stat -c %a a.nk") == key + "600\n")
+            try scratch.expectFailure("wiber nkey show cluster.yaml", saying: "no valid user seed")
+        }
+    }
+}

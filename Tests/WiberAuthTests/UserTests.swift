@@ -1,0 +1,34 @@
+import Testing
+import WiberAuth
+
+@Suite("Users")
+struct UserTests {
+    private let alice = User(name: "alice", proof: .password(Secret("hunter2")))
+
+    @Test func `no description of a policy shows a secret`() {
+        let policy = AccessPolicy(users: [alice])
+        var text = "\(policy) \(String(reflecting: policy))"
+        dump(policy, to: &text)
+        #expect(text.contains("alice") && !text.contains("hunter2"))
+    }
+
+    @Test func `a login outlives a change of role, but not of credentials`() {
+        var changed = alice
+        changed.role = .admin
+        #expect(AccessPolicy(users: [changed]).current(alice) == changed)
+        changed.proof = .token(Secret("hunter2"))
+        #expect(AccessPolicy(users: [changed]).current(alice) == nil)
+        #expect(AccessPolicy(users: []).current(alice) == nil)
+    }
+
+    @Test func `CVE-2026-33248: certificate names are compared by their parts`() {
+        #expect(CertificateName("cn=a, o=b") == CertificateName("CN=a,O=b"))
+        #expect(CertificateName("CN=a+O=b") == CertificateName("O=b+CN=a"))
+        let distinct = ["CN=a,O=b", #"CN=a\,O=b"#, "CN=a+O=b", "O=b,CN=a", "CN=a", "CN=A", "a"]
+        #expect(Set(distinct.compactMap { CertificateName($0) }).count == distinct.count)
+        #expect(CertificateName("spiffe://a/b=c") == .uri("spiffe://a/b=c"))
+        for text in ["", "=a", "CN=a,", "CN=a,b", #"CN=a\"#] {
+            #expect(CertificateName(text) == nil)
+        }
+    }
+}

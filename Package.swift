@@ -145,6 +145,7 @@ let package = Package(
         pure(
             "WiberCluster",
             [
+                "WiberAuth",
                 "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberReplica",
                 "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
                 "WiberWire",
@@ -187,6 +188,7 @@ let package = Package(
         pure(
             "WiberNode",
             [
+                "WiberAuth",
                 "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
                 "WiberDelivery", "WiberFrontend", "WiberLog", "WiberMeta", "WiberRaft",
                 "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams",
@@ -455,6 +457,7 @@ let package = Package(
         tests(
             "WiberNodeTests",
             [
+                "WiberAuth",
                 "TestDisk", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
                 "WiberConsumer", "WiberFrontend", "WiberJetStream", "WiberLog", "WiberMeta",
                 "WiberNode", "WiberRaft", "WiberRepair", "WiberReplica", "WiberShard",
@@ -514,7 +517,7 @@ let package = Package(
         tests(
             "WiberWireTests",
             [
-                "WiberBase", "WiberWire",
+                "WiberBase", "WiberFuzz", "WiberWire",
             ]
         ),
         tests(

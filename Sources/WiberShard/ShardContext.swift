@@ -13,6 +13,8 @@ package final class ShardContext {
     package let clock: NodeClock
     /// The monotonic time at which the shard was created.
     package let startedAt: Instant
+    /// The `server_id` that clients see, which is the fingerprint of the store ID.
+    package private(set) var serverID = ""
 
     @exclusivity(unchecked) package private(set) var limits: NodeLimits
     /// This node's number, which changes only when a new node joins a cluster.
@@ -59,6 +61,7 @@ package final class ShardContext {
         random = RandomSource(seed: seed)
         selfID = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID
         nextToken = Self.firstToken(superblock)
+        serverID = fingerprint(of: superblock.storeID).description
         if Mutant.nodeNumberListed.isOn { selfID = configuration.nodeID }
         if Mutant.requestsNumberedAnew.isOn { nextToken = 1 }
     }
@@ -130,6 +133,13 @@ package final class ShardContext {
     /// Queues an effect, which the host performs after the turn.
     package func emit(_ effect: ShardEffect) { pendingEffects.append(effect) }
 
+    /// Removes the queued effects that `perform` has handled, so that the host does not get them.
+    ///
+    /// `perform` is called in the order of the queue, and must not emit effects.
+    package func removeEffects(where perform: (ShardEffect) -> Bool) {
+        pendingEffects = pendingEffects.filter { !perform($0) }
+    }
+
     /// Queues a line for the node's log.
     package func trace(
         _ level: TraceEvent.Level,
@@ -179,6 +189,17 @@ package final class ShardContext {
     package func newDialedConnection() -> ConnectionID {
         defer { nextDialedConnection += 2 }
         return ConnectionID(rawValue: nextDialedConnection)
+    }
+
+    /// A digest of a cluster or store ID, which strangers may see; zero stays zero.
+    ///
+    /// Without peer TLS, the ID itself is enough to pose as a node.
+    package func fingerprint(of id: UniqueID) -> UniqueID {
+        guard id != .zero else { return .zero }
+        var bytes: [UInt8] = []
+        id.encode(into: &bytes)
+        let digest = bytes.withUnsafeBytes(digester)
+        return UniqueID(high: digest.high, low: digest.low)
     }
 
     /// Gives each incarnation of each data directory its own range of tokens.

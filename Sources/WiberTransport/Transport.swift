@@ -5,12 +5,14 @@ package import WiberStorage
 package final class Transport {
     package let peers: PeerTable
     package let links: PeerTransport
+    package let tunnels: PeerTunnels
     package let detector: FailureDetector
     package let clients: ClientTable
 
     package init(_ shard: ShardContext, _ storage: Storage) {
         peers = PeerTable(shard)
         links = PeerTransport(shard, peers)
+        tunnels = PeerTunnels(shard, peers, links)
         detector = FailureDetector(shard, storage, peers, links)
         clients = ClientTable(shard)
     }
@@ -18,14 +20,15 @@ package final class Transport {
     /// Sets the receiver of events.
     ///
     /// Call this once, before any other method.
-    package func connect(to delegate: any TransportDelegate) {
+    package func connect(to delegate: any TransportDelegate & TunnelDelegate) {
         peers.delegate = delegate
         links.delegate = delegate
+        tunnels.delegate = delegate
         detector.delegate = delegate
     }
 
     /// The metrics of all components.
     package var metrics: [Metric] {
-        links.metrics + detector.metrics + clients.metrics
+        links.metrics + tunnels.metrics + detector.metrics + clients.metrics
     }
 }

@@ -41,5 +41,5 @@ package protocol TransportDelegate: AnyObject {
     /// A peer's formation stage or the state of its disk has changed.
     func peerEligibilityChanged()
     /// A heartbeat has stated the cluster's feature level.
-    func peerAnnounced(_ level: FeatureLevel)
+    func peerAnnounced(_ level: FeatureLevel, by peerIndex: Int)
 }

@@ -78,13 +78,13 @@ struct Bootstrap {
     /// left. `isConnected` tells whether a voter is up with its registered data directory.
     func refusal(
         of name: String,
-        registeredStore: UniqueID,
+        serverID: UniqueID,
         voters: Configuration?,
         isConnected: (NodeID) -> Bool
     ) -> String {
         let cause =
-            "Node \(name) is registered with a different data directory (store"
-            + " \(registeredStore)). Restore that directory"
+            "Node \(name) is registered with a different data directory (server ID"
+            + " \(serverID)). Restore that directory"
         let replace = "replace the node with `wiber cluster replace-node \(name)`."
         guard let voters, !voters.voters.isEmpty,
             !voters.isQuorum({ isConnected($0) && !emptied.contains($0) })

@@ -1,7 +1,7 @@
 package import WiberBase
 import WiberLog
 import WiberMeta
-import WiberShard
+package import WiberShard
 import WiberStorage
 import WiberTransport
 
@@ -45,6 +45,23 @@ package final class FeatureLevels {
             }
         }
         shard.trace(.info, "feature level raised", [("level", "\(level)")])
+    }
+
+    /// Activates the level that a peer has announced, or drops the link if it is not supported.
+    ///
+    /// One peer's word must not stop this node. If the cluster has that level, it refuses this
+    /// node's next handshake, and the health check reports the conflict.
+    ///
+    /// - Returns: `false` if the link was dropped.
+    @discardableResult
+    package func activate(_ level: FeatureLevel, announcedOn connection: ConnectionID) -> Bool {
+        guard level > log.store.superblock.level else { return true }
+        if let conflict = ownConflict(with: level) {
+            links.drop(connection, "\(conflict)")
+            return false
+        }
+        activate(level)
+        return true
     }
 
     /// The reason why the next level is not active yet, for the cluster status.

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberLog
 import WiberMeta
@@ -64,40 +65,61 @@ package final class Handshake {
 
     /// Answers a peer's handshake, and closes the connection if the peer is refused.
     package func receive(_ hello: Hello, _ connection: ConnectionID) {
+        // An impostor's claims must have no effect, so this check comes first.
+        if let text = certificateRefusal(of: hello, connection) {
+            return refuse(hello, .certificate, text, connection)
+        }
         let peerIndex = identify(hello)
-        let refusal = refusal(of: hello, peerIndex)
-        var reply: [UInt8] = []
+        guard let (code, text) = refusal(of: hello, peerIndex) else {
+            reply(to: hello, nil, "", connection)
+            if let peerIndex { accept(hello, from: peerIndex, connection) }
+            return
+        }
+        refuse(hello, code, text, connection)
+        if code == .unknownNode { membership.discoverNodes(hello) }
+        let ownCluster = log.store.superblock.clusterID
+        if ownCluster == .zero || hello.cluster == ownCluster {
+            if code == .level { noteConflict(with: hello.level) }
+        } else if hello.cluster != .zero {
+            noteForeign(hello)
+        }
+    }
+
+    private func refuse(_ hello: Hello, _ code: HelloRefusal, _ text: String, _ id: ConnectionID) {
+        reply(to: hello, code, text, id)
+        let facts = [("node", hello.node), ("why", text)]
+        shard.trace(TraceEvent.Level(code), "peer handshake rejected", facts)
+        shard.emit(.close(id, reason: text))
+    }
+
+    /// Sends the reply, which has this node's IDs only if the handshake is accepted.
+    private func reply(to hello: Hello, _ code: HelloRefusal?, _ text: String, _ id: ConnectionID) {
+        let own = log.store.superblock
         var body = HelloReply(
-            refusal: refusal?.code,
-            text: refusal?.text ?? "",
-            cluster: log.store.superblock.clusterID,
+            refusal: code,
+            text: text,
+            cluster: code == nil ? own.clusterID : shard.fingerprint(of: own.clusterID),
             node: shard.configuration.nodeName,
-            store: log.store.superblock.storeID,
-            incarnation: log.store.superblock.incarnation,
-            nodes: refusal == nil ? membership.nodeList(for: hello) : []
+            store: code == nil ? own.storeID : .zero,
+            incarnation: code == nil ? own.incarnation : 0,
+            nodes: code == nil ? membership.nodeList(for: hello) : []
         )
         body.wire = shard.configuration.wire
         body.levels = shard.configuration.levels
         body.level = meta.level
         body.software = shard.configuration.version
-        FrameWriter.write(.helloReply(body), sequence: 0, into: &reply)
-        shard.emit(.write(connection, reply))
-        if let refusal {
-            if refusal.code == .unknownNode { membership.discoverNodes(hello) }
-            let ownCluster = log.store.superblock.clusterID
-            if ownCluster != .zero, hello.cluster != .zero, hello.cluster != ownCluster {
-                noteForeign(hello)
-            }
-            if refusal.code == .level { noteConflict(with: hello.level) }
-            let level = TraceEvent.Level(refusal.code)
-            shard.trace(
-                level,
-                "peer handshake rejected",
-                [("node", hello.node), ("why", refusal.text)]
-            )
-            return shard.emit(.close(connection, reason: refusal.text))
-        }
-        if let peerIndex { accept(hello, from: peerIndex, connection) }
+        var bytes: [UInt8] = []
+        FrameWriter.write(.helloReply(body), sequence: 0, into: &bytes)
+        shard.emit(.write(id, bytes))
+    }
+
+    /// The reason to refuse a sender whose certificate is not for the node that it names, or `nil`.
+    private func certificateRefusal(of hello: Hello, _ connection: ConnectionID) -> String? {
+        let name = links.certifiedName(of: connection)
+        guard shard.configuration.tls.peers != nil, name != hello.node else { return nil }
+        let presented = name.map { "the certificate of \($0)" } ?? "no node certificate"
+        return "Node \(hello.node) presented \(presented). Set its cert_file to a certificate"
+            + " that was issued for \(hello.node)."
     }
 
     /// Makes `connection` the peer's incoming link, and records the contents of `hello`.
@@ -213,8 +235,8 @@ package final class Handshake {
             return (
                 .otherCluster,
                 "The data directory of \(hello.node) belongs to cluster \(hello.cluster),"
-                    + " not to cluster \(ownCluster). Start \(hello.node) with its own data"
-                    + " directory."
+                    + " not to the cluster of \(shard.configuration.nodeName). Start"
+                    + " \(hello.node) with its own data directory."
             )
         }
         if ownCluster == .zero, hello.cluster == .zero,
@@ -242,7 +264,7 @@ package final class Handshake {
         formation.bootstrap.recordHandshake(by: id, hasOwnStore: false)
         return formation.bootstrap.refusal(
             of: hello.node,
-            registeredStore: bound,
+            serverID: shard.fingerprint(of: bound),
             voters: groups.meta.raft?.configuration,
             isConnected: peers.isConnected
         )
@@ -356,7 +378,7 @@ package final class Handshake {
         peers[peerIndex].storeID = reply.store
         peers[peerIndex].formation = reply.cluster == .zero ? .none : .committed
         recordVersions(reply.wire, reply.levels, reply.software, from: peerIndex)
-        levels.activate(reply.level)
+        guard levels.activate(reply.level, announcedOn: connection) else { return }
         linkOpened(peerIndex, connection, isSameIncarnation: isSameIncarnation)
     }
 
@@ -412,7 +434,7 @@ package final class Handshake {
             // peers refuse it, or if no peer accepts it for a while. Ignore a peer that has no
             // registered store or is from a former cluster: that peer has the wrong data itself.
             guard meta.state.node(peers[peerIndex].id)?.storeID != .zero,
-                !meta.state.formerClusters.contains(reply.cluster)
+                !meta.state.formerClusters.map(shard.fingerprint).contains(reply.cluster)
             else { return }
             peers[peerIndex].refusedAsForeign = true
             let others = peers.present.filter { $0.id != shard.selfID }
@@ -424,7 +446,7 @@ package final class Handshake {
                 shard.emit(.fatal(text))
             }
         // Keep trying: an operator may be about to add the node or fix the configuration.
-        case .unknownNode, .otherNodes: joinRefusal = text
+        case .unknownNode, .otherNodes, .certificate: joinRefusal = text
         case .level: noteConflict(with: reply.level)
         case .version:
             if !peers.contains(where: { $0.openLink != nil }) { versionRefusal = text }

@@ -1,9 +1,7 @@
 import WiberBase
 import WiberCluster
-import WiberLog
 import WiberReplica
 import WiberShard
-import WiberStorage
 import WiberStreams
 import WiberTopic
 import WiberTransport
@@ -12,7 +10,6 @@ import WiberWire
 /// Counts streams and consumers for the HTTP API, without asking another node.
 package final class JetStreamMonitor {
     private let shard: ShardContext
-    private let log: LogScheduler
     private let peers: PeerTable
     private let groups: GroupTable
     private let reports: TopicReports
@@ -20,7 +17,6 @@ package final class JetStreamMonitor {
 
     init(_ lower: FrontendDependencies) {
         shard = lower.shard
-        log = lower.storage.log
         peers = lower.transport.peers
         groups = lower.replicas.groups
         reports = lower.cluster.reports
@@ -39,7 +35,7 @@ package final class JetStreamMonitor {
     /// The totals over the topics of which this node has a replica, as nats-server counts them.
     package func summary() -> JetStreamSummary {
         var summary = JetStreamSummary(
-            serverID: "\(log.store.superblock.storeID)",
+            serverID: shard.serverID,
             now: shard.time.wall,
             settings: shard.configuration.jetStream,
             storageMax: shard.configuration.diskQuota,

@@ -1,7 +1,5 @@
 import WiberBase
-import WiberLog
 import WiberShard
-import WiberStorage
 import WiberSubject
 import WiberTransport
 package import WiberWire
@@ -9,7 +7,6 @@ package import WiberWire
 /// Serves the monitoring pages of nats-server: `/varz`, `/connz`, `/subsz` and `/routez`.
 package final class NATSMonitor {
     private let shard: ShardContext
-    private let log: LogScheduler
     private let peers: PeerTable
     private let sessions: SessionTable
     private let router: NATSRouter
@@ -29,7 +26,6 @@ package final class NATSMonitor {
         _ jetStream: JetStreamMonitor
     ) {
         shard = lower.shard
-        log = lower.storage.log
         peers = lower.transport.peers
         self.sessions = sessions
         self.router = router
@@ -187,7 +183,7 @@ package final class NATSMonitor {
     package func varzJSON(_ process: ProcessFacts) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
-            json.field("server_id", "\(log.store.superblock.storeID)")
+            json.field("server_id", shard.serverID)
             json.field("server_name", shard.configuration.serverName)
             json.field("version", ServerInfo.protocolVersion)
             json.field("wiber_version", shard.configuration.version)
@@ -306,7 +302,7 @@ package final class NATSMonitor {
             json.array("routes", open) { json, peer in
                 json.object { json in
                     json.field("rid", peer.openLink?.rawValue ?? 0)
-                    json.field("remote_id", "\(peer.storeID)")
+                    json.field("remote_id", "\(shard.fingerprint(of: peer.storeID))")
                     json.field("remote_name", peer.address.name)
                     json.field("did_solicit", true)
                     json.field("is_configured", true)
@@ -334,7 +330,7 @@ package final class NATSMonitor {
 
     /// Writes the fields with which `/connz`, `/subsz` and `/routez` begin.
     private func writeCommonFields(into json: inout JSONWriter) {
-        json.field("server_id", "\(log.store.superblock.storeID)")
+        json.field("server_id", shard.serverID)
         json.field("now", shard.time.wall)
     }
 

@@ -1,15 +1,12 @@
 import WiberBase
 import WiberJetStream
-import WiberLog
 import WiberShard
-import WiberStorage
 import WiberTransport
 import WiberWire
 
 /// Builds the INFO message, and sends it again when it changes.
 package final class InfoAnnouncer {
     private let shard: ShardContext
-    private let log: LogScheduler
     private let peers: PeerTable
     private let router: NATSRouter
 
@@ -23,7 +20,6 @@ package final class InfoAnnouncer {
 
     init(_ lower: FrontendDependencies, _ router: NATSRouter) {
         shard = lower.shard
-        log = lower.storage.log
         peers = lower.transport.peers
         self.router = router
     }
@@ -31,7 +27,7 @@ package final class InfoAnnouncer {
     /// Builds the INFO message for one client.
     func info(_ connection: ConnectionID, _ address: String) -> ServerInfo {
         var info = ServerInfo()
-        info.serverID = "\(log.store.superblock.storeID)"
+        info.serverID = shard.serverID
         info.serverName = shard.configuration.serverName
         info.version = shard.configuration.version
         info.cluster = shard.configuration.cluster

@@ -44,6 +44,23 @@ package final class SessionTable {
         return session
     }
 
+    /// Adds the session of a read that another node relays, unless this node accepts no clients.
+    ///
+    /// The other node has authorized its client, so the session is unrestricted.
+    package func openRelayed(_ connection: ConnectionID, address: String) -> Bool {
+        guard count < shard.limits.clients.connections, !shard.isLameDuck else { return false }
+        let session = open(connection, address: address)
+        session.isProxied = true
+        session.isProtocolUnknown = false
+        return true
+    }
+
+    /// Charges a relayed read for the output that waits in its tunnel.
+    package func chargeRelayed(_ connection: ConnectionID, backlog: Int) {
+        guard let account = sessions[connection]?.account else { return }
+        clientMemory.charge(account) { $0.update(backlog: backlog, shared: 0, at: shard.now) }
+    }
+
     func remove(_ connection: ConnectionID) {
         sessions[connection] = nil
         clients.close(connection)

@@ -76,9 +76,6 @@ final class LineRequests {
         case .quit:
             sessions.reply(connection, Array("OK bye\r\n".utf8))
             sessions[connection]?.isQuitting = true
-        case .relayed:
-            sessions[connection]?.isProxied = true
-            sessions.reply(connection, Array("OK\r\n".utf8))
         case .connect:
             sessions.reply(
                 connection,

@@ -14,18 +14,6 @@ struct ProxiedRead {
         case subscription(SubscribeOptions)
     }
 
-    /// The progress of the connection to the replica.
-    enum Stage {
-        /// Waiting for INFO.
-        case dialed
-        /// `RELAYED` and the request were sent together.
-        ///
-        /// Waiting for the reply to `RELAYED`.
-        case handshakeSent
-        /// Waiting for the reply to the request, or for messages.
-        case established
-    }
-
     /// The client's connection.
     let session: ConnectionID
     let group: GroupID
@@ -36,20 +24,19 @@ struct ProxiedRead {
     ///
     /// It advances after each failure.
     var replica: Int
-    /// The node that was dialed.
+    /// The node that was asked.
     var node = NodeID.zero
     var attempts = 1
     /// The number of consecutive attempts that got no answer.
     var failures = 0
-    /// The earliest time at which the next replica may be dialed.
-    var nextDial = Instant.zero
+    /// The earliest time at which the next replica may be asked.
+    var nextAttempt = Instant.zero
 
-    var stage = Stage.dialed
     var inbox: [UInt8] = []
     /// Whether the client has received the `OK` for its subscription.
     var isAnswered = false
     let since: Instant
-    /// When the replica was dialed, or last sent data.
+    /// When the replica was asked, or last sent data.
     var lastHeard: Instant
     /// Whether a `PING` has been sent since ``lastHeard``.
     var isPinged = false

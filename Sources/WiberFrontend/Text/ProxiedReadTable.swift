@@ -1,6 +1,6 @@
 import WiberShard
 
-/// The proxied reads, by their connection to a replica, with an index by client.
+/// The proxied reads, by their tunnel to a replica, with an index by client.
 struct ProxiedReadTable {
     private(set) var all: [ConnectionID: ProxiedRead] = [:]
     private var bySession: [ConnectionID: Set<ConnectionID>] = [:]
@@ -32,7 +32,7 @@ struct ProxiedReadTable {
     /// The bytes of incomplete lines that replicas have sent for a client.
     func inboxBytes(of session: ConnectionID) -> Int { inboxBytes[session] ?? 0 }
 
-    /// The replica connections of a client's proxied reads, oldest first.
+    /// The tunnels of a client's proxied reads, oldest first.
     func connections(of session: ConnectionID) -> [ConnectionID] {
         (bySession[session] ?? []).sorted { $0.rawValue < $1.rawValue }
     }

@@ -1,27 +1,31 @@
 import WiberBase
 import WiberReplica
-package import WiberShard
+import WiberShard
 import WiberTime
 import WiberTransport
 import WiberWire
 
 /// Serves reads through another node when this node has no usable replica.
 ///
-/// Each read opens its own text-protocol connection to a node that has one, and forwards the
-/// replies to the client. If that node fails, the read moves to the next replica. A subscription
-/// resumes there after its last message.
+/// Each read opens its own tunnel to a node that has one, sends a request in the text protocol, and
+/// forwards the replies to the client. If that node fails, the read moves to the next replica. A
+/// subscription resumes there after its last message.
 package final class ReadProxy {
     private let shard: ShardContext
     private let peers: PeerTable
+    private let tunnels: PeerTunnels
     private let clients: ClientTable
     private let groups: GroupTable
     private let sessions: SessionTable
     private let router: NATSRouter
     private let subscriptions: TopicSubscriptions
 
-    /// The reads that have a connection to a replica.
+    private static let silenceText =
+        "No replica of this topic is responding. Try again when more nodes are up."
+
+    /// The reads that have a tunnel to a replica.
     private(set) var reads = ProxiedReadTable()
-    /// The reads that wait for ``retry()`` to dial a replica.
+    /// The reads that wait for ``retry()`` to ask a replica.
     private var waitingReads: [ProxiedRead] = []
 
     init(
@@ -32,6 +36,7 @@ package final class ReadProxy {
     ) {
         shard = lower.shard
         peers = lower.transport.peers
+        tunnels = lower.transport.tunnels
         clients = lower.transport.clients
         groups = lower.replicas.groups
         self.sessions = sessions
@@ -76,7 +81,7 @@ package final class ReadProxy {
         let leader = group.leader.flatMap { leader in
             group.replicas.firstIndex { $0.node == leader }
         }
-        dial(
+        askReplica(
             ProxiedRead(
                 session: session,
                 group: group.id,
@@ -97,7 +102,7 @@ package final class ReadProxy {
         else {
             return shard.emit(.close(session, reason: "the topic is served by another node"))
         }
-        dial(
+        askReplica(
             ProxiedRead(
                 session: session,
                 group: groups[slot].id,
@@ -152,20 +157,10 @@ package final class ReadProxy {
         }
     }
 
-    // MARK: Connections to replicas
+    // MARK: Tunnels to replicas
 
     /// Whether a connection leads to a replica on behalf of a client.
-    package func owns(_ connection: ConnectionID) -> Bool { reads[connection] != nil }
-
-    /// Pauses a new connection to a replica if its client is unwritable.
-    ///
-    /// The host reports writability only when it changes.
-    package func connected(_ connection: ConnectionID) {
-        guard let read = reads[connection], sessions[read.session]?.unwritableSince != nil else {
-            return
-        }
-        shard.emit(.setReading(connection, false))
-    }
+    func owns(_ connection: ConnectionID) -> Bool { reads[connection] != nil }
 
     /// Pauses or resumes reading from all replicas that serve a client.
     func setReading(_ isReading: Bool, for client: ConnectionID) {
@@ -179,25 +174,19 @@ package final class ReadProxy {
     ///
     /// The read is retried on the next replica. It fails if it is still unanswered and out of
     /// attempts or time.
-    package func connectionEnded(_ connection: ConnectionID) {
+    func connectionEnded(_ connection: ConnectionID) {
         guard var read = reads[connection] else { return }
         reads[connection] = nil
         guard sessions[read.session] != nil else { return }
         read.inbox = []
-        read.stage = .dialed
         read.replica += 1
         read.attempts += 1
         read.failures += 1
         if case .subscription = read.purpose, read.isAnswered {
             read.attempts = 1
-            read.nextDial = shard.now + backoff(of: read)
+            read.nextAttempt = shard.now + backoff(of: read)
         } else if read.attempts > 6 || shard.now.since(read.since) > peers.leaderWait {
-            return clients.fail(
-                read.session,
-                read.ticket,
-                .noLeader,
-                "No replica of this topic is responding. Try again when more nodes are up."
-            )
+            return fail(read, Self.silenceText)
         }
         waitingReads.append(read)
     }
@@ -205,7 +194,7 @@ package final class ReadProxy {
     /// Whether a read waits for ``retry()``.
     package var hasRetries: Bool { !waitingReads.isEmpty }
 
-    /// Dials a replica for each waiting read that is due.
+    /// Asks a replica for each waiting read that is due.
     package func retry() {
         let waiting = waitingReads
         waitingReads.removeAll()
@@ -214,8 +203,8 @@ package final class ReadProxy {
             let isFull =
                 read.isAnswered
                 && sessions.count + reads.count >= shard.limits.clients.connections
-            let isDue = read.nextDial <= shard.now && !isFull
-            if isDue { dial(read) } else { waitingReads.append(read) }
+            let isDue = read.nextAttempt <= shard.now && !isFull
+            if isDue { askReplica(read) } else { waitingReads.append(read) }
         }
     }
 
@@ -228,9 +217,12 @@ package final class ReadProxy {
                 continue
             }
             let silence = shard.now.since(read.lastHeard)
+            let (isConfirmed, isUp) = (tunnels.isConfirmed(connection), peers.isUp(read.node))
             // An archive may take long to answer a request.
-            let mayBeBusy = read.stage == .established && !read.isAnswered && peers.isUp(read.node)
-            if shard.now > read.lastHeard + peers.leaderWait + .seconds(1), !mayBeBusy {
+            let mayBeBusy = isConfirmed && !read.isAnswered && isUp
+            // Leave time for another replica if the node failed just before it was asked.
+            let isGone = !isConfirmed && !isUp && shard.now.since(read.since) < peers.leaderWait
+            if isGone || shard.now > read.lastHeard + peers.leaderWait + .seconds(1) && !mayBeBusy {
                 shard.emit(.close(connection, reason: "the proxied request timed out"))
                 connectionEnded(connection)
             } else if silence > .seconds(1), read.isAnswered, !read.isPinged {
@@ -240,22 +232,29 @@ package final class ReadProxy {
         }
     }
 
-    private func dial(_ read: ProxiedRead) {
+    private func askReplica(_ read: ProxiedRead) {
         guard let slot = groups.slotOfGroup[read.group], !groups[slot].replicas.isEmpty else {
             return fail(read, "The topic has no replica. Try again in a moment.")
         }
         let replicas = groups[slot].replicas
         // Skip this node's own replica, which is not a peer and may be under repair.
-        let next = [read.replica, read.replica + 1].lazy.compactMap { replica in
-            self.peers.index(of: replicas[replica % replicas.count])
+        let others = replicas.indices.map { (read.replica + $0) % replicas.count }
+            .filter { peers.index(of: replicas[$0]) != nil }
+        guard !others.isEmpty else { return serveLocally(read, slot) }
+        let linked = others.filter { tunnels.canReach(replicas[$0]) }
+        guard let replica = linked.first(where: { peers.isUp(replicas[$0]) }) ?? linked.first else {
+            return postpone(read, orFailWith: Self.silenceText)
         }
-        guard let peerIndex = next.first else { return serveLocally(read, slot) }
-        let connection = shard.newDialedConnection()
+        var read = read
+        (read.replica, read.node) = (replica, replicas[replica].node)
+        (read.lastHeard, read.isPinged) = (shard.now, false)
+        let connection = tunnels.open(to: read.node)
         reads[connection] = read
-        reads[connection]?.lastHeard = shard.now
-        reads[connection]?.node = peers[peerIndex].id
-        let address = peers[peerIndex].address
-        shard.emit(.dial(connection, node: address.name, host: address.host, port: address.port))
+        sendRequest(read, connection)
+        // The host reports writability only when it changes.
+        if sessions[read.session]?.unwritableSince != nil {
+            shard.emit(.setReading(connection, false))
+        }
     }
 
     /// Handles a read for which there is no other node to ask.
@@ -273,8 +272,13 @@ package final class ReadProxy {
             }
             return subscriptions.subscribe(read.session, slot, options)
         }
+        postpone(read, orFailWith: groups.unreadableText(slot))
+    }
+
+    /// Keeps a read for the next retry, unless it is unanswered and out of time.
+    private func postpone(_ read: ProxiedRead, orFailWith text: String) {
         guard read.isAnswered || shard.now.since(read.since) < peers.leaderWait else {
-            return fail(read, groups.unreadableText(slot))
+            return fail(read, text)
         }
         waitingReads.append(read)
     }
@@ -332,17 +336,9 @@ package final class ReadProxy {
 
     private func handleLine(_ line: [UInt8], _ read: inout ProxiedRead, _ connection: ConnectionID)
     {
-        if line.starts(with: "INFO ".utf8) {
-            // A later INFO reports that the topic was deleted. This node learns that from the meta
-            // log.
-            guard read.stage == .dialed else { return }
-            read.stage = .handshakeSent
-            return sendRequest(read, connection, prefix: "RELAYED\r\n")
-        }
-        if read.stage != .established {
-            // This is the reply to RELAYED, whose content does not matter.
-            read.stage = .established
-        } else if line.starts(with: "ERR ".utf8) {
+        // INFO reports that the topic was deleted. This node learns that from the meta log.
+        guard !line.starts(with: "INFO ".utf8) else { return }
+        if line.starts(with: "ERR ".utf8) {
             reads[connection] = read
             handleError(line, connection)
         } else if !line.starts(with: "PONG".utf8) {
@@ -406,10 +402,10 @@ package final class ReadProxy {
         clients.complete(read.session, read.ticket, line)
     }
 
-    private func sendRequest(_ read: ProxiedRead, _ connection: ConnectionID, prefix: String = "") {
+    private func sendRequest(_ read: ProxiedRead, _ connection: ConnectionID) {
         guard let slot = groups.slotOfGroup[read.group] else { return }
         let line = read.requestLine(groups[slot].configuration.name)
-        shard.emit(.write(connection, Array((prefix + line + "\r\n").utf8)))
+        shard.emit(.write(connection, Array((line + "\r\n").utf8)))
     }
 
     private func forwardLine(_ line: [UInt8], to session: ConnectionID) {

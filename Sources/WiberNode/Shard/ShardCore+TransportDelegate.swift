@@ -64,6 +64,7 @@ extension ShardCore: TransportDelegate {
         case .originRequest(let request): copies.receive(request, from: node)
         case .originReply(let reply): copies.receive(reply)
         case .gatewayResponse(let response): jetStream.gateway.receive(response)
+        case .tunnel(let frame): transport.tunnels.receive(frame, from: node)
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
         }
     }
@@ -80,12 +81,14 @@ extension ShardCore: TransportDelegate {
         broker.publisher.failForwards(to: node)
         jetStream.pulls.linkEnded(node)
         copies.linkEnded(node)
+        transport.tunnels.linkEnded(node)
     }
 
     package func incomingLinkEnded(_ node: NodeID) {
         broker.publisher.failForwards(to: node)
         jetStream.pulls.linkEnded(node)
         copies.linkEnded(node)
+        transport.tunnels.linkEnded(node)
         frontend.router.forgetInterest(of: node)
     }
 
@@ -93,6 +96,7 @@ extension ShardCore: TransportDelegate {
         broker.publisher.failForwards(to: transport.peers[peerIndex].id)
         jetStream.pulls.linkEnded(transport.peers[peerIndex].id)
         copies.linkEnded(transport.peers[peerIndex].id)
+        transport.tunnels.linkEnded(transport.peers[peerIndex].id)
         frontend.router.forgetPeer(peerIndex)
     }
 
@@ -118,5 +122,8 @@ extension ShardCore: TransportDelegate {
 
     package func peerEligibilityChanged() { cluster.meta.decideSoon() }
 
-    package func peerAnnounced(_ level: FeatureLevel) { cluster.levels.activate(level) }
+    package func peerAnnounced(_ level: FeatureLevel, by peerIndex: Int) {
+        guard let connection = transport.peers[peerIndex].incoming else { return }
+        cluster.levels.activate(level, announcedOn: connection)
+    }
 }

@@ -1,3 +1,4 @@
+import WiberAuth
 public import WiberBase
 import WiberBroker
 import WiberCluster
@@ -125,21 +126,15 @@ public final class ShardCore {
         shard.setTime(time)
         shard.markPendingWork()
         switch event {
+        case .identified(let connection, .node(let name)):
+            transport.links.certify(connection, as: name)
         case .clientOpened(let connection, let address, _):
             frontend.openSession(connection, address)
         case .identified, .authenticated, .accessReloaded: break
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
-        case .dialed(let connection):
-            guard frontend.proxy.owns(connection) else {
-                return transport.links.connected(connection)
-            }
-            frontend.proxy.connected(connection)
-        case .dialFailed(let connection, let reason):
-            guard frontend.proxy.owns(connection) else {
-                return transport.links.dialFailed(connection, reason)
-            }
-            frontend.proxy.connectionEnded(connection)
+        case .dialed(let connection): transport.links.connected(connection)
+        case .dialFailed(let connection, let reason): transport.links.dialFailed(connection, reason)
         case .closed(let connection, let wasReset):
             if !frontend.closed(connection) {
                 transport.links.closed(connection, wasReset: wasReset)
@@ -179,9 +174,8 @@ public final class ShardCore {
         shard.setTime(time)
         if frontend.receive(bytes, on: connection) {
             shard.markPendingWork()
-        } else if !transport.links.receive(bytes, on: connection) {
-            shard.markPendingWork()
-            frontend.receiveProxied(bytes, on: connection)
+        } else {
+            transport.links.receive(bytes, on: connection)
         }
     }
 
@@ -213,6 +207,7 @@ public final class ShardCore {
         consumers.endTurn()
         transport.clients.rotateTouched()
         frontend.endTurn()
+        transport.tunnels.flush()
         if !shutdown.isOver { storage.log.submitJobs() }
         transport.links.flush()
         storage.log.updateSealDeadline()

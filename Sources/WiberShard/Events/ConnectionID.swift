@@ -1,7 +1,7 @@
 /// Identifies a connection of a shard.
 ///
 /// The host assigns even numbers to accepted connections. The shard assigns odd numbers to the
-/// connections that it dials.
+/// connections that it dials, and to its tunnels.
 public struct ConnectionID: Hashable, Sendable, CustomStringConvertible {
     /// The number of the connection.
     public let rawValue: UInt64

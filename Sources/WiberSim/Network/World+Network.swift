@@ -84,19 +84,13 @@ extension World {
                 }
             }
             let accepted = other.accept()
-            let isPeerLink = port >= Machine.rpcPort
             let link = Link(
                 dialer: .node(machineIndex, epoch: machine.epoch, connection),
                 acceptor: .node(target, epoch: other.epoch, accepted),
-                isPeerLink: isPeerLink
+                isPeerLink: true
             )
             world.add(link)
-            world.handle(
-                target,
-                isPeerLink
-                    ? .peerAccepted(accepted, address: machine.name)
-                    : .clientOpened(accepted, address: machine.name)
-            )
+            world.handle(target, .peerAccepted(accepted, address: machine.name))
             world.send(.opened, on: link, from: 1)
         }
     }

@@ -85,7 +85,7 @@ package final class FailureDetector {
             peers[index].formation = heartbeat.formation
             delegate?.peerEligibilityChanged()  // The peer's store may be registered now.
         }
-        delegate?.peerAnnounced(heartbeat.level)
+        delegate?.peerAnnounced(heartbeat.level, by: index)
         peers.liveness.setDiskStalled(heartbeat.isDiskStalled, for: node)
         trackDiskStall(in: heartbeat, index)
         heartbeatsReceived += 1

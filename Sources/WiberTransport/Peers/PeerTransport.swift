@@ -14,12 +14,14 @@ package final class PeerTransport {
     unowned var delegate: (any TransportDelegate)?
 
     private static let handshakeTimeout = Instant.Span.seconds(5)
+    /// The longest reply to HELLO, in bytes, which has space for the node list.
+    private static let replyLengthMax = 128 << 10
 
     /// The node at the other end of each connection that this node has dialed.
     private var nodeOfOutgoing: [ConnectionID: NodeID] = [:]
     /// The connections that other nodes have opened to the peer port.
     private(set) var incoming: [ConnectionID: IncomingLink] = [:]
-    /// The readers of dialed connections, on which only replies to HELLO arrive.
+    /// The readers of dialed connections, until the reply to HELLO has arrived.
     private var outgoingReaders: [ConnectionID: FrameReader] = [:]
     /// A lower bound on the time of the next dial.
     package private(set) var nextDial = Instant.zero
@@ -55,7 +57,7 @@ package final class PeerTransport {
             peers[index].link = .dialing(connection)
             peers[index].dial.dueAt = shard.now
             nodeOfOutgoing[connection] = peers[index].id
-            outgoingReaders[connection] = FrameReader()
+            outgoingReaders[connection] = FrameReader(firstFrameMax: Self.replyLengthMax)
             let name = peers[index].address.name
             shard.emit(.dial(connection, node: name, host: address.host, port: port))
         }
@@ -154,6 +156,16 @@ package final class PeerTransport {
         incoming[connection] = IncomingLink(address: address, since: shard.now)
     }
 
+    /// Records the node ID in the certificate that the host has verified for a connection.
+    package func certify(_ connection: ConnectionID, as name: String) {
+        incoming[connection]?.certifiedName = name
+    }
+
+    /// The node ID in the certificate of an incoming connection; `nil` if it has none.
+    package func certifiedName(of connection: ConnectionID) -> String? {
+        incoming[connection]?.certifiedName
+    }
+
     /// Attributes all further frames on an incoming connection to a peer.
     package func identify(_ connection: ConnectionID, as index: Int) {
         incoming[connection]?.reader.version = peers[index].wireVersion
@@ -232,12 +244,18 @@ package final class PeerTransport {
     }
 
     /// Closes a connection that has violated the protocol, and logs the reason.
+    ///
+    /// Frames that have already arrived on it are ignored.
     package func drop(_ connection: ConnectionID, _ reason: String) {
         countBadFrame()
+        incoming[connection]?.isRefused = true
+        outgoingReaders[connection] = nil
+        let node = incoming[connection]?.node ?? nodeOfOutgoing[connection]
+        let peer = node.map(peers.name) ?? incoming[connection]?.address ?? "unknown"
         shard.trace(
             .warning,
             "connection dropped",
-            [("connection", "\(connection)"), ("why", reason)]
+            [("connection", "\(connection)"), ("why", reason), ("peer", peer)]
         )
         shard.emit(.close(connection, reason: reason))
     }
@@ -312,18 +330,19 @@ package final class PeerTransport {
 
     // MARK: Receiving
 
-    /// Takes bytes from a connection to or from another node.
-    ///
-    /// - Returns: `false` if the connection is not a peer link.
-    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) -> Bool {
-        if incoming[connection] != nil {
-            receiveIncoming(bytes, on: connection)
-            return true
+    /// Takes bytes from a connection to or from another node, and ignores any other connection.
+    package func receive(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
+        guard let link = incoming[connection] else {
+            shard.markPendingWork()
+            return receiveOutgoing(bytes, on: connection)
         }
-        guard nodeOfOutgoing[connection] != nil else { return false }
-        shard.markPendingWork()
-        receiveOutgoing(bytes, on: connection)
-        return true
+        // Take a stranger's bytes in small pieces, so that little is decoded behind a refused HELLO.
+        var rest = bytes[...]
+        while !rest.isEmpty, !link.isRefused, incoming[connection] === link {
+            let piece = link.node == nil ? rest.prefix(IncomingLink.helloLengthMax) : rest
+            rest = rest.dropFirst(piece.count)
+            receiveIncoming(UnsafeRawBufferPointer(rebasing: piece), link, connection)
+        }
     }
 
     /// Records that a node has announced its shutdown, so that closing its link is no failure.
@@ -331,40 +350,54 @@ package final class PeerTransport {
         if let index = peers.index(of: node) { peers[index].saidGoodbye = true }
     }
 
-    private func receiveIncoming(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
-        guard let link = incoming[connection], !link.isRefused else { return }
+    private func receiveIncoming(
+        _ bytes: UnsafeRawBufferPointer,
+        _ link: IncomingLink,
+        _ connection: ConnectionID
+    ) {
         var frames: [Frame] = []
         _ = link.reader.read(bytes, into: &frames)
-        let damage = link.reader.damage
-        defer { link.isRefused = damage != nil || link.node == nil && !frames.isEmpty }
         for frame in frames {
-            if case .heartbeat = frame {} else { shard.markPendingWork() }
-            if case .hello(let hello) = frame {
-                delegate?.received(hello, on: connection)
-            } else if let node = link.node, incoming[connection] === link {
-                peers.heardFrom(node)
-                shard.clock.merge(received: link.reader.stamp)
-                delegate?.received(frame, from: node)
-            } else {
-                return drop(connection, "the first frame is not HELLO")
-            }
+            handle(frame, link, connection)
+            guard !link.isRefused, incoming[connection] === link else { return }
         }
         // Part of a long frame on a slow link also shows that the sender is alive.
-        if frames.isEmpty, let node = link.node, incoming[connection] === link {
-            peers.heardFrom(node)
-        }
-        if let damage { drop(connection, "corrupt frame: \(damage)") }
+        if frames.isEmpty, let node = link.node { peers.heardFrom(node) }
+        if let damage = link.reader.damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
+    /// Handles a frame on an incoming link, which gets one HELLO and then keeps its identity.
+    private func handle(_ frame: Frame, _ link: IncomingLink, _ connection: ConnectionID) {
+        if case .heartbeat = frame {} else { shard.markPendingWork() }
+        guard let node = link.node else {
+            guard case .hello(let hello) = frame else {
+                return drop(connection, "the first frame is not HELLO")
+            }
+            delegate?.received(hello, on: connection)
+            if link.node == nil { link.isRefused = true }
+            return
+        }
+        if case .hello = frame { return drop(connection, "a second HELLO") }
+        if case .helloReply = frame { return drop(connection, "a reply without a HELLO") }
+        peers.heardFrom(node)
+        shard.clock.merge(received: link.reader.stamp)
+        delegate?.received(frame, from: node)
+    }
+
+    /// Reads the reply to HELLO, and ignores everything after it.
     private func receiveOutgoing(_ bytes: UnsafeRawBufferPointer, on connection: ConnectionID) {
         guard var reader = outgoingReaders.removeValue(forKey: connection) else { return }
         var frames: [Frame] = []
         _ = reader.read(bytes, into: &frames)
-        outgoingReaders[connection] = reader
-        for frame in frames {
-            if case .helloReply(let reply) = frame { delegate?.received(reply, on: connection) }
+        if case .helloReply(let reply)? = frames.first {
+            delegate?.received(reply, on: connection)
+        } else if !frames.isEmpty {
+            drop(connection, "the first frame is not a reply to HELLO")
+        } else if let damage = reader.damage {
+            drop(connection, "corrupt frame: \(damage)")
+        } else {
+            outgoingReaders[connection] = reader
         }
-        if let damage = reader.damage { drop(connection, "corrupt frame: \(damage)") }
     }
 
     // MARK: Metrics

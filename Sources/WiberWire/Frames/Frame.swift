@@ -56,6 +56,8 @@ public enum Frame: Sendable, Equatable {
     case originReply(OriginReply)
     /// Asks for a ``commandReply(_:)`` once the receiver has applied the meta log up to an index.
     case appliedRequest(request: UInt64, index: LogIndex)
+    /// A piece of a read that one node relays to another for a client.
+    case tunnel(TunnelFrame)
 }
 
 /// A heartbeat, which a node sends to each peer every 50 ms (docs/invariants.md, "Heartbeats").

@@ -96,6 +96,7 @@ enum FrameKind: UInt8 {
     case appliedRequest = 27
     case originRequest = 32
     case originReply = 33
+    case tunnel = 34
 
     /// Whether the frame belongs to the handshake, which precedes version negotiation.
     var isHandshake: Bool { self == .hello || self == .helloReply }

@@ -160,6 +160,7 @@ public struct FrameReader: Sendable {
         case .originRequest: return .originRequest(try OriginRequest.decode(&reader))
         case .originReply: return .originReply(try OriginReply.decode(&reader))
         case .gatewayResponse: return .gatewayResponse(try GatewayResponse.decode(&reader))
+        case .tunnel: return .tunnel(try TunnelFrame.decode(&reader))
         case .appliedRequest:
             return .appliedRequest(request: try reader.integer(), index: try reader.identifier())
         }

@@ -54,7 +54,7 @@ package enum FrameWalk {
             .readIndexReply, .createTopic, .topicReport, .repairRequest,
             .repairReply, .lostEntriesRequest, .interest, .routed,
             .originRequest, .originReply, .transferLeadership, .commandRequest, .commandReply,
-            .topicUse,
+            .topicUse, .tunnel,
             .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:
             .other
         }

@@ -37,6 +37,18 @@ public enum FrameWriter {
         end(start, &bytes)
     }
 
+    /// Returns a frame with valid checksums around any body, for the fuzzer and for tests.
+    ///
+    /// The result is empty if `kind` is not the number of a frame type.
+    package static func seal(kind: UInt8, body: [UInt8]) -> [UInt8] {
+        guard let kind = FrameKind(rawValue: kind) else { return [] }
+        var bytes: [UInt8] = []
+        let start = begin(kind, 0, WireVersions.supported.highest, &bytes)
+        bytes += body
+        end(start, &bytes)
+        return bytes
+    }
+
     private static func begin(
         _ kind: FrameKind,
         _ sequence: UInt32,
@@ -102,6 +114,7 @@ public enum FrameWriter {
         case .originReply: .originReply
         case .gatewayResponse: .gatewayResponse
         case .appliedRequest: .appliedRequest
+        case .tunnel: .tunnel
         }
     }
 
@@ -150,6 +163,7 @@ public enum FrameWriter {
         case .originRequest(let request): request.encode(into: &bytes)
         case .originReply(let reply): reply.encode(into: &bytes)
         case .gatewayResponse(let response): response.encode(into: &bytes)
+        case .tunnel(let frame): frame.encode(into: &bytes)
         case .appliedRequest(let request, let index):
             bytes.appendInteger(request)
             bytes.appendInteger(index.rawValue)

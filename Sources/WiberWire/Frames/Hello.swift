@@ -128,6 +128,8 @@ public enum HelloRefusal: UInt8, Sendable {
     case otherReceiver = 7
     /// One of the two nodes does not support the cluster's feature level.
     case level = 8
+    /// The sender's certificate was not issued for the node that it claims to be.
+    case certificate = 9
     /// A reason from a later release, which the reply's text explains.
     case unknown = 255
 }
@@ -139,12 +141,14 @@ public struct HelloReply: Sendable, Equatable {
     /// An explanation of the refusal for the operator.
     public var text: String
     /// The ID of the replying node's cluster, or zero if it is not formed yet.
+    ///
+    /// A refusal has only a fingerprint of the ID.
     public var cluster: UniqueID
     /// The replying node's ID in the configuration file.
     public var node: String
-    /// The ID of the replying node's data directory.
+    /// The ID of the replying node's data directory; zero in a refusal.
     public var store: UniqueID
-    /// The number of times that this data directory has been opened.
+    /// The number of times that this data directory has been opened; zero in a refusal.
     public var incarnation: UInt64
     /// The cluster's encoded node list if the handshake asked for it; otherwise empty.
     public var nodes: [UInt8]

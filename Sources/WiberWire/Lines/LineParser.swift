@@ -44,7 +44,6 @@ struct LineParser {
         case 0x53_5441_5453: return try stats()  // STATS
         case 0x4845_4c50: return try alone(.help, "HELP")
         case 0x5155_4954: return try alone(.quit, "QUIT")
-        case 0x52_454c_4159_4544: return try alone(.relayed, "RELAYED")
         case 0x43_4f4e_4e45_4354:  // CONNECT
             try checkControl()
             return .connect

@@ -21,8 +21,6 @@ public enum LineRequest {
     case help
     /// `QUIT`
     case quit
-    /// `RELAYED`: the connection is from another node, which proxies reads for its clients.
-    case relayed
     /// `CONNECT {…}`: the first line of a NATS client.
     case connect
 }

@@ -1,9 +1,12 @@
 import Testing
 import WiberBase
+import WiberShard
 import WiberTopic
+import WiberWire
 
 @testable import WiberFrontend
 @testable import WiberNode
+@testable import WiberTransport
 
 @Suite("Proxied reads on a node without a replica")
 struct ReadProxyTests {
@@ -22,6 +25,10 @@ struct ReadProxyTests {
 
     private func current(_ harness: NodeHarness, _ nodeIndex: Int) -> ProxiedRead? {
         harness.machines[nodeIndex].core?.frontend.proxy.reads.all.values.first
+    }
+
+    private func served(_ harness: NodeHarness) -> UInt64 {
+        harness.machines.reduce(0) { $0 + ($1.core?.metric("wiber_relays_served") ?? 0) }
     }
 
     /// The node to which a read is proxied.
@@ -53,7 +60,7 @@ struct ReadProxyTests {
         let (harness, nodeIndex) = try harness()
         let client = harness.connect(to: nodeIndex)
         harness.ask(client, "HISTORY news")
-        #expect(harness.run { current(harness, nodeIndex)?.stage == .handshakeSent })
+        #expect(harness.run { current(harness, nodeIndex) != nil })
         harness.isolate(nodeIndex)
         #expect(harness.answers(client).first?.hasPrefix("ERR NO_LEADER") == true)
         harness.heal()
@@ -66,6 +73,57 @@ struct ReadProxyTests {
         harness.cut(nodeIndex, try asked(harness, nodeIndex))
         #expect(harness.publish(node: 0, "news", "new") == 2)
         #expect(harness.run { subscriber.messages.count == 2 })
+    }
+
+    @Test func `a client cannot pose as a relaying node`() {
+        let replies = NodeHarness(nodes: 1).ask(node: 0, "RELAYED")
+        #expect(replies.first?.hasPrefix("ERR UNKNOWN_COMMAND") == true)
+    }
+
+    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    func `resets of either link lose no message and leave no session`(seed: UInt64) throws {
+        let (harness, nodeIndex) = try harness(seed: seed)
+        let (client, replicas) = (harness.connect(to: nodeIndex), harness.replicas("news"))
+        let publisher = harness.connect(to: replicas[0])
+        harness.ask(client, "SUB news 2")
+        #expect(harness.answers(client) == ["OK subscribed to news"])
+        for round in 0..<60 {
+            harness.ask(publisher, "PUB news \(round)")
+            harness.run(for: harness.microseconds(100...60_000))
+            let ends = [nodeIndex, replicas[round % 3]].shuffled(using: &harness.random)
+            harness.resetLinks(from: ends[0], to: ends[1])
+        }
+        harness.run(for: .seconds(6))
+        #expect(client.messages.map { Int($0.split(separator: " ")[2]) } == Array(2...61))
+        #expect(served(harness) == 1)
+        harness.disconnect(client)
+        harness.run(for: .milliseconds(100))
+        #expect(served(harness) == 0)
+    }
+
+    @Test func `a slow client pauses only its own tunnel, and tunnels share one window`() throws {
+        let (harness, nodeIndex) = try harness()
+        let leader = try #require(harness.leader("news"))
+        let server = try #require(harness.machines[leader].core)
+        let text = String(repeating: "x", count: 20_000)
+        for _ in 0..<70 { #expect(harness.publish(node: leader, "news", text) != nil) }
+        let clients = (0..<3).map { _ in harness.connect(to: nodeIndex) }
+        guard case .node(_, _, let slow)? = clients[0].link?.ends[1] else { return }
+        harness.linkDelay = .milliseconds(50)
+        for client in clients { harness.ask(client, "SUB news 1") }
+        harness.run(for: .milliseconds(2))
+        harness.handle(nodeIndex, .writable(slow, false))
+        var peak = 0
+        let isDone = harness.run {
+            peak = max(peak, server.transport.tunnels.bytesInFlight.values.max() ?? 0)
+            return clients.dropFirst().allSatisfy { $0.messages.count == 71 }
+        }
+        #expect(isDone && clients[0].messages.count < 71)
+        #expect(peak >= PeerTunnels.window && peak < PeerTunnels.window + TunnelFrame.bytesMax)
+        #expect(server.metric("wiber_client_memory_bytes") > 256 << 10)
+        harness.handle(nodeIndex, .writable(slow, true))
+        #expect(harness.run { clients[0].messages.count == 71 })
+        #expect(clients[0].messages == clients[1].messages)
     }
 
     @Test func `a subject resolves to its topic on every node`() throws {
@@ -83,15 +141,20 @@ struct ReadProxyTests {
 
     @Test func `a proxied request is not proxied again`() throws {
         let (harness, nodeIndex) = try harness()
-        let replies = harness.ask(
-            node: nodeIndex,
-            "RELAYED",
-            "HISTORY news",
-            "STATS news",
-            "SUB news"
+        var output: [UInt8] = []
+        harness.onPeerWrite = { _, _, bytes in
+            for case .tunnel(let frame) in [Frame](decoding: bytes) { output += frame.bytes }
+        }
+        var frame = TunnelFrame(tunnel: 1, isFromOpener: true)
+        frame.opens = true
+        frame.bytes = Array("HISTORY news\r\nSTATS news\r\nSUB news\r\n".utf8)
+        let link = try #require(
+            harness.machines[nodeIndex].core?.peers[(nodeIndex + 1) % 4].incoming
         )
-        #expect(replies.first == "OK" && replies.count == 4)
-        #expect(replies.dropFirst().allSatisfy { $0.hasPrefix("ERR NO_LEADER Topic news ") })
+        harness.receive(nodeIndex, link, [Frame.tunnel(frame)].encoded)
+        harness.run(for: .milliseconds(100))
+        let replies = output.split(separator: 10)
+        #expect(replies.count { $0.starts(with: "ERR NO_LEADER Topic news ".utf8) } == 3)
         #expect(current(harness, nodeIndex) == nil)
     }
 }

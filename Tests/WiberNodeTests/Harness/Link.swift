@@ -54,6 +54,8 @@ final class TestClient {
     var requests: [String] = []
     var isClosed = false
     var link: Link?
+    /// All bytes from a peer port; `nil` for a client, whose input is split into lines.
+    var rawInput: [UInt8]?
     private var rest: [UInt8] = []
 
     init(name: String, node: Int) {
@@ -65,6 +67,8 @@ final class TestClient {
     var waiting: Int { requests.count - replies.count }
 
     func receive(_ bytes: [UInt8]) {
+        rawInput? += bytes
+        guard rawInput == nil else { return }
         rest += bytes
         while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
             let line = String(decoding: rest[..<end], as: UTF8.self)

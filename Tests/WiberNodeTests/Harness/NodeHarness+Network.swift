@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberNode
 
@@ -25,6 +26,21 @@ extension NodeHarness {
         client.link = link
         add(link)
         handle(nodeIndex, .clientOpened(connection, address: client.name))
+        return client
+    }
+
+    /// Connects to the peer port of a running node, with the certificate of the node `name`.
+    func connectToPeerPort(of nodeIndex: Int, certifiedAs name: String?) -> TestClient {
+        let client = TestClient(name: "c\(nextClient())", node: nodeIndex)
+        let connection = accept(machines[nodeIndex])
+        let link = Link(
+            dialer: .client(client),
+            acceptor: .node(nodeIndex, epoch: machines[nodeIndex].epoch, connection)
+        )
+        (client.link, client.rawInput) = (link, [])
+        add(link)
+        handle(nodeIndex, .peerAccepted(connection, address: client.name))
+        if let name { handle(nodeIndex, .identified(connection, .node(name))) }
         return client
     }
 
@@ -100,7 +116,7 @@ extension NodeHarness {
     }
 
     func dial(_ nodeIndex: Int, _ connection: ConnectionID, _ port: Int) {
-        let target = port % 1_000
+        let target = port - 5_000
         onMachine(nodeIndex, after: microseconds(50...500)) { harness, machine in
             let other = harness.machines[target]
             guard other.core != nil, !harness.isCut(nodeIndex, target) else {
@@ -121,12 +137,11 @@ extension NodeHarness {
                 acceptor: .node(target, epoch: other.epoch, accepted)
             )
             harness.add(link)
-            harness.handle(
-                target,
-                port < 5_000
-                    ? .clientOpened(accepted, address: machine.name)
-                    : .peerAccepted(accepted, address: machine.name)
-            )
+            harness.handle(target, .peerAccepted(accepted, address: machine.name))
+            if harness.options.hasPeerTLS {
+                let name = machine.certifiedName ?? machine.name
+                harness.handle(target, .identified(accepted, .node(name)))
+            }
             harness.send(.opened, on: link, from: 1)
         }
     }
@@ -145,6 +160,7 @@ extension NodeHarness {
 
     func write(_ nodeIndex: Int, _ connection: ConnectionID, _ bytes: [UInt8]) {
         guard let (link, side) = find(nodeIndex, connection), !link.isClosed[side] else { return }
+        if side == 0, let peer = link.ends[1].node { onPeerWrite?(nodeIndex, peer, bytes) }
         send(.bytes(bytes), on: link, from: side)
     }
 

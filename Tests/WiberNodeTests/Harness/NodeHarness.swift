@@ -1,5 +1,6 @@
 import TestDisk
 import Testing
+import WiberAuth
 import WiberBase
 import WiberLog
 import WiberTopic
@@ -17,6 +18,8 @@ final class NodeHarness {
         var nodes = 3
         /// Whether the node of a one-node cluster has a peer port.
         var hasPeerPorts = true
+        /// Whether nodes present certificates to each other.
+        var hasPeerTLS = false
         var seed: UInt64 = 1
         var topics: [TopicConfiguration] = []
         var autoCreateTopics = true
@@ -70,6 +73,8 @@ final class NodeHarness {
     var linkDelay = Instant.Span.seconds(0)
     /// The duration of each disk read; `nil` for fast disks.
     var slowReads: Instant.Span?
+    /// Observes the frames that one machine sends to another.
+    var onPeerWrite: ((_ from: Int, _ to: Int, [UInt8]) -> Void)?
     private var events = EventQueue<Action>()
     private var clients = 0
 
@@ -208,6 +213,9 @@ final class NodeHarness {
             autoCreateTopics: options.autoCreateTopics,
             version: machines[nodeIndex].release.name
         )
+        if options.hasPeerTLS {
+            configuration.tls.peers = TLSSettings.Port(certificateFile: "", keyFile: "")
+        }
         configuration.forcesBootstrap = machines[nodeIndex].forcesBootstrap
         configuration.tags = machines[nodeIndex].tags
         configuration.diskQuota = options.diskQuota
@@ -465,6 +473,8 @@ final class Machine {
     let name: String
     /// The host name in its configuration; `nil` means the machine's name.
     var host: String?
+    /// The node ID in its certificate; `nil` means the machine's name.
+    var certifiedName: String?
     /// The number of machines that its configuration lists; `nil` means the initial nodes.
     var listed: Int?
     /// The tags in its configuration.

@@ -84,19 +84,16 @@ struct HostileTests {
         let victim = Int(seed) % 3
         guard let core = harness.machines[victim].core else { return }
         let sender = NodeID(UInt64((victim + 1) % 3 + 1))
-        guard let connection = core.peers[Int(sender.rawValue) - 1].incoming else {
-            Issue.record("there is no peer connection")
-            return
-        }
-        for number in 0..<20_000 {
-            var bytes: [UInt8] = []
-            let frame = Self.frame(&random, core)
-            FrameWriter.write(frame, sequence: UInt32(truncatingIfNeeded: number), into: &bytes)
-            core.transport.links.incoming[connection]?.reader = FrameReader()
-            harness.receive(victim, connection, bytes)
+        for number in 0..<5_000 {
+            // Bypass the link, which would end with the first invalid frame.
+            harness.handle(victim, .tick)
+            for frame in [Frame](decoding: [Self.frame(&random, core)].encoded) {
+                core.received(frame, from: sender)
+            }
             if number % 200 == 0 { harness.run(for: .milliseconds(1)) }
         }
         harness.run(for: .seconds(1))
+        #expect(harness.machines.compactMap(\.failure) == [])
     }
 
     @Test func `a topic whose subjects exceed one log entry is refused`() {

@@ -60,7 +60,19 @@ enum FrameSamples {
         .interest([]), .interest(interest), .routed([]), .routed(Array(1...50)),
         .originRequest(originRequest), .originReply(originReply),
         .originReply(OriginReply(request: 23, problem: .unavailable)), .topicReport(copyReport),
+        .consumerCopies(
+            ConsumerCopies(group: GroupID(7), term: Term(2), replacesAll: true, records: [1, 2])
+        ),
+        .gatewayResponse(GatewayResponse(token: 24, json: [123, 125])),
+        .tunnel(TunnelFrame(tunnel: 25, isFromOpener: false)), .tunnel(tunnel),
     ]
+
+    private static var tunnel: TunnelFrame {
+        var frame = TunnelFrame(tunnel: 25, isFromOpener: true)
+        (frame.opens, frame.closes, frame.isPaused) = (true, true, true)
+        (frame.acknowledged, frame.bytes) = (9, [1, 2, 3])
+        return frame
+    }
 
     private static var originRequest: OriginRequest {
         var request = OriginRequest(request: 23, origin: GroupID(7), copy: GroupID(8), key: 9)

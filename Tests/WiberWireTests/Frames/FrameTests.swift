@@ -99,13 +99,13 @@ struct FrameTests {
     @Test func `frames use the negotiated version, and the handshake uses a fixed one`() {
         var bytes: [UInt8] = []
         let handshake = FrameSamples.all[0]
-        FrameWriter.write(handshake, sequence: 0, version: 8, into: &bytes)
-        FrameWriter.write(.goodbye, sequence: 1, version: 8, into: &bytes)
+        FrameWriter.write(handshake, sequence: 0, version: 9, into: &bytes)
+        FrameWriter.write(.goodbye, sequence: 1, version: 9, into: &bytes)
         #expect(bytes[5] == WireVersions.handshake)
         var lane = PeerLink.receiving(bytes)
         #expect(lane.frames == [handshake])
-        #expect(lane.damage == .invalid(field: "version", value: 8))
-        lane = PeerLink(version: 8)
+        #expect(lane.damage == .invalid(field: "version", value: 9))
+        lane = PeerLink(version: 9)
         lane.receive(bytes)
         #expect(lane.frames == [handshake, .goodbye])
         #expect(lane.damage == nil)
@@ -140,7 +140,7 @@ struct FrameTests {
     }
 
     @Test func `the error names the invalid field`() {
-        func damage(length: Int = 0, version: UInt8 = 7) -> CodecError? {
+        func damage(length: Int = 0, version: UInt8 = 8) -> CodecError? {
             let header = header(length: length, kind: 3, version: version, bodyChecksum: 0)
             return PeerLink.receiving(header).damage
         }

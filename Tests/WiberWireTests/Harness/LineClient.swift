@@ -13,7 +13,6 @@ enum Outcome: Hashable, CustomStringConvertible {
     case stats([UInt8]?)
     case help
     case quit
-    case relayed
     case connect
     case invalid(LineErrorCode)
 
@@ -37,7 +36,6 @@ enum Outcome: Hashable, CustomStringConvertible {
         case .stats(let topic): self = .stats(topic.map { Array($0) })
         case .help: self = .help
         case .quit: self = .quit
-        case .relayed: self = .relayed
         case .connect: self = .connect
         }
     }
@@ -60,7 +58,6 @@ enum Outcome: Hashable, CustomStringConvertible {
         case .stats(let topic): return "stats \(topic.map(text) ?? "-")"
         case .help: return "help"
         case .quit: return "quit"
-        case .relayed: return "relayed"
         case .connect: return "connect"
         case .invalid(let code): return "invalid \(code.rawValue)"
         }

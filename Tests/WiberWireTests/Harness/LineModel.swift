@@ -26,7 +26,7 @@ enum LineModel {
         }
         if command == "PUB" || command == "PUBID" { return publish(line, command) }
         let known = [
-            "PING", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP", "QUIT", "RELAYED",
+            "PING", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP", "QUIT",
         ]
         guard known.contains(command) || command == "CONNECT" else {
             return .invalid(.unknownCommand)
@@ -38,7 +38,7 @@ enum LineModel {
     private static func control(_ command: String, _ words: [[UInt8]]) -> Outcome {
         if command == "CONNECT" { return .connect }
         let alone: [String: Outcome] = [
-            "PING": .ping, "TOPICS": .topics, "HELP": .help, "QUIT": .quit, "RELAYED": .relayed,
+            "PING": .ping, "TOPICS": .topics, "HELP": .help, "QUIT": .quit,
         ]
         if let outcome = alone[command] { return words.isEmpty ? outcome : .invalid(.badArguments) }
         if command == "STATS", words.isEmpty { return .stats(nil) }

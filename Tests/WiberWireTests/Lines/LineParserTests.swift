@@ -36,7 +36,6 @@ struct LineParserTests {
         ("STATS t", "stats t"),
         ("HELP", "help"),
         ("QUIT", "quit"),
-        ("relayed", "relayed"),
         ("CONNECT {\"verbose\":false}", "connect"),
         ("connect {}", "connect"),
     ])

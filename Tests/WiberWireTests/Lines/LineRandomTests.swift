@@ -45,7 +45,7 @@ struct LineRandomTests {
         #expect(
             kinds.isSuperset(of: [
                 "publish", "subscribe", "unsubscribe", "history", "topics", "stats", "help",
-                "quit", "ping", "relayed", "connect", "invalid UNKNOWN_COMMAND", "invalid BAD_NAME",
+                "quit", "ping", "connect", "invalid UNKNOWN_COMMAND", "invalid BAD_NAME",
                 "invalid BAD_NUMBER", "invalid BAD_ARGUMENTS",
             ])
         )

@@ -1,0 +1,83 @@
+import Testing
+import WiberBase
+import WiberShard
+
+@testable import WiberNode
+@testable import WiberWire
+
+@Suite("Real peer frames with forged fields")
+struct ForgedFrameTests {
+    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    func `extreme numbers in a frame never stop its receiver`(seed: UInt64) {
+        let harness = NodeHarness.stream(nodes: 4, replicas: 3)
+        harness.stream("M", #""mirror":{"name":"S"}"#)
+        harness.addConsumer()
+        harness.addConsumer("V", #""ack_policy":"explicit","mem_storage":true"#)
+        let forger = Forger(harness, seed: seed)
+        harness.onPeerWrite = forger.observe
+        for round in 0..<8 {
+            let nodeIndex = round % 4
+            let worker = Worker(harness, on: nodeIndex)
+            for consumer in ["C", "V"] { worker.pull("2", from: consumer) }
+            let stream = #"{"name":"T\#(round)","num_replicas":3}"#
+            for (subject, payload) in [
+                ("STREAM.CREATE.T\(round)", stream), ("STREAM.LIST", ""), ("INFO", ""),
+                ("STREAM.INFO.M", ""), ("STREAM.PURGE.S", #"{"keep":2}"#),
+            ] {
+                let command = AdminCommand.jetStream(subject: subject, payload: Array(payload.utf8))
+                harness.handle(nodeIndex, .admin(UInt64(round), command))
+            }
+            for request in ["PUB s.a x", "PUB new\(round) x", "HISTORY S", "SUB S", "TOPICS"] {
+                harness.ask(harness.connect(to: nodeIndex), request)
+            }
+            harness.run(for: .milliseconds(300))
+            _ = harness.machines[nodeIndex].core?.metrics()
+            _ = harness.machines[nodeIndex].core?.clusterJSON()
+        }
+        #expect(forger.counts.count >= 12, "most kinds of frames were forged")
+        #expect(harness.machines.compactMap(\.failure) == [])
+    }
+}
+
+/// Delivers a changed copy of a frame just before the original, so that it matches open requests.
+private final class Forger {
+    private unowned let harness: NodeHarness
+    private var random: RandomSource
+    /// The number of forgeries by kind, which is limited because they provoke further frames.
+    private(set) var counts: [UInt8: Int] = [:]
+
+    init(_ harness: NodeHarness, seed: UInt64) {
+        self.harness = harness
+        random = RandomSource(seed: seed)
+    }
+
+    func observe(from sender: Int, to receiver: Int, _ bytes: [UInt8]) {
+        for frame in [Frame](decoding: bytes) {
+            let original = [frame].encoded
+            let kind = original[4]
+            guard counts[kind, default: 0] < 150, Bool.random(using: &random) else { continue }
+            counts[kind, default: 0] += 1
+            let body = forge(Array(original[FrameHeader.size...]))
+            let forged = [Frame](decoding: FrameWriter.seal(kind: kind, body: body))
+            harness.onMachine(receiver, after: .seconds(0)) { harness, machine in
+                harness.handle(receiver, .tick)
+                for frame in forged {
+                    machine.core?.received(frame, from: NodeID(UInt64(sender + 1)))
+                }
+            }
+        }
+    }
+
+    private func forge(_ body: [UInt8]) -> [UInt8] {
+        let numbers: [UInt64] = [0, .max, .max, .max / 2, .max / 2 - 1, .max / 4]
+        let number = numbers.randomElement(using: &random) ?? 0
+        var offset = Int.random(
+            in: 0...max(0, body.count - FrameHeader.stampSize - 8),
+            using: &random
+        )
+        if Bool.random(using: &random) { offset -= offset % 8 }
+        var body = body
+        body.setInteger(number, at: offset)
+        return body
+    }
+}

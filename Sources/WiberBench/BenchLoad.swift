@@ -4,7 +4,7 @@ package import WiberAdminClient
 /// The workload of a benchmark.
 package struct BenchLoad: Sendable {
     /// The servers, which are tried in order.
-    package var servers: [ServerAddress]
+    package var servers: Servers
     /// The subject to publish or subscribe to.
     package var subject: String
     /// The total number of messages for all clients.
@@ -16,7 +16,7 @@ package struct BenchLoad: Sendable {
 
     /// Creates a workload.
     package init(
-        servers: [ServerAddress],
+        servers: Servers,
         subject: String,
         messages: Int,
         size: Int,

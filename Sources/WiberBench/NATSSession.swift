@@ -1,6 +1,5 @@
 import Glibc
 import WiberAdminClient
-import WiberConfig
 import WiberNATSProtocol
 
 /// A fast, single-threaded connection to any NATS server.
@@ -16,39 +15,20 @@ final class NATSSession {
     private var start = 0
     private var end = 0
     private var pongs = 0
-    private var hasInfo = false
 
     /// Connects to the first server that answers, and completes the handshake.
     ///
     /// - Throws: ``ClientError``
-    init(_ servers: [ServerAddress], name: String) throws {
-        connection = try Self.connect(servers)
-        try receive(until: { self.hasInfo }, each: { _ in })
-        let options =
-            #"{"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"#
-            + #""protocol":1,"lang":"wiber","version":"\#(Version.current)","name":"\#(name)"}"#
-        try send(Array("CONNECT \(options)\r\n".utf8))
-        try flush()
-    }
-
-    private static func connect(_ servers: [ServerAddress]) throws -> Connection {
-        var failure: any Error = ClientError.badAddress("")
-        for address in servers {
-            do {
-                let connection = try Connection(address)
-                // The server sends INFO first. A server at its connection limit then sends an
-                // error.
-                guard connection.canRead(within: 5_000) else {
-                    throw ClientError.timeout(address: "\(address)", seconds: 5)
-                }
-                try connection.checkOpen()
-                try connection.checkAccepted()
-                return connection
-            } catch {
-                failure = error
-            }
+    init(_ servers: Servers, name: String) throws {
+        connection = try servers.first { address in
+            let connection = try Connection(address)
+            let info = try connection.negotiate(with: servers)
+            try connection.logInOverNATS(to: servers, info: info, name: name)
+            return connection
         }
-        throw failure
+        let rest = connection.takeBuffered()
+        buffer.insert(contentsOf: rest, at: 0)
+        end = rest.count
     }
 
     func send(_ bytes: [UInt8]) throws { try connection.send(bytes) }
@@ -127,8 +107,7 @@ final class NATSSession {
                     case .message(let message): try body(message)
                     case .ping: pings += 1
                     case .pong: pongs += 1
-                    case .ok: break
-                    case .info: hasInfo = true
+                    case .ok, .info: break
                     case .error(let reason):
                         failure = .refused("-ERR '\(String(decoding: reason, as: UTF8.self))'")
                     }

@@ -18,6 +18,8 @@ struct Wiber: AsyncParsableCommand {
               wiber consumer ls                   List the consumers and their backlogs.
               wiber kv ls                         List the key-value buckets.
               wiber cluster status                Check the nodes and the topics.
+
+            \(SecurityOptions.help)
             """,
         version: Version.current,
         groupedSubcommands: [

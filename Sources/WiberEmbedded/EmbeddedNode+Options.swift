@@ -1,5 +1,6 @@
 import Foundation
 public import Logging
+public import WiberClient
 import WiberConfig
 
 extension EmbeddedNode {
@@ -7,7 +8,7 @@ extension EmbeddedNode {
     public struct Options: Sendable {
         /// The name or IP address to listen on.
         ///
-        /// The node has no authentication, so anyone who can reach this address can use it.
+        /// Unless ``configuration`` has users, anyone who can reach this address can use the node.
         public var host: String
         /// The port for clients, or 0 for any free port.
         public var port: Int
@@ -21,6 +22,10 @@ extension EmbeddedNode {
         ///
         /// The keys `nodes`, `data_dir` and `archive` are not allowed.
         public var configuration: String
+        /// The credentials of ``EmbeddedNode/client``, if ``configuration`` has users.
+        public var clientCredentials: Credentials?
+        /// The TLS settings of ``EmbeddedNode/client``, if ``configuration`` has certificates.
+        public var clientTLS: TLSOptions?
         /// The time that the node has to become ready after it has opened its data, 30 s by default.
         public var readyTimeout = Duration.seconds(30)
         /// The receiver of all log messages of the node and of ``EmbeddedNode/client``.

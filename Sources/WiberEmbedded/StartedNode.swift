@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import WiberAuth
 import WiberClient
 import WiberConfig
 import WiberLog
@@ -13,7 +14,8 @@ struct StartedNode: Sendable {
     private static let temporaryPrefix = "wiber-embedded-"
 
     private let node: GuestNode
-    private let logger: Logger
+    private var clientOptions = WiberClient.Options(name: "embedded")
+    private let tls: TLSSettings
     private let address: ListenAddress
     private let http: ListenAddress?
     private let directory: String
@@ -22,7 +24,9 @@ struct StartedNode: Sendable {
 
     /// Starts a node, and leaves nothing behind if that fails.
     init(_ options: EmbeddedNode.Options) async throws {
-        logger = options.logger
+        clientOptions.logger = options.logger
+        clientOptions.credentials = options.clientCredentials
+        clientOptions.tls = options.clientTLS
         var temporary: TemporaryStore?
         do {
             let cluster = try options.validated()
@@ -40,6 +44,7 @@ struct StartedNode: Sendable {
             address = ports.client.address
             http = ports.http?.address
             var runner = try Self.runner(cluster, in: directory, address, http)
+            tls = runner.configuration.tls
             runner.isVerbose = options.logger.logLevel <= .debug
             if temporary != nil {
                 // Test suites start many nodes, and WAL files are filled with zeros when created.
@@ -61,15 +66,14 @@ struct StartedNode: Sendable {
 
     /// Runs `body` with a connected client and the node's addresses.
     func withAccess<Value>(_ body: (EmbeddedNode) async throws -> Value) async throws -> Value {
-        let url = Self.url("nats", address)
-        var options = WiberClient.Options(name: "embedded")
-        options.logger = logger
-        return try await WiberClient.withConnection(url, options: options) { client in
+        let isPlain = tls.clients == nil || tls.allowsPlainClients
+        let url = Self.url(isPlain ? "nats" : "tls", address)
+        return try await WiberClient.withConnection(url, options: clientOptions) { client in
             let node = EmbeddedNode(
                 client: client,
                 url: url,
                 port: address.port,
-                httpURL: http.map { Self.url("http", $0) },
+                httpURL: http.map { Self.url(tls.http == nil ? "http" : "https", $0) },
                 directory: directory
             )
             return try await body(node)

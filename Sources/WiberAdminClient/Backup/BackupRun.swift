@@ -42,7 +42,7 @@ package struct BackupRun {
         _ topics: [String],
         areOptional: Bool = false
     ) async throws -> [ContentsBlock.Entry] {
-        let http = NodeHTTPClient(client.httpAddress, timeout: LineClient.readWait)
+        let http = try client.http(timeout: LineClient.readWait)
         for topic in topics {
             let stream = try await http.follow("/api/topics/\(topic.inURL)/backup")
             guard stream.status == 200 else {

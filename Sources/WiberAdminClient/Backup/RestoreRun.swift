@@ -29,7 +29,7 @@ package struct RestoreRun {
     /// How long a request is retried while the cluster is unreachable or busy, in seconds.
     private static let retrySeconds = 60.0
 
-    private let servers: String
+    private let servers: Servers
     private let changes: Changes
     private let observer: BackupObserver
     private var progress = BackupProgress(topic: "")
@@ -45,8 +45,8 @@ package struct RestoreRun {
     /// One error message for each topic that the cluster refused to create.
     package private(set) var refused: [String] = []
 
-    /// Creates a restore to `servers`, a comma-separated list of URLs.
-    package init(servers: String, changes: Changes, observer: @escaping BackupObserver) {
+    /// Creates a restore to the first of the servers that answers.
+    package init(servers: Servers, changes: Changes, observer: @escaping BackupObserver) {
         self.servers = servers
         self.changes = changes
         self.observer = observer
@@ -182,7 +182,7 @@ package struct RestoreRun {
     private func post(_ what: String, _ bytes: ArraySlice<UInt8>, _ topic: String) async throws {
         try await withRetries { client in
             let path = "/api/topics/\(topic.inURL)/\(what)"
-            let answer = try await NodeHTTPClient(client.httpAddress)
+            let answer = try await client.http()
                 .send("POST", path, body: Array(bytes), type: "application/octet-stream")
             let body = try await answer.text()
             guard answer.status != 200 else { return }

@@ -25,6 +25,8 @@ extension ClientError {
                     + " other connections, raise max_connections, or choose another server with"
                     + " --server."
             )
+        } else if let problem = error.problem, error.code != .disconnected, !error.mayBeStored {
+            self.init(problem, text: error.message)
         } else if error.mayBeStored || error.isTemporary || error.code == .protocolViolation {
             self = .unavailable(text)
         } else {
@@ -34,7 +36,7 @@ extension ClientError {
 
     private static let codes: [WiberError.Code: String] = [
         .topicNotFound: "NO_TOPIC", .consumerNotFound: "NO_CONSUMER", .conflict: "CONFLICT",
-        .full: "FULL", .sealed: "SEALED",
+        .full: "FULL", .sealed: "SEALED", .permissionDenied: "FORBIDDEN",
     ]
 
     private static func remedy(for error: WiberError) -> String? {
@@ -42,6 +44,7 @@ extension ClientError {
         case .cannotConnect:
             "Start a cluster with `wiber cluster up`, or choose another server with --server."
         case .disconnected, .timeout, .unavailable: "Check the nodes with `wiber cluster status`."
+        case .permissionDenied: "Check the user's `permissions` in the server's configuration."
         case .topicNotFound: "List the topics with `wiber topic ls`."
         case .unsupported where error.message.hasPrefix("JetStream is turned off"):
             "Set `jetstream.enabled` to true in its configuration."

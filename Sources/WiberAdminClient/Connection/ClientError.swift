@@ -1,4 +1,5 @@
 package import WiberBackup
+import WiberClient
 
 /// A failure of a client command.
 package enum ClientError: Error, CustomStringConvertible {
@@ -42,8 +43,7 @@ package enum ClientError: Error, CustomStringConvertible {
     /// An error message with the cause and the remedy.
     package var description: String {
         switch self {
-        case .badAddress(let text):
-            "Invalid server URL '\(text)'. Use nats://HOST:PORT, and separate several with commas."
+        case .badAddress(let text): ServerList.invalid(text).message
         case .unreachable(let address, let reason):
             "Cannot connect to \(address): \(reason). Start a cluster with `wiber cluster up`, "
                 + "or choose another server with --server."

@@ -1,7 +1,9 @@
 import Foundation
 import Glibc
+import NIOCore
+import WiberClient
 
-/// A minimal blocking TCP connection with timeouts.
+/// A minimal blocking connection with timeouts and optional TLS.
 package final class Connection {
     /// The longest accepted line, in bytes, which fits a HISTORY reply with every byte escaped.
     static let lineLengthMax = 64 << 20
@@ -15,7 +17,8 @@ package final class Connection {
     /// The server's address.
     package let address: ServerAddress
     /// The descriptor, for a caller that reads into its own buffer.
-    package let socket: Int32
+    package private(set) var socket: Int32
+    private var tunnel: TLSTunnel?
     private var buffer: [UInt8] = []
     private var offset = 0
     private var chunk = [UInt8](repeating: 0, count: 64 << 10)
@@ -50,7 +53,48 @@ package final class Connection {
         throw ClientError.unreachable(address: "\(address)", reason: reason)
     }
 
+    /// Takes over a connected socket.
+    init(connected socket: Int32, to address: ServerAddress) {
+        self.socket = socket
+        self.address = address
+        Self.makeBlocking(socket)
+    }
+
     deinit { close(socket) }
+
+    var isEncrypted: Bool { tunnel != nil }
+
+    /// Performs the TLS handshake, after which ``socket`` is another descriptor.
+    func startTLS(_ options: TLSOptions) throws {
+        // An attacker may have added these bytes, so they must not pass for a later reply.
+        guard buffer.isEmpty else {
+            throw ClientError.unexpected(String(decoding: buffer[offset...], as: UTF8.self))
+        }
+        let (context, tunnel) = (try options.makeContext(), TLSTunnel())
+        self.tunnel = tunnel
+        do {
+            let plain = try tunnel.open(over: socket, to: address.host, context, seconds: timeout)
+            close(socket)
+            socket = plain
+            Self.makeBlocking(plain)
+        } catch let error as IOError {
+            let reason = "\(Failure(error.errnoCode).text) during the TLS handshake"
+            throw ClientError.unreachable(address: "\(address)", reason: reason)
+        } catch {
+            throw closure
+        }
+    }
+
+    /// The error for the end of the connection.
+    private var closure: ClientError {
+        tunnel?.problem.map { ClientError($0, at: "\(address)") } ?? .closed(address: "\(address)")
+    }
+
+    /// Returns the bytes that were received but not read, for a caller with its own buffer.
+    package func takeBuffered() -> [UInt8] {
+        defer { (buffer, offset) = ([], 0) }
+        return Array(buffer[offset...])
+    }
 
     private struct Failure: Error {
         var text: String
@@ -75,7 +119,7 @@ package final class Connection {
             close(socket)
             return .failure(Failure(code))
         }
-        _ = fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) & ~O_NONBLOCK)
+        makeBlocking(socket)
         var isOn: Int32 = 1
         setsockopt(socket, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, 4)
         // Keepalives let a client that only reads detect a dead server.
@@ -84,9 +128,13 @@ package final class Connection {
             var value = Int32(value)
             setsockopt(socket, Int32(IPPROTO_TCP), option, &value, 4)
         }
+        return .success(socket)
+    }
+
+    private static func makeBlocking(_ socket: Int32) {
+        _ = fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) & ~O_NONBLOCK)
         var limit = timeval(tv_sec: 30, tv_usec: 0)
         setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
-        return .success(socket)
     }
 
     /// Waits for a non-blocking connect, and returns 0 or an `errno` value.
@@ -118,7 +166,7 @@ package final class Connection {
             if count < 0, errno == EAGAIN {
                 throw ClientError.timeout(address: "\(address)", seconds: 30)
             }
-            guard count > 0 else { throw ClientError.closed(address: "\(address)") }
+            guard count > 0 else { throw closure }
             sent += count
         }
     }
@@ -204,7 +252,7 @@ package final class Connection {
         }
         let count = recv(socket, &chunk, chunk.count, 0)
         if count < 0, errno == EINTR { return }
-        guard count > 0 else { throw ClientError.closed(address: "\(address)") }
+        guard count > 0 else { throw closure }
         buffer += chunk[..<count]
     }
 }

@@ -9,14 +9,17 @@ extension WiberClient {
     ///
     /// Without `reconnects`, the loss of the connection fails all later operations.
     package static func withCommandConnection<Result>(
-        _ servers: String,
+        _ servers: Servers,
         name: String,
         reconnects: Bool = true,
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
         var options = quietOptions(name: name)
         options.reconnectTimeout = reconnects ? commandReconnectTimeout : .zero
-        return try await withConnection(servers, options: options, body)
+        (options.credentials, options.tls) = (servers.credentials, servers.tls)
+        options.inboxPrefix = servers.inboxPrefix ?? options.inboxPrefix
+        let urls = servers.addresses.map(\.description).joined(separator: ",")
+        return try await withConnection(urls, options: options, body)
     }
 
     /// Runs `body` with the client of one HTTP request, which talks only to the node that has it.

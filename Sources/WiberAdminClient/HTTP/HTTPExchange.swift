@@ -4,6 +4,7 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import Synchronization
+import WiberClient
 
 /// The connection of one HTTP request, which closes when this object is released.
 ///
@@ -64,6 +65,9 @@ final class HTTPExchange: Sendable {
 
     private func translated(_ error: any Error) -> any Error {
         if Task.isCancelled { return CancellationError() }
+        if let problem = HandshakeProblem(tlsError: error) {
+            return ClientError(problem, at: "https://\(address)")
+        }
         guard progress.hasConnected.load(ordering: .acquiring) else {
             return ClientError.unreachable(address: address, reason: Self.reason(error))
         }
@@ -89,6 +93,8 @@ final class HTTPExchange: Sendable {
         case let error as IOError: return String(cString: strerror(error.errnoCode))
         case let error as HTTPClientError where timeouts.contains(error):
             return String(cString: strerror(ETIMEDOUT))
+        // Its full description would repeat an invalid Authorization header.
+        case let error as HTTPClientError: return error.shortDescription
         case _: return "\(error)"
         }
     }

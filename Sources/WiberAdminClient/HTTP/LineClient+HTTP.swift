@@ -1,3 +1,5 @@
+import WiberClient
+
 // Requests to the HTTP port of the node that a text-protocol client is connected to.
 extension LineClient {
     /// Sends a JSON request to the server's HTTP port, and returns the response body.
@@ -10,8 +12,8 @@ extension LineClient {
         json: String,
         method: String = "POST"
     ) async throws -> String {
-        let response = try await overHTTP { address in
-            try await NodeHTTPClient(address).send(method, path, body: Array(json.utf8))
+        let response = try await overHTTP {
+            try await http().send(method, path, body: Array(json.utf8))
         }
         return try await Self.acceptedBody(of: response)
     }
@@ -21,8 +23,8 @@ extension LineClient {
     /// - Throws: ``ClientError``. A refusal is ``ClientError/refused(_:)`` with the server's
     ///   message.
     package func read(_ path: String) async throws -> String {
-        let response = try await overHTTP { address in
-            try await NodeHTTPClient(address, timeout: Self.readWait).follow(path)
+        let response = try await overHTTP {
+            try await http(timeout: Self.readWait).follow(path)
         }
         return try await Self.acceptedBody(of: response)
     }
@@ -36,7 +38,9 @@ extension LineClient {
             do {
                 return try await read(path + "?all=true")
             } catch let error as ClientError {
-                guard case .refused = error, ContinuousClock.now - start < .seconds(10) else {
+                guard case .refused = error, !error.isDenial,
+                    ContinuousClock.now - start < .seconds(10)
+                else {
                     throw error
                 }
                 try await Task.sleep(for: .milliseconds(300))
@@ -44,9 +48,22 @@ extension LineClient {
         }
     }
 
-    /// Sends `GET path`, and returns the response body regardless of the status.
+    /// Sends `GET path`, and returns the response body unless access is denied.
     package func get(_ path: String) async throws -> String {
-        try await overHTTP { try await NodeHTTPClient($0).send("GET", path) }.text()
+        try await overHTTP { try await http().send("GET", path) }.text()
+    }
+
+    /// A client of the server's HTTP port, with this client's credentials and TLS settings.
+    func http(timeout: Int = Connection.replyWait) throws -> NodeHTTPClient {
+        struct Scheme: Decodable { let https: Bool? }
+        var client = NodeHTTPClient(httpAddress, timeout: timeout)
+        if try decodeReply(Scheme.self, info).https == true {
+            var tls = servers.tls ?? TLSOptions()
+            tls.caFile = servers.httpCAFile ?? tls.caFile
+            client.tls = try tls.makeConfiguration()
+        }
+        if ServerDemands(info: info).requiresLogin { client.login = HTTPLogin(servers: servers) }
+        return client
     }
 
     /// How long to wait for a response that the node may have to read from disk, in seconds.
@@ -64,7 +81,7 @@ extension LineClient {
     /// The client port has just answered, so a failure to connect is reported as a problem of the
     /// HTTP port.
     private func overHTTP(
-        _ ask: (ServerAddress) async throws -> NodeResponse
+        _ ask: () async throws -> NodeResponse
     ) async throws -> NodeResponse {
         guard isWiber else { throw ClientError.notWiber(address: "\(connection.address)") }
         guard httpAddress.port != 0 else {
@@ -74,7 +91,7 @@ extension LineClient {
             )
         }
         do {
-            return try await ask(httpAddress)
+            return try await ask()
         } catch ClientError.unreachable(let address, let reason) {
             let server = "\(connection.address)"
             throw ClientError.withoutHTTP(server: server, address: address, reason: reason)

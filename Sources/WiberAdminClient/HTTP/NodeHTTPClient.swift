@@ -3,6 +3,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 package import NIOPosix
+package import NIOSSL
 import WiberConfig
 
 /// A client of one node's HTTP API.
@@ -29,13 +30,26 @@ package struct NodeHTTPClient: Sendable {
     /// The characters that may appear in a path or query that is already percent-encoded.
     private static let encodedCharacters = CharacterSet.urlQueryAllowed.union(["%"])
 
-    private let address: ServerAddress
+    private(set) var address: ServerAddress
     private let timeout: Int
+    /// The settings for HTTPS; `nil` for plain HTTP.
+    package var tls: TLSConfiguration?
+    /// Further headers for each request, such as `Authorization`.
+    package var headers: [String: String]
+    /// The credentials of a command, with which the statuses 401 and 403 become errors.
+    var login: HTTPLogin?
 
     /// Creates a client that waits `timeout` seconds for a response, and for each part of its body.
-    package init(_ address: ServerAddress, timeout: Int = Connection.replyWait) {
+    package init(
+        _ address: ServerAddress,
+        timeout: Int = Connection.replyWait,
+        tls: TLSConfiguration? = nil,
+        headers: [String: String] = [:]
+    ) {
         self.address = address
         self.timeout = timeout
+        self.tls = tls
+        self.headers = headers
     }
 
     /// Sends a request, and returns the response as soon as its headers have arrived.
@@ -51,9 +65,16 @@ package struct NodeHTTPClient: Sendable {
         body: [UInt8] = [],
         type: String = "application/json"
     ) async throws -> NodeResponse {
+        var client = self
+        if let login = client.login.take() {
+            return try await login.send(with: client) {
+                try await $0.send(method, target, body: body, type: type)
+            }
+        }
         var request = HTTPClientRequest(url: try url(of: target))
         request.method = HTTPMethod(rawValue: method)
         request.headers = ["Connection": "close", Self.commandHeader: Version.current]
+        for (name, value) in headers { request.headers.replaceOrAdd(name: name, value: value) }
         if method != "GET" { request.headers.add(name: "Content-Type", value: type) }
         if !body.isEmpty { request.body = .bytes(ByteBuffer(bytes: body)) }
         let exchange = HTTPExchange(with: address, timeout: timeout, configuration)
@@ -78,7 +99,8 @@ package struct NodeHTTPClient: Sendable {
                 let port = url.port, let next = try? ServerAddress.list("\(host):\(port)").first
             else { throw ClientError.unexpected(location) }
             target = url.percentEncodedPath + (url.percentEncodedQuery.map { "?" + $0 } ?? "")
-            client = NodeHTTPClient(next, timeout: timeout)
+            // The scheme is ignored, so that a redirect cannot turn TLS off.
+            client.address = next
         }
         throw ClientError.unexpected("too many redirects from \(client.address)")
     }
@@ -96,11 +118,13 @@ package struct NodeHTTPClient: Sendable {
                 "Invalid HTTP path '\(target.prefix(200))'. Start it with / and encode it as UTF-8."
             )
         }
-        return "http://\(address)\(encoded)"
+        return "\(tls == nil ? "http" : "https")://\(address)\(encoded)"
     }
 
     private var configuration: HTTPClient.Configuration {
         var configuration = HTTPClient.Configuration()
+        configuration.tlsConfiguration = tls
+        configuration.httpVersion = .http1Only
         configuration.redirectConfiguration = .disallow
         configuration.timeout.connect = .seconds(Int64(min(timeout, Self.connectTimeoutMax)))
         // By default, a refused connection is retried until the timeout.

@@ -1,4 +1,5 @@
 import Foundation
+import WiberClient
 
 /// A blocking client of the text protocol.
 package final class LineClient {
@@ -6,30 +7,46 @@ package final class LineClient {
     package let connection: Connection
     /// The JSON of the server's INFO line.
     package let info: String
+    /// The settings for further connections to the same server.
+    package let servers: Servers
 
-    /// Connects to the first server that answers.
+    private init(_ connection: Connection, info: String, _ servers: Servers) {
+        var own = servers
+        own.addresses = [connection.address]
+        if connection.isEncrypted { own.tls = own.tls ?? TLSOptions() }
+        connection.timeout = Connection.replyWait
+        (self.connection, self.info, self.servers) = (connection, info, own)
+    }
+
+    /// Connects and logs in to the first server that answers.
     ///
-    /// - Throws: the last server's ``ClientError`` if none answers.
-    package init(servers: String) throws {
-        var failure: any Error = ClientError.badAddress(servers)
-        let addresses = try ServerAddress.list(servers)
-        for address in addresses {
-            do {
-                let connection = try Connection(address)
-                let line = try connection.line()
-                guard line.hasPrefix("INFO ") else { throw ClientError.unexpected(line) }
-                try connection.checkAccepted()
-                info = String(line.dropFirst(5))
-                connection.timeout = Connection.replyWait
-                self.connection = connection
-                return
-            } catch {
-                failure = error
-            }
+    /// - Throws: ``ClientError``
+    package convenience init(servers: Servers) throws {
+        let client = try servers.first { address in
+            let connection = try Connection(address)
+            let client = LineClient(
+                connection,
+                info: try connection.negotiate(with: servers),
+                servers
+            )
+            try client.logIn()
+            return client
         }
-        guard case ClientError.unreachable(_, let reason) = failure else { throw failure }
-        let all = addresses.map { "\($0)" }.joined(separator: ", ")
-        throw ClientError.unreachable(address: all, reason: reason)
+        self.init(client.connection, info: client.info, servers)
+    }
+
+    /// Connects to the first of some comma-separated URLs that answers.
+    package convenience init(servers: String) throws {
+        try self.init(servers: try Servers(servers))
+    }
+
+    /// Takes over a socket to a node in this process, which needs neither TLS nor a login.
+    ///
+    /// The socket is also closed if this throws.
+    package convenience init(connected descriptor: CInt) throws {
+        let servers = try Servers("localhost")
+        let connection = Connection(connected: descriptor, to: servers.addresses[0])
+        self.init(connection, info: try connection.readInfo(tls: nil), servers)
     }
 
     /// Sends a request line, and adds the line ending.
@@ -110,7 +127,13 @@ package final class LineClient {
         if !isDirect, let text = fields["http_advertise"],
             let advertised = try? ServerAddress.list(text).first
         {
-            return advertised
+            // An attacker can forge an INFO that precedes the handshake, and get a certificate for
+            // the forged host from a public authority.
+            let mayBeForged = servers.tls.map {
+                !$0.handshakeFirst && (servers.httpCAFile ?? $0.caFile) == nil
+            }
+            guard mayBeForged == true else { return advertised }
+            return ServerAddress(host: connection.address.host, port: advertised.port)
         }
         let port = fields["http_port"].flatMap { Int($0) } ?? connection.address.port + 4_000
         return ServerAddress(host: connection.address.host, port: port)

@@ -7,7 +7,7 @@ extension Bench {
     ///
     /// - Throws: ``ClientError``, also if a delivery is missing.
     package static func consumeOrdered(
-        _ servers: [ServerAddress],
+        _ servers: Servers,
         stream: String,
         messages: Int,
         progress: BenchProgress = { _ in }
@@ -27,7 +27,7 @@ extension Bench {
     ///
     /// - Throws: ``ClientError``
     package static func consumeByPulling(
-        _ servers: [ServerAddress],
+        _ servers: Servers,
         stream: String,
         messages: Int,
         batch: Int,
@@ -63,7 +63,7 @@ private final class ConsumeRun {
     /// The acknowledgements and flow control replies that are not sent yet.
     private var output: [UInt8] = []
 
-    init(_ servers: [ServerAddress], stream: String, messages: Int) throws {
+    init(_ servers: Servers, stream: String, messages: Int) throws {
         api = try BenchAPI(servers, name: "bench consumer")
         self.stream = stream
         self.messages = messages

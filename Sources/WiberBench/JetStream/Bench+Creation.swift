@@ -5,7 +5,7 @@ extension Bench {
     ///
     /// - Throws: ``ClientError``
     package static func createStreams(
-        _ servers: [ServerAddress],
+        _ servers: Servers,
         count: Int,
         replicas: Int,
         keeps: Bool,
@@ -32,7 +32,7 @@ extension Bench {
     ///
     /// - Throws: ``ClientError``
     package static func createConsumers(
-        _ servers: [ServerAddress],
+        _ servers: Servers,
         count: Int,
         replicas: Int,
         keeps: Bool,

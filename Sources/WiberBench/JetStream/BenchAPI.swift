@@ -11,7 +11,7 @@ final class BenchAPI {
     /// The reply subject of requests, whose subscription has the ID 1.
     let inbox = Inbox.new()
 
-    init(_ servers: [ServerAddress], name: String) throws {
+    init(_ servers: Servers, name: String) throws {
         session = try NATSSession(servers, name: name)
         session.connection.timeout = 30
         try session.send(Array("SUB \(inbox) 1\r\n".utf8))

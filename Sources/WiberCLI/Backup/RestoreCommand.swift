@@ -69,7 +69,7 @@ struct RestoreCommand: AsyncParsableCommand {
                 try await backup.forEachBlock(of: changes.topic) { item, _ in report.show(item) }
             }
             var report = BackupReport(doing: "Restoring")
-            var run = RestoreRun(servers: client.server, changes: changes) { report.show($0) }
+            var run = RestoreRun(servers: try client.server, changes: changes) { report.show($0) }
             let restored = try await run.run(backup)
             for topic in run.alreadyRestored {
                 Terminal.printError(

@@ -28,7 +28,7 @@ extension BenchCommand {
 
         var keyLoad: KeyValueLoad { KeyValueLoad(bucket: bucket, keys: keys, window: window) }
 
-        func load(_ servers: [ServerAddress], size: Int) -> BenchLoad {
+        func load(_ servers: Servers, size: Int) -> BenchLoad {
             BenchLoad(
                 servers: servers,
                 subject: "",

@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberBench
 
@@ -71,15 +70,8 @@ struct BenchOptions: ParsableArguments {
 /// The options that choose a benchmark's server and its output.
 struct BenchClientOptions: ParsableArguments {
     @Flag(help: "Hide the progress bar.") var noProgress = false
-    // These mirror `ClientOptions`, which has no CSV format.
-    @Option(
-        name: [.short, .long],
-        help: ArgumentHelp(
-            "Server URLs, separated by commas. The default is as for `wiber pub`.",
-            valueName: "urls"
-        )
-    )
-    var server: String?
+    @OptionGroup var server: ServerOptions
+    // These mirror `OutputOptions`, which has no CSV format.
     @Option(name: [.customShort("o"), .customLong("output")], help: "Output format.")
     var format: BenchOutput = .text
     @Flag(help: "Same as --output json.") var json = false
@@ -92,13 +84,10 @@ struct BenchClientOptions: ParsableArguments {
     func measure(
         _ what: String,
         goal: Int,
-        _ body: ([ServerAddress], BenchProgress) throws -> [BenchResult]
+        _ body: (Servers, BenchProgress) throws -> [BenchResult]
     ) throws {
         do {
-            let environment = ProcessInfo.processInfo.environment
-            let servers = try ServerAddress.list(
-                server ?? DefaultServers.find(environment: environment)
-            )
+            let servers = try server.resolve()
             var bar = ProgressBar(what: what, goal: goal)
             let results: [BenchResult]
             do {

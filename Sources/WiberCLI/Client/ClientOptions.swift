@@ -1,5 +1,4 @@
 import ArgumentParser
-import Foundation
 import WiberAdminClient
 import WiberClient
 
@@ -22,25 +21,10 @@ struct OutputOptions: ParsableArguments {
 // swift-format-ignore: AmbiguousTrailingClosureOverload
 /// The options of every command that talks to a server.
 struct ClientOptions: ParsableArguments {
-    /// Looked up once, so that a command never reconnects to a different cluster.
-    private static let defaultServers = DefaultServers.find(
-        environment: ProcessInfo.processInfo.environment
-    )
-
-    @Option(
-        name: [.customShort("s"), .customLong("server")],
-        help: ArgumentHelp(
-            """
-            Server URLs, separated by commas. Defaults to WIBER_SERVER, NATS_URL, 127.0.0.1:4222 \
-            or the cluster of `wiber cluster up`, in that order.
-            """,
-            valueName: "urls"
-        )
-    )
-    private var urls: String?
+    @OptionGroup private var serverOptions: ServerOptions
     @OptionGroup private var outputOptions: OutputOptions
 
-    var server: String { urls ?? Self.defaultServers }
+    var server: Servers { get throws { try serverOptions.resolve() } }
     var output: OutputFormat { outputOptions.format }
 
     /// Runs `body` with a client of the library, which the server shows as `wiber COMMAND`.

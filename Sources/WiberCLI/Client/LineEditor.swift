@@ -112,6 +112,8 @@ struct LineEditor {
 
     private mutating func remember(_ text: String) {
         guard !text.isEmpty, text != history.last else { return }
+        // The history file must not contain passwords.
+        guard !text.drop(while: \.isWhitespace).uppercased().hasPrefix("AUTH") else { return }
         history.append(text)
         history = Array(history.suffix(Self.historyMax))
         let data = Data((history.joined(separator: "\n") + "\n").utf8)

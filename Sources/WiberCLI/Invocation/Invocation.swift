@@ -5,8 +5,11 @@ import ArgumentParser
 /// ArgumentParser neither suggests commands nor accepts a command's options before its name.
 enum Invocation {
     /// The options that may precede the command, as in `wiber -s URL topic ls`.
-    private static let leadingOptions: Set<String> = ["-s", "--server", "-o", "--output"]
-    private static let leadingFlags: Set<String> = ["--json"]
+    private static let leadingOptions: Set<String> = [
+        "-s", "--server", "-o", "--output", "--user", "--password", "--token", "--nkey", "--tlsca",
+        "--tlscert", "--tlskey", "--httpca", "--context",
+    ]
+    private static let leadingFlags: Set<String> = ["--json", "--tlsfirst"]
 
     /// Returns the arguments with the leading options moved behind the command's name.
     ///

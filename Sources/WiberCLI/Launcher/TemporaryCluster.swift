@@ -148,6 +148,7 @@ final class TemporaryCluster: Sendable {
         process.arguments = arguments
         process.currentDirectoryURL = URL(filePath: directory)
         var environment = ProcessInfo.processInfo.environment
+        for key in ConnectionSettings.Key.allCases { environment[key.rawValue] = nil }
         environment["WIBER_SERVER"] = servers.joined(separator: ",")
         process.environment = environment
         process.standardInput = FileHandle.nullDevice

@@ -103,7 +103,7 @@ struct Pub: AsyncParsableCommand {
             )
             if !fitsTextProtocol(body) {
                 try await prepareSubject(found, on: line)
-                try await storeOverNATS(body, at: line.connection.address, report)
+                try await storeOverNATS(body, at: line.servers, report)
             } else if let body {
                 try store(String(decoding: body, as: UTF8.self), on: line, &report)
             } else {
@@ -168,10 +168,10 @@ struct Pub: AsyncParsableCommand {
 
     private func storeOverNATS(
         _ body: [UInt8]?,
-        at address: ServerAddress,
+        at node: Servers,
         _ report: PublishReport
     ) async throws {
-        try await WiberClient.withCommandConnection("\(address)", name: "wiber pub") { server in
+        try await WiberClient.withCommandConnection(node, name: "wiber pub") { server in
             try await store(body, on: server, report)
         }
     }
@@ -201,6 +201,7 @@ struct Pub: AsyncParsableCommand {
     /// Returns the number of messages, once the server has all of them.
     @MainActor private func publish(_ body: [UInt8]?, on server: WiberClient) async throws -> Int {
         var published = 0
+        let events = server.events()
         try await forEachPayload(body) { payload in
             try await server.publish(
                 topic.text,
@@ -211,6 +212,9 @@ struct Pub: AsyncParsableCommand {
             published += 1
         }
         try await server.flush()
+        // Closing ends the events. A denied publish is reported only there.
+        try await server.close()
+        for await case .serverError(let error) in events { throw error }
         return published
     }
 

@@ -103,7 +103,7 @@ struct Sub: AsyncParsableCommand {
             if let found, start == nil { .new(after: found.lastSequence) } else { .at(start ?? 1) }
         return TopicSubscription(
             topic: name,
-            servers: read.client.server,
+            servers: try read.client.server,
             start: position,
             order: ordering.clause,
             count: count ?? .max,

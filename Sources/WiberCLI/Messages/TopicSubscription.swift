@@ -15,7 +15,7 @@ struct TopicSubscription {
     private static let reconnectTimeout = Duration.seconds(30)
 
     private let topic: String
-    private let servers: String
+    private let servers: Servers
     private let order: String?
     private let show: (StoredMessage) -> Bool
     private var start: Start
@@ -32,7 +32,7 @@ struct TopicSubscription {
     /// `ORDER` clause of `SUB`, or `nil` for sequence order.
     init(
         topic: String,
-        servers: String,
+        servers: Servers,
         start: Start,
         order: String?,
         count: Int,
@@ -82,6 +82,7 @@ struct TopicSubscription {
                 guard cursor != nil else { throw ClientError.unexpected(text) }
                 continue
             }
+            if text.hasPrefix("ERR ") { throw ClientError.refused(text) }
             guard let message = MessageLine(text) else {
                 throw text.hasPrefix("INFO {\"topic_deleted\"")
                     ? ClientError.refused("Topic \(topic) was deleted.")
@@ -114,6 +115,7 @@ struct TopicSubscription {
             do {
                 return try LineClient(servers: servers)
             } catch let error as ClientError {
+                if error.isDenial { throw error }
                 failure = error
             }
         }

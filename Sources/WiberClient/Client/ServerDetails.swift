@@ -16,7 +16,7 @@ public struct ServerDetails: Sendable, Equatable {
     let isLameDuck: Bool
     let hasHeaders: Bool
     let hasJetStream: Bool
-    let requiresTLS: Bool
+    let demands: ServerDemands
 
     /// Whether the server is Wiber, and so has event-time order, dead letters and order by key.
     public var isWiber: Bool { wiberVersion != nil }
@@ -32,6 +32,6 @@ public struct ServerDetails: Sendable, Equatable {
         isLameDuck = info["ldm"].flag ?? false
         hasHeaders = info["headers"].flag ?? false
         hasJetStream = info["jetstream"].flag ?? false
-        requiresTLS = info["tls_required"].flag ?? false
+        demands = ServerDemands(info)
     }
 }

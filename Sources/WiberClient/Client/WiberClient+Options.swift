@@ -7,6 +7,12 @@ extension WiberClient {
     public struct Options: Sendable {
         /// The name under which the server's monitoring and log show this client.
         public var name: String?
+        /// The password, token or NKey, which takes precedence over credentials in a URL.
+        public var credentials: Credentials?
+        /// The TLS settings, with which the client refuses a server that does not offer TLS.
+        ///
+        /// With `nil`, the client uses TLS if a URL starts with `tls://` or the server requires it.
+        public var tls: TLSOptions?
         /// How long a request, a flush or a publish into a full buffer may wait.
         public var timeout = Duration.seconds(5)
         /// How long one attempt to connect may take, including its handshake.
@@ -41,6 +47,10 @@ extension WiberClient {
         ///
         /// The group must be running until the client is closed.
         public var eventLoopGroup: (any EventLoopGroup)?
+        /// Supplies a socket to a node in this process, which the client then owns.
+        ///
+        /// The client dials no server, starts no TLS and sends no credentials.
+        package var connectedSocket: (@Sendable () throws -> CInt)?
 
         /// Creates the default settings.
         public init(name: String? = nil) { self.name = name }

@@ -29,14 +29,22 @@ public final class WiberClient: Sendable {
     /// default port is 4222. Call ``close()`` when you are done, or the last messages may stay
     /// unsent.
     ///
-    /// - Throws: ``WiberError/Code/cannotConnect`` after one failed attempt for each server.
+    /// The scheme `tls://` requires TLS. The first URL may have a percent-encoded `USER:PASSWORD@`
+    /// or `TOKEN@` before its host. Both apply to all servers, including discovered ones.
+    ///
+    /// - Throws: ``WiberError/Code/cannotConnect``, ``WiberError/Code/authenticationFailed`` or
+    ///   ``WiberError/Code/tlsFailed``, after one failed attempt for each server.
     public static func connect(
         _ servers: String = "nats://127.0.0.1:4222",
         options: Options = Options()
     ) async throws -> WiberClient {
         try options.validate()
+        let list = try ServerList(servers)
+        var options = options
+        options.credentials = options.credentials ?? list.credentials
+        if list.requiresTLS { options.tls = options.tls ?? TLSOptions() }
         let connection = Connection(options)
-        var supervisor = Supervisor(connection, seeds: try Endpoint.list(servers))
+        var supervisor = Supervisor(connection, seeds: list.endpoints)
         let link = try await supervisor.connect()
         let task = Task.detached { [supervisor] in
             var supervisor = supervisor

@@ -31,6 +31,10 @@ public struct WiberError: Error, Sendable, CustomStringConvertible {
         public static let invalidArgument = Code(rawValue: "invalidArgument")
         /// No server accepted a connection.
         public static let cannotConnect = Code(rawValue: "cannotConnect")
+        /// The server requires credentials, or has rejected them.
+        public static let authenticationFailed = Code(rawValue: "authenticationFailed")
+        /// The server does not offer TLS, or one side does not accept the other's certificate.
+        public static let tlsFailed = Code(rawValue: "tlsFailed")
         /// The connection was lost, or was not restored in time.
         public static let disconnected = Code(rawValue: "disconnected")
         /// The client is closed.
@@ -45,7 +49,7 @@ public struct WiberError: Error, Sendable, CustomStringConvertible {
         public static let slowConsumer = Code(rawValue: "slowConsumer")
         /// The server sent something that the protocol does not allow.
         public static let protocolViolation = Code(rawValue: "protocolViolation")
-        /// The server does not permit this publish or subscription.
+        /// The server does not permit this publish, subscription or request.
         public static let permissionDenied = Code(rawValue: "permissionDenied")
         /// The server lacks a feature, or has it turned off.
         public static let unsupported = Code(rawValue: "unsupported")

@@ -120,6 +120,10 @@ final class Connection: Sendable {
             if reply.status == 503, reply.statusText.isEmpty {
                 throw WiberError(.noResponders, "No subscriber listens on '\(message.subject)'.")
             }
+            if reply.status == 403 {
+                let text = "The server denied '\(message.subject)': \(reply.statusText)."
+                throw WiberError(.permissionDenied, text)
+            }
             if let result = try accept(reply) { return result }
         } while .now < end
         throw WiberError(.timeout, "No reply to '\(message.subject)' arrived in time.").afterSending
@@ -279,11 +283,14 @@ final class Connection: Sendable {
     func receive(serverError text: String) {
         let isDenial = text.lowercased().hasPrefix("permissions")
         let error = WiberError(isDenial ? .permissionDenied : .refused, "\(text).")
-        let (denied, count) = state.access { state in
+        let (denial, routes, count) = state.access { state in
+            let denial = isDenial ? Denial(text, replyPrefix: state.routes.replyPrefix) : nil
+            // The next request subscribes again, and so learns of a denial at once.
+            if denial == .revoked(id: Routes.replyID) { state.routes.wantsReplies = false }
             state.loggedErrors += 1
-            return (isDenial ? state.routes.denied(by: text) : [], state.loggedErrors)
+            return (denial, state.routes, state.loggedErrors)
         }
-        for mailbox in denied { mailbox.finish(error) }
+        if let denial { routes.fail(after: denial, with: error) }
         events.send(.serverError(error))
         guard count <= Self.loggedErrorsMax else { return }
         options.logger.warning("server error", metadata: ["text": "\(text.debugDescription)"])

@@ -13,10 +13,13 @@ final class Interest: Sendable {
         _ subject: String,
         queue: String? = nil,
         buffer: Subscription.Buffer = Subscription.Buffer(),
-        of client: WiberClient
+        of client: WiberClient,
+        awaitsReply: (@Sendable (String) -> Bool)? = nil
     ) throws {
         let mailbox = Mailbox(buffer, timers: client.connection.eventLoop)
-        id = try client.connection.subscribe(Routes.Route(subject, queue: queue, mailbox))
+        var route = Routes.Route(subject, queue: queue, mailbox)
+        route.awaitsReply = awaitsReply
+        id = try client.connection.subscribe(route)
         self.subject = subject
         self.mailbox = mailbox
         self.client = client

@@ -3,10 +3,13 @@ import NIOPosix
 
 /// One TCP connection to a server, whose handshake is complete.
 final class Link: Sendable {
+    enum Encryption { case off, starting, on }
+
     /// The facts that the link's handler has collected.
     struct Status {
         var channel: (any Channel)?
         var server: ServerDetails?
+        var encryption = Encryption.off
         var pongs: UInt64 = 0
         /// Counts the reads, which show that the server is alive.
         var reads: UInt64 = 0
@@ -24,7 +27,7 @@ final class Link: Sendable {
     let server: ServerDetails
 
     /// Connects, and exchanges `INFO`, `CONNECT`, `PING` and `PONG`.
-    init(to endpoint: Endpoint, for connection: Connection) async throws {
+    init(to endpoint: Endpoint, _ security: LinkSecurity, for connection: Connection) async throws {
         let options = connection.options
         let deadline = ContinuousClock.now + options.connectTimeout
         let status = Monitor(Status(), timers: connection.eventLoop)
@@ -34,6 +37,10 @@ final class Link: Sendable {
                 return check(status)
             }
             guard let value else {
+                if !security.isHandshakeFirst, status.access({ $0.channel != nil && $0.reads == 0 })
+                {
+                    throw HandshakeProblem.silentServer.error
+                }
                 throw WiberError(
                     .timeout,
                     "No NATS handshake within \(options.connectTimeout). Check that this is the client port."
@@ -41,12 +48,15 @@ final class Link: Sendable {
             }
             return value
         }
-        Self.dial(endpoint, status, for: connection)
+        try Self.dial(endpoint, security, status, for: connection)
         do {
             let (channel, server) = try await wait { status in
-                status.channel.flatMap { channel in status.server.map { (channel, $0) } }
+                status.encryption == .starting
+                    ? nil
+                    : status.channel.flatMap { channel in status.server.map { (channel, $0) } }
             }
-            channel.writeAndFlush(try Self.greeting(to: server, options), promise: nil)
+            let greeting = try Self.greeting(to: server, options, security.credentials)
+            channel.writeAndFlush(greeting, promise: nil)
             _ = try await wait { $0.pongs >= Self.handshakePings ? true : nil }
             (self.endpoint, self.channel) = (endpoint, channel)
             (self.status, self.server) = (status, server)
@@ -56,31 +66,38 @@ final class Link: Sendable {
         }
     }
 
-    private static func dial(_ endpoint: Endpoint, _ status: Monitor<Status>, for owner: Connection)
-    {
+    private static func dial(
+        _ endpoint: Endpoint,
+        _ security: LinkSecurity,
+        _ status: Monitor<Status>,
+        for owner: Connection
+    ) throws {
         let reads = AdaptiveRecvByteBufferAllocator(minimum: 512, initial: 4_096, maximum: 1 << 18)
-        ClientBootstrap(group: owner.eventLoop)
+        let bootstrap = ClientBootstrap(group: owner.eventLoop)
             .connectTimeout(TimeAmount(min(owner.options.connectTimeout, .seconds(3_600))))
             .channelOption(.recvAllocator, value: reads)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let handler = LinkHandler(address: "\(endpoint)", status, owner)
+                    let handler = LinkHandler(address: "\(endpoint)", security, status, owner)
                     try channel.pipeline.syncOperations.addHandler(handler)
+                    if security.isHandshakeFirst { try security.startTLS(on: channel) }
                 }
             }
-            .connect(host: endpoint.host, port: endpoint.port)
-            .whenComplete { result in
-                switch result {
-                case .success(let channel):
-                    let isAbandoned = status.update { status in
-                        status.channel = channel
-                        return status.failure != nil
-                    }
-                    if isAbandoned { channel.close(promise: nil) }
-                case .failure(let error):
-                    status.fail(WiberError(.cannotConnect, reason(for: error), cause: error))
+        let connecting =
+            try owner.options.connectedSocket.map { bootstrap.withConnectedSocket(try $0()) }
+            ?? bootstrap.connect(host: endpoint.host, port: endpoint.port)
+        connecting.whenComplete { result in
+            switch result {
+            case .success(let channel):
+                let isAbandoned = status.update { status in
+                    status.channel = channel
+                    return status.failure != nil
                 }
+                if isAbandoned { channel.close(promise: nil) }
+            case .failure(let error):
+                status.fail(WiberError(.cannotConnect, reason(for: error), cause: error))
             }
+        }
     }
 
     /// Describes a socket error in one sentence.
@@ -99,17 +116,20 @@ final class Link: Sendable {
 
     private static func greeting(
         to server: ServerDetails,
-        _ options: WiberClient.Options
+        _ options: WiberClient.Options,
+        _ credentials: Credentials?
     ) throws -> ByteBuffer {
-        guard !server.requiresTLS else { throw WiberError(.unsupported, "It requires TLS.") }
         guard server.hasHeaders else {
             throw WiberError(.unsupported, "It has no headers. Use nats-server 2.10 or later.")
         }
-        let fields: JSON = [
+        var fields: JSON = [
             "verbose": false, "pedantic": false, "headers": true, "no_responders": true,
             "protocol": 1, "lang": "swift", "version": "0.1.0", "name": JSON(options.name),
             "echo": JSON(options.receivesOwnMessages),
         ]
+        for (name, value) in try credentials?.connectFields(nonce: server.demands.nonce) ?? [:] {
+            fields[name] = .text(value)
+        }
         return ByteBuffer(string: "CONNECT \(try fields.payload().text)\r\nPING\r\n")
     }
 }

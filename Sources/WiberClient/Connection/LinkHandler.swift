@@ -1,4 +1,6 @@
 import NIOCore
+import NIOSSL
+import NIOTLS
 import WiberNATSProtocol
 
 /// Parses a server's bytes, answers its pings, and passes its messages to the connection.
@@ -11,8 +13,12 @@ final class LinkHandler: ChannelInboundHandler {
         "permissions violation", "invalid subject", "invalid publish subject",
         "maximum subscriptions exceeded",
     ]
+    private static let loginErrors = [
+        "authorization violation", "user authentication", "account authentication",
+    ]
 
     private let address: String
+    private let security: LinkSecurity
     private let status: Monitor<Link.Status>
     private let connection: Connection
     /// The start of an operation, which the scanner limits to 64 MiB.
@@ -25,9 +31,16 @@ final class LinkHandler: ChannelInboundHandler {
     private var isSendingPong = false
     private var owesPong = false
     private var hasFailed = false
+    private var isGreeted = false
 
-    init(address: String, _ status: Monitor<Link.Status>, _ connection: Connection) {
+    init(
+        address: String,
+        _ security: LinkSecurity,
+        _ status: Monitor<Link.Status>,
+        _ connection: Connection
+    ) {
         self.address = address
+        self.security = security
         self.status = status
         self.connection = connection
     }
@@ -46,6 +59,7 @@ final class LinkHandler: ChannelInboundHandler {
             defer { deliverBatch() }
             while let length = try handleNext(in: bytes) {
                 bytes.moveReaderIndex(forwardBy: length)
+                if !isGreeted { try takeGreeting(followedBy: bytes, context) }
             }
             if let bytes = info.take() {
                 guard let json = JSON(object: bytes) else { throw .unexpected(bytes) }
@@ -61,12 +75,45 @@ final class LinkHandler: ChannelInboundHandler {
         sendPong(context)
     }
 
+    /// Handles the first `INFO`, and starts TLS before any further byte is read.
+    private func takeGreeting(
+        followedBy rest: ByteBuffer,
+        _ context: ChannelHandlerContext
+    ) throws(WiberError) {
+        let bytes = info.take() ?? []
+        guard var json = JSON(object: bytes) else { throw .unexpected(bytes) }
+        let upgrades = try security.needsUpgrade(after: ServerDemands(json))
+        if upgrades {
+            // An attacker may have added these bytes, so they can only end the connection.
+            guard rest.readableBytes == 0 else {
+                _ = try handleNext(in: rest)
+                throw .unexpected(rest.readableBytesView)
+            }
+            if !security.acceptsPlainAnnouncements { json["connect_urls"] = .null }
+            try security.startTLS(on: context.channel)
+        }
+        isGreeted = true
+        status.update {
+            if upgrades { $0.encryption = .starting }
+            $0.server = ServerDetails(json, address: address)
+        }
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case TLSUserEvent.handshakeCompleted = event { status.update { $0.encryption = .on } }
+    }
+
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        fail(WiberError(.disconnected, Link.reason(for: error), cause: error), context)
+        let reason =
+            error is NIOSSLError ? "The server closed the connection." : Link.reason(for: error)
+        let problem = HandshakeProblem(tlsError: error)
+        fail(problem?.error ?? WiberError(.disconnected, reason, cause: error), context)
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        status.fail(WiberError(.disconnected, "The server closed the connection."))
+        let isSilent = !isGreeted && !security.isHandshakeFirst
+        let cause = isSilent ? HandshakeProblem.silentServer : nil
+        status.fail(WiberError(.disconnected, "The server closed the connection.", cause: cause))
     }
 
     private func fail(_ error: WiberError, _ context: ChannelHandlerContext) {
@@ -92,6 +139,9 @@ final class LinkHandler: ChannelInboundHandler {
 
     private func handle(_ operation: NATSServerOperation) throws(WiberError) {
         switch operation {
+        case .message where !isGreeted, .ping where !isGreeted, .pong where !isGreeted,
+            .ok where !isGreeted:
+            throw WiberError(.protocolViolation, "The server sent data before its handshake.")
         case .message(let delivery):
             guard let id = Self.number(delivery.sid) else { return }
             if id != batchID { deliverBatch() }
@@ -105,7 +155,10 @@ final class LinkHandler: ChannelInboundHandler {
         case .info(let bytes): info = Array(bytes)
         case .error(let bytes):
             let text = String(decoding: bytes.prefix(8_192), as: UTF8.self)
-            guard Self.harmlessErrors.contains(where: text.lowercased().hasPrefix) else {
+            if Self.loginErrors.contains(where: text.lowercased().hasPrefix) {
+                throw security.rejection.error
+            }
+            guard isGreeted, Self.harmlessErrors.contains(where: text.lowercased().hasPrefix) else {
                 throw WiberError(.refused, "The server sent the error \(text.debugDescription).")
             }
             deliverBatch()

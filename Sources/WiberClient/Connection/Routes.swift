@@ -9,6 +9,8 @@ struct Routes {
         let mailbox: Mailbox
         /// `false` once `UNSUB` has been sent, while messages may still be in transit.
         var isSubscribed = true
+        /// For an inbox, tells whether it waits for a reply to a request on the given subject.
+        var awaitsReply: (@Sendable (String) -> Bool)?
 
         init(_ subject: String, queue: String? = nil, _ mailbox: Mailbox) {
             self.subject = subject
@@ -55,21 +57,56 @@ struct Routes {
         return UInt64(id).flatMap { requests[$0]?.mailbox }
     }
 
-    /// Finds the subscriptions and requests that a `Permissions Violation` from the server names.
-    func denied(by text: String) -> [Mailbox] {
-        let parts = text.split(separator: "\"")
-        guard parts.count > 1 else { return [] }
-        let (subject, queue) = (parts[1], parts.count > 3 ? String(parts[3]) : nil)
-        let routes: [Route] =
-            if parts[0].hasSuffix("Publish to ") {
-                requests.values.filter { $0.subject == subject }
-            } else if subject == replyPrefix + "*" {
-                Array(requests.values)
-            } else if parts[0].hasSuffix("Subscription to ") {
-                subscriptions.values.filter { $0.subject == subject && $0.queue == queue }
-            } else {
-                []
+    /// Fails the subscriptions and requests that a denial concerns.
+    ///
+    /// It calls ``Route/awaitsReply``, so the caller must hold no lock.
+    func fail(after denial: Denial, with error: WiberError) {
+        switch denial {
+        case .publish(let subject):
+            // After a reload, an earlier request on the same subject may have been accepted.
+            let denied = requests.values.filter { $0.subject == subject }
+            for route in denied {
+                route.mailbox.finish(denied.count > 1 ? error.afterSending : error)
             }
-        return routes.map(\.mailbox)
+            for route in subscriptions.values where route.awaitsReply?(subject) == true {
+                route.mailbox.finish(error)
+            }
+        case .revoked(Self.replyID):
+            for route in requests.values { route.mailbox.finish(error.afterSending) }
+        case .subscription(let subject, let queue):
+            for route in subscriptions.values where route.subject == subject && route.queue == queue
+            {
+                route.mailbox.finish(error)
+            }
+        case .revoked(let id): subscriptions[id]?.mailbox.finish(error)
+        }
+    }
+}
+
+/// The operation that a `Permissions Violation` from the server names.
+enum Denial: Equatable {
+    case publish(String)
+    case subscription(String, queue: String?)
+    /// A subscription that is known by its ID, as after a reload of the permissions.
+    case revoked(id: UInt64)
+
+    init?(_ text: String, replyPrefix: String) {
+        let parts = text.split(separator: "\"").map(String.init)
+        guard parts.count > 1 else { return nil }
+        func value(after label: String) -> String? {
+            zip(parts, parts.dropFirst()).first { $0.0.hasSuffix(label) }?.1
+        }
+        if let subject = value(after: "Publish to ") {
+            self = .publish(subject)
+        } else if let id = value(after: "(sid ").flatMap({ UInt64($0) }) {
+            self = .revoked(id: id)
+        } else if let subject = value(after: "Subscription to ") {
+            self =
+                subject == replyPrefix + "*"
+                ? .revoked(id: Routes.replyID)
+                : .subscription(subject, queue: value(after: " queue "))
+        } else {
+            return nil
+        }
     }
 }

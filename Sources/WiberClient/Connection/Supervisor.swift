@@ -4,6 +4,8 @@ import NIOCore
 /// Keeps a client connected: pings its server, follows its announcements, and replaces it.
 struct Supervisor {
     private static let unansweredPingsMax = 2
+    /// The number of rounds of reconnecting that may end with rejected credentials.
+    private static let rejectionsMax = 3
     /// How long a move to another server waits for the replies from the old one.
     private static let windDownTime = Duration.seconds(2)
     /// The age at which a link counts as a success, which resets the pauses between attempts.
@@ -13,6 +15,8 @@ struct Supervisor {
     private let seeds: [Endpoint]
     private var discovered: [Endpoint] = []
     private var backoff: Backoff
+    /// Whether a link was encrypted, after which all later ones must be.
+    private var hasUsedTLS = false
 
     private var options: WiberClient.Options { connection.options }
 
@@ -50,6 +54,7 @@ struct Supervisor {
     }
 
     private mutating func adopt(_ link: Link) {
+        hasUsedTLS = link.status.access { $0.encryption == .on }
         learn(from: link.server)
         connection.attach(link)
     }
@@ -121,13 +126,15 @@ struct Supervisor {
         -> Link
     {
         let deadline = options.reconnectTimeout.map { ContinuousClock.now + $0 }
-        var failure = error
+        var (failure, rejections) = (error, 0)
         while deadline.map({ .now < $0 }) ?? true {
             try await backoff.pause(until: deadline)
             do {
                 return try await dial(candidates(last: lost))
             } catch let attempt as WiberError where attempt.code != .cancelled {
                 options.logger.debug("cannot reconnect", metadata: ["reason": "\(attempt.message)"])
+                if attempt.code == .authenticationFailed { rejections += 1 }
+                guard rejections < Self.rejectionsMax else { throw attempt }
                 let text = "\(error.message) \(attempt.message)"
                 failure = WiberError(.disconnected, text, cause: attempt)
             }
@@ -144,17 +151,33 @@ struct Supervisor {
         var failure = WiberError(.cannotConnect, "")
         var reasons: [String] = []
         for endpoint in endpoints {
+            let security = try security(for: endpoint)
             do {
-                let link = try await Link(to: endpoint, for: connection)
+                let link = try await Link(to: endpoint, security, for: connection)
                 guard skipsLameDucks, link.server.isLameDuck else { return link }
                 link.status.fail(.clientClosed)
             } catch let error as WiberError where error.code != .cancelled {
                 reasons.append("Cannot connect to \(endpoint): \(error.message)")
-                failure.cause = error
+                // A refusal says more than another server that is down.
+                if error.code == .authenticationFailed || error.code == .tlsFailed {
+                    (failure.code, failure.cause) = (error.code, error)
+                } else if failure.problem == nil {
+                    failure.cause = error
+                }
             }
         }
         failure.message = reasons.prefix(5).joined(separator: " ")
+        if let problem = failure.problem { failure.message += " \(problem.advice)" }
         throw failure
+    }
+
+    /// A cluster may announce addresses although its certificates list only a shared name.
+    ///
+    /// The certificate of such a server may list its address or the name of the first given server.
+    private func security(for endpoint: Endpoint) throws -> LinkSecurity {
+        let borrowsName = endpoint.host.isIPLiteral && !seeds.contains(endpoint)
+        let host = (borrowsName ? seeds[0] : endpoint).host
+        return try LinkSecurity(options, host: host, requiresTLS: hasUsedTLS)
     }
 
     private mutating func learn(from server: ServerDetails) {

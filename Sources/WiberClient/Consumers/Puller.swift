@@ -58,7 +58,7 @@ final class Puller {
         subject = try jetStream.subject(for: "CONSUMER.MSG.NEXT.\(consumer.path)")
         group = priority.group ?? consumer.configuration.priorityGroups.first
         replyPrefix = jetStream.client.makeInbox() + "."
-        inbox = try Interest(replyPrefix + "*", of: jetStream.client)
+        inbox = try Interest(replyPrefix + "*", of: jetStream.client) { [subject] in $0 == subject }
     }
 
     /// Whether a request is open, so that ``next()`` has something to wait for.
@@ -209,6 +209,7 @@ final class Puller {
         case (423, _):
             consumer.shared.pins.withLock { $0[group ?? ""] = nil }
             throw WiberError(.unavailable, report)
+        case (403, _): throw WiberError(.permissionDenied, report)
         case (503, _): throw WiberError(.noResponders, "Consumer \(consumer.name) has no leader.")
         case _: throw WiberError(.refused, report)
         }

@@ -146,6 +146,7 @@ extension WiberError {
         let text = (error["description"].text ?? "no reason given").prefix(1_000)
         let code: Code =
             switch (error["err_code"].count, error["code"].count) {
+            case (_, 403): .permissionDenied
             case (10_059, _): .topicNotFound
             case (10_014, _), (10_149, _): .consumerNotFound
             case (10_037, _), (10_043, _): .messageNotFound

@@ -36,6 +36,10 @@ struct PublishWindow {
         (firstNumber..<nextNumber).contains(number) ? entries[offset: number - firstNumber] : nil
     }
 
+    func hasMessage(on subject: String) -> Bool {
+        entries.contains { $0?.publication.message.subject == subject }
+    }
+
     mutating func append(_ entry: Entry) {
         entries.append(entry)
         bytes += entry.publication.message.size

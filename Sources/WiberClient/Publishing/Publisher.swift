@@ -19,8 +19,10 @@ public final class Publisher: Sendable {
     init(_ jetStream: JetStream, window size: Int) throws {
         self.jetStream = jetStream
         replyPrefix = jetStream.client.makeInbox() + "."
-        inbox = try Interest(replyPrefix + "*", of: jetStream.client)
         window = Monitor(PublishWindow(size: size), timers: jetStream.client.connection.eventLoop)
+        inbox = try Interest(replyPrefix + "*", of: jetStream.client) { [window] subject in
+            window.access { $0.hasMessage(on: subject) }
+        }
     }
 
     /// Sends a message, and waits only while the window is full.

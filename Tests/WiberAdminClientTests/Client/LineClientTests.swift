@@ -19,7 +19,7 @@ struct LineClientTests {
     @Test(arguments: [
         "", ",", "nats://", ":4222", "h:", "h:0", "h:65536", "h:-1", "h:x", "a b", "h:1:2",
         "[::1]x",
-        "http://h", "nats://user@h",
+        "http://h", "nats://user@",
     ])
     func `an invalid address is refused`(text: String) {
         #expect(throws: ClientError.self) { try ServerAddress.list(text) }

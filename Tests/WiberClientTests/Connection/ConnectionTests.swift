@@ -24,7 +24,10 @@ struct ConnectionTests {
         #expect(error?.message == reasons.joined(separator: " "))
     }
 
-    @Test(arguments: ["", ",", "a:0", "a:65536", "a:b", "http://a", "a b", "[::1", "me:secret@a"])
+    @Test(arguments: [
+        "", ",", "a:0", "a:65536", "a:b", "http://a", "a b", "[::1", "me:secret@", "me:secret%@a",
+        "secret,b@a", "http://me:secret@a", "secret@a,other@b",
+    ])
     func `an invalid URL is refused without showing a password`(url: String) async {
         let error = await expectError(.invalidArgument) { try await WiberClient.connect(url) }
         #expect(error?.message.contains("secret") == false)

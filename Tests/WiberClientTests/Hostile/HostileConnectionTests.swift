@@ -10,8 +10,10 @@ extension Hostile {
                 ("", .timeout), (FakeServer.info, .timeout), ("INFO {\"hea", .timeout),
                 ("HTTP/1.1 400 Bad Request\r\n", .protocolViolation),
                 ("INFO []\r\n", .protocolViolation),
-                ("INFO {}\r\n", .unsupported), ("INFO {\"tls_required\":true}\r\n", .unsupported),
-                (FakeServer.info + "-ERR 'Authorization Violation'\r\n", .refused),
+                ("INFO {}\r\n", .unsupported),
+                ("PONG\r\n" + FakeServer.info, .protocolViolation),
+                ("INFO {\"tls_required\":true}\r\nPONG\r\n", .protocolViolation),
+                (FakeServer.info + "-ERR 'Authentication Timeout'\r\n", .refused),
             ] as [(String, WiberError.Code)]
         )
         func `a bad handshake fails the connect`(text: String, cause: WiberError.Code) async throws

@@ -1,0 +1,113 @@
+import WiberClient
+
+/// The connection options of a command, before they are combined with variables and contexts.
+///
+/// A setting comes from the first source that has it: an option, the URL in `--server`, the context
+/// in `--context`, a variable, and the context in `WIBER_CONTEXT`. The context that the `nats`
+/// command has selected applies only if no source names a server.
+package struct ConnectionSettings {
+    /// An option, with the name of its environment variable.
+    package enum Key: String, CaseIterable {
+        case server = "WIBER_SERVER"
+        case user = "WIBER_USER"
+        case password = "WIBER_PASSWORD"
+        case token = "WIBER_TOKEN"
+        case nkey = "WIBER_NKEY"
+        case authority = "WIBER_CA"
+        case httpAuthority = "WIBER_HTTP_CA"
+        case certificate = "WIBER_CERT"
+        case key = "WIBER_KEY"
+        case handshakeFirst = "WIBER_TLS_FIRST"
+        case context = "WIBER_CONTEXT"
+    }
+
+    private let options: [Key: String]
+    private var variables: [Key: String] = [:]
+    private let environment: [String: String]
+
+    /// Creates settings in which an empty variable counts as missing.
+    package init(_ options: [Key: String], environment: [String: String]) {
+        self.options = options
+        self.environment = environment.filter { !$0.value.isEmpty }
+        for key in Key.allCases { variables[key] = self.environment[key.rawValue] }
+        variables[.server] = variables[.server] ?? self.environment["NATS_URL"]
+    }
+
+    /// Combines the sources, and looks for a local server if none is named.
+    ///
+    /// - Throws: ``ClientError``
+    package func resolve() throws -> Servers {
+        do {
+            let selected =
+                self[.server] == nil ? NATSContext.selectedName(environment: environment) : nil
+            let name = self[.context] ?? selected
+            return try resolve(name.map { try NATSContext(named: $0, environment: environment) })
+        } catch let error as WiberError {
+            throw ClientError(error)
+        }
+    }
+
+    private subscript(key: Key) -> String? { options[key] ?? variables[key] }
+
+    private func value(_ key: Key, saved: String?) -> String? {
+        options[key] ?? (options[.context] == nil ? nil : saved) ?? variables[key] ?? saved
+    }
+
+    private func resolve(_ context: NATSContext?) throws -> Servers {
+        guard context?.jetStreamDomain == nil else {
+            throw ClientError.refused(
+                "The context sets 'jetstream_domain', which the commands do not support. Pass"
+                    + " another --context, or --server."
+            )
+        }
+        let tls = try tls(saved: context?.options.tls)
+        var servers = try Servers(
+            value(.server, saved: context?.servers)
+                ?? DefaultServers.find(environment: environment, tls: tls)
+        )
+        let saved = context?.options.credentials
+        let fromURL = options[.server] == nil ? nil : servers.credentials
+        let given =
+            try credentials(in: options) ?? fromURL ?? (options[.context] == nil ? nil : saved)
+        servers.credentials =
+            try given ?? credentials(in: variables) ?? servers.credentials ?? saved
+        servers.tls = tls ?? servers.tls
+        servers.httpCAFile = self[.httpAuthority]
+        servers.inboxPrefix = context?.options.inboxPrefix
+        return servers
+    }
+
+    private func tls(saved: TLSOptions?) throws -> TLSOptions? {
+        let tls = TLSOptions(
+            caFile: value(.authority, saved: saved?.caFile),
+            certificateFile: value(.certificate, saved: saved?.certificateFile),
+            keyFile: value(.key, saved: saved?.keyFile),
+            handshakeFirst: ["1", "true"].contains(self[.handshakeFirst])
+                || saved?.handshakeFirst == true
+        )
+        guard (tls.certificateFile == nil) == (tls.keyFile == nil) else {
+            throw ClientError.refused("A client certificate needs both --tlscert and --tlskey.")
+        }
+        return tls == TLSOptions() ? saved : tls
+    }
+
+    private func credentials(in source: [Key: String]) throws -> Credentials? {
+        let mechanisms = [source[.user] ?? source[.password], source[.token], source[.nkey]]
+        guard mechanisms.count(where: { $0 != nil }) <= 1 else {
+            throw ClientError.refused(
+                "Use only one of --user, --token and --nkey, or of WIBER_USER, WIBER_TOKEN and"
+                    + " WIBER_NKEY."
+            )
+        }
+        if let token = source[.token] { return .token(token) }
+        if let path = source[.nkey] { return try .nkey(seedFile: path) }
+        guard mechanisms[0] != nil else { return nil }
+        guard let user = self[.user], let password = self[.password] else {
+            throw ClientError.refused(
+                "A login needs both a user and a password. Pass --user and --password, or set"
+                    + " WIBER_USER and WIBER_PASSWORD."
+            )
+        }
+        return .user(user, password: password)
+    }
+}

@@ -1,0 +1,37 @@
+import WiberClient
+
+extension ClientError {
+    init(_ problem: HandshakeProblem, at address: String) {
+        self.init(problem, text: "Cannot connect to \(address): \(problem.fact) \(problem.advice)")
+    }
+
+    /// Replaces the library's advice in `text` with the options of the command line.
+    init(_ problem: HandshakeProblem, text: String) {
+        let text = text.replacing(problem.advice, with: problem.commandAdvice)
+        switch problem.error.code {
+        case .authenticationFailed: self = .refused("ERR UNAUTHORIZED \(text)")
+        case .tlsFailed: self = .refused("ERR TLS \(text)")
+        case _: self = .unavailable(text)
+        }
+    }
+
+    /// Whether the cause is TLS, the credentials or a missing permission, so a retry cannot help.
+    package var isDenial: Bool { ["UNAUTHORIZED", "FORBIDDEN", "TLS"].contains(code) }
+}
+
+extension HandshakeProblem {
+    fileprivate var commandAdvice: String {
+        switch self {
+        case .silentServer:
+            "Check that this is the client port. If it has handshake_first, pass --tlsfirst."
+        case .serverWithoutTLS:
+            "Configure TLS on the server, or connect without tls://, --tlsca and WIBER_CA."
+        case .plainAnswer: "Pass --tlsfirst only if the server has handshake_first."
+        case .untrustedServer: "Pass the authority's certificate with --tlsca, or set WIBER_CA."
+        case .certificateRefused: "Pass one with --tlscert and --tlskey."
+        case .missingCredentials:
+            "Pass --user and --password, --token, --nkey, or --tlscert and --tlskey."
+        case .wrongHost, .incompatibleTLS, .wrongCredentials: advice
+        }
+    }
+}

@@ -1,0 +1,86 @@
+import Foundation
+import WiberClient
+import WiberConfig
+
+extension Connection {
+    /// Reads the JSON of the server's INFO, which may need a TLS handshake first.
+    func readInfo(tls: TLSOptions?) throws -> String {
+        if let tls, tls.handshakeFirst { try startTLS(tls) }
+        let text: String
+        do {
+            text = try line()
+        } catch ClientError.timeout where !isEncrypted, ClientError.closed where !isEncrypted {
+            throw ClientError(.silentServer, at: "\(address)")
+        }
+        guard text.hasPrefix("INFO ") else { throw ClientError.unexpected(text) }
+        try checkAccepted()
+        return String(text.dropFirst(5))
+    }
+
+    /// Returns the JSON of INFO, once the connection is encrypted if either side asks for that.
+    package func negotiate(with servers: Servers) throws -> String {
+        let info = try readInfo(tls: servers.tls)
+        if !isEncrypted, try ServerDemands(info: info).needsUpgrade(for: servers.tls) {
+            try startTLS(servers.tls ?? TLSOptions())
+        }
+        return info
+    }
+
+    /// Sends the NATS protocol's `CONNECT`, and waits until the server has accepted it.
+    package func logInOverNATS(to servers: Servers, info: String, name: String) throws {
+        var fields: [String: Any] = [
+            "verbose": false, "pedantic": false, "headers": true, "no_responders": true,
+            "protocol": 1, "lang": "wiber", "version": Version.current, "name": name,
+        ]
+        let proof = try servers.credentials?.connectFields(nonce: ServerDemands(info: info).nonce)
+        for (key, value) in proof ?? [:] { fields[key] = value }
+        let json = try JSONSerialization.data(withJSONObject: fields)
+        try send(Array("CONNECT \(String(decoding: json, as: UTF8.self))\r\nPING\r\n".utf8))
+        while true {
+            switch try line() {
+            case "PONG": return
+            case "PING": try send(Array("PONG\r\n".utf8))
+            case "-ERR 'Authorization Violation'": throw servers.rejection.error
+            case let text: if text.hasPrefix("-ERR") { throw ClientError.refused(text) }
+            }
+        }
+    }
+}
+
+extension LineClient {
+    /// Authenticates, if the server has users.
+    func logIn() throws {
+        let demands = ServerDemands(info: info)
+        guard demands.requiresLogin else { return }
+        guard isWiber else {
+            return try connection.logInOverNATS(to: servers, info: info, name: "wiber")
+        }
+        do {
+            _ = try request(try loginRequest(nonce: demands.nonce))
+        } catch let error as ClientError where error.code == "UNAUTHORIZED" {
+            throw servers.rejection.error
+        }
+    }
+
+    private func loginRequest(nonce: String?) throws -> String {
+        func line(_ word: String, _ rest: String...) throws -> String {
+            let line = (["AUTH", word] + rest).joined(separator: " ")
+            guard !word.contains(where: \.isWhitespace), !line.contains(where: \.isNewline) else {
+                throw ClientError.refused(
+                    "Invalid credentials: a user name or token cannot contain spaces, and a password"
+                        + " cannot contain line breaks."
+                )
+            }
+            return line
+        }
+        switch servers.credentials?.kind {
+        case nil: return "AUTH"
+        case .password(let user, let password): return try line(user, password)
+        case .token(let token): return try line(token)
+        case .nkey(let seed):
+            guard let nonce else { throw servers.rejection.error }
+            let proof = try seed.sign(nonce: nonce)
+            return "AUTHKEY \(proof.key) \(proof.signature)"
+        }
+    }
+}

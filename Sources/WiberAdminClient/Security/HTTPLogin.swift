@@ -1,0 +1,80 @@
+import Foundation
+import Synchronization
+import WiberClient
+
+/// Adds a command's credentials to its HTTP requests, and explains a refusal.
+struct HTTPLogin: Sendable {
+    /// The sessions that an NKey has opened, by the address of their node.
+    final class Sessions: Sendable {
+        fileprivate let tokens = Mutex<[String: String]>([:])
+    }
+
+    let servers: Servers
+
+    /// Runs `request` with a copy of `client` that has the credentials in its headers.
+    func send(
+        with client: NodeHTTPClient,
+        _ request: (NodeHTTPClient) async throws -> NodeResponse
+    ) async throws -> NodeResponse {
+        let address = "\(client.address)"
+        let isDowngrade = servers.tls != nil && client.tls == nil && !client.address.isLoopback
+        guard !isDowngrade || servers.credentials == nil else {
+            throw ClientError.refused(
+                "ERR TLS The HTTP port \(address) does not use TLS, so the credentials were not"
+                    + " sent. Configure `tls.http`, or run the command on the node against 127.0.0.1."
+            )
+        }
+        let hadSession = servers.sessions.tokens.withLock { $0[address] != nil }
+        var authorized = client
+        authorized.headers["Authorization"] = try await authorization(for: client)
+        let response = try await request(authorized)
+        switch response.status {
+        case 401 where hadSession:
+            // The session has expired, or the node has restarted.
+            servers.sessions.tokens.withLock { $0[address] = nil }
+            return try await send(with: client, request)
+        case 401, 403: throw try await refusal(response, at: address)
+        case _: return response
+        }
+    }
+
+    private func refusal(_ response: NodeResponse, at address: String) async throws -> ClientError {
+        if response.status == 401 { return ClientError(servers.rejection, at: address) }
+        let text =
+            NodeResponse.errorMessage(in: try await response.text())
+            ?? "The server at \(address) answered with HTTP status \(response.status)."
+        return response.status == 403 ? .refused("ERR FORBIDDEN \(text)") : .unavailable(text)
+    }
+
+    private func authorization(for client: NodeHTTPClient) async throws -> String? {
+        switch servers.credentials?.kind {
+        case nil: nil
+        case .password(let user, let password):
+            "Basic " + Data("\(user):\(password)".utf8).base64EncodedString()
+        case .token(let token): "Bearer \(token)"
+        case .nkey(let seed): "Bearer \(try await session(of: seed, at: client))"
+        }
+    }
+
+    private func session(of seed: NKeySeed, at client: NodeHTTPClient) async throws -> String {
+        let address = "\(client.address)"
+        if let token = servers.sessions.tokens.withLock({ $0[address] }) { return token }
+        func field(_ name: String, of response: NodeResponse) async throws -> String {
+            guard response.status == 200 else { throw try await refusal(response, at: address) }
+            let body = Data(try await response.bytes(limit: 64 << 10))
+            let fields = try? JSONSerialization.jsonObject(with: body) as? [String: Any]
+            guard let text = fields?[name] as? String else {
+                throw ClientError.unexpected("a login without a \(name)")
+            }
+            return text
+        }
+        let nonce = try await field("nonce", of: client.send("GET", "/api/login"))
+        let proof = try seed.sign(httpNonce: nonce)
+        let body = try JSONEncoder()
+            .encode(["nkey": proof.key, "nonce": nonce, "sig": proof.signature])
+        let response = try await client.send("POST", "/api/login", body: Array(body))
+        let token = try await field("session", of: response)
+        servers.sessions.tokens.withLock { $0[address] = token }
+        return token
+    }
+}

@@ -1,0 +1,76 @@
+import ArgumentParser
+import Foundation
+import Synchronization
+import WiberAdminClient
+
+/// The options that choose a server, and the way to connect to it.
+struct ServerOptions: ParsableArguments {
+    private final class Cache: Sendable {
+        let servers = Mutex<Servers?>(nil)
+    }
+
+    private enum CodingKeys: CodingKey { case urls, security }
+
+    @Option(
+        name: [.customShort("s"), .customLong("server")],
+        help: ArgumentHelp(
+            "Server URLs, separated by commas. See `wiber --help` for the default, credentials and TLS.",
+            valueName: "urls"
+        )
+    )
+    private var urls: String?
+    @OptionGroup(title: "Connection options", visibility: .hidden)
+    private var security: SecurityOptions
+    private let cache = Cache()
+
+    /// Looks the servers up once, so that a command never reconnects to a different cluster.
+    func resolve() throws -> Servers {
+        if let servers = cache.servers.withLock({ $0 }) { return servers }
+        var options = security.values.compactMapValues(\.self)
+        options[.server] = urls
+        let environment = ProcessInfo.processInfo.environment
+        let servers = try ConnectionSettings(options, environment: environment).resolve()
+        cache.servers.withLock { $0 = servers }
+        return servers
+    }
+}
+
+/// The options for credentials and TLS, which only the root command's help lists.
+struct SecurityOptions: ParsableArguments {
+    static let help = """
+        Options of every command that connects, and their environment variables:
+          -s, --server <urls>  WIBER_SERVER     Use these nats:// or tls:// servers.
+          --user <name>        WIBER_USER       Log in as this user.
+          --password <text>    WIBER_PASSWORD   Log in with this password.
+          --token <text>       WIBER_TOKEN      Log in with this token.
+          --nkey <file>        WIBER_NKEY       Log in with this NKey seed.
+          --tlsca <file>       WIBER_CA         Use TLS, and trust this authority.
+          --tlscert <file>     WIBER_CERT       Present this client certificate.
+          --tlskey <file>      WIBER_KEY        Use this key for the certificate.
+          --tlsfirst           WIBER_TLS_FIRST  Start TLS before the server's INFO.
+          --httpca <file>      WIBER_HTTP_CA    Trust this authority for HTTPS.
+          --context <name>     WIBER_CONTEXT    Use a context of the `nats` command.
+
+        The default server is NATS_URL, the selected `nats` context, 127.0.0.1:4222 or the cluster \
+        of `wiber cluster up`, in that order.
+        """
+
+    @Option private var user: String?
+    @Option(parsing: .unconditional) private var password: String?
+    @Option(parsing: .unconditional) private var token: String?
+    @Option private var nkey: String?
+    @Option private var tlsca: String?
+    @Option private var tlscert: String?
+    @Option private var tlskey: String?
+    @Flag private var tlsfirst = false
+    @Option private var httpca: String?
+    @Option private var context: String?
+
+    var values: [ConnectionSettings.Key: String?] {
+        [
+            .user: user, .password: password, .token: token, .nkey: nkey, .authority: tlsca,
+            .certificate: tlscert, .key: tlskey, .handshakeFirst: tlsfirst ? "1" : nil,
+            .httpAuthority: httpca, .context: context,
+        ]
+    }
+}

@@ -1,0 +1,113 @@
+import Crypto
+import WiberNATSProtocol
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// A password, a token or an NKey, with which a client proves its identity.
+///
+/// The value prints as `[redacted]`. A client certificate belongs in ``TLSOptions``.
+public struct Credentials: Sendable, Equatable, CustomStringConvertible, CustomReflectable {
+    /// The mechanisms, with their secrets.
+    package enum Kind: Sendable, Equatable {
+        case password(user: String, String)
+        case token(String)
+        case nkey(NKeySeed)
+    }
+
+    /// The mechanism and its secret.
+    package let kind: Kind
+
+    /// A user's name and password.
+    public static func user(_ name: String, password: String) -> Credentials {
+        Credentials(kind: .password(user: name, password))
+    }
+
+    /// A token, which identifies its user without a name.
+    public static func token(_ token: String) -> Credentials { Credentials(kind: .token(token)) }
+
+    /// The seed of a user's NKey, which signs a challenge and is never sent.
+    ///
+    /// The seed starts with `SU`. Other lines in the text are ignored.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` if the text contains no valid seed.
+    public static func nkey(seed: String) throws -> Credentials {
+        let words = seed.split(whereSeparator: \.isWhitespace)
+        guard let bytes = words.compactMap({ NKeyText.seed.decode(String($0)) }).first else {
+            throw WiberError(
+                .invalidArgument,
+                "Invalid NKey seed. Use a user's seed, which has 58 characters and starts with SU."
+            )
+        }
+        return Credentials(kind: .nkey(NKeySeed(bytes: bytes)))
+    }
+
+    /// Reads the seed of a user's NKey from a file.
+    ///
+    /// - Throws: ``WiberError/Code/invalidArgument`` if the file is unreadable or has no seed.
+    public static func nkey(seedFile path: String) throws -> Credentials {
+        guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
+            // The caller may have passed the seed in place of its path.
+            let name = path.hasPrefix("SU") ? "" : " \(path)"
+            throw WiberError(
+                .invalidArgument,
+                "Cannot read the NKey file\(name). Give the path of a file that contains the seed."
+            )
+        }
+        return try nkey(seed: text)
+    }
+
+    /// Always `[redacted]`.
+    public var description: String { "[redacted]" }
+    /// A mirror without children.
+    public var customMirror: Mirror { Mirror(self, children: []) }
+
+    /// The fields for `CONNECT`; none for an NKey if the server has sent no nonce.
+    package func connectFields(nonce: String?) throws -> [String: String] {
+        switch kind {
+        case .password(let user, let password): return ["user": user, "pass": password]
+        case .token(let token): return ["auth_token": token]
+        case .nkey(let seed):
+            guard let proof = try nonce.map(seed.sign(nonce:)) else { return [:] }
+            return ["nkey": proof.key, "sig": proof.signature]
+        }
+    }
+}
+
+/// The private half of an NKey.
+package struct NKeySeed: Sendable, Equatable {
+    /// A public NKey, and its signature in unpadded base64url.
+    package typealias Proof = (key: String, signature: String)
+
+    private static let httpPrefix = "wiber-http:"
+
+    fileprivate let bytes: [UInt8]
+
+    /// Signs the nonce of `INFO`, unless the signature would also be valid for another purpose.
+    package func sign(nonce: String) throws -> Proof {
+        guard !["{", Self.httpPrefix].contains(where: { nonce.utf8.starts(with: $0.utf8) }) else {
+            throw WiberError(
+                .protocolViolation,
+                "The server asked for a signature of reserved text. Check the server's address."
+            )
+        }
+        return try sign(text: nonce)
+    }
+
+    /// Signs the nonce of a login to Wiber's HTTP API.
+    package func sign(httpNonce: String) throws -> Proof {
+        try sign(text: Self.httpPrefix + httpNonce)
+    }
+
+    private func sign(text: String) throws -> Proof {
+        let key = try Curve25519.Signing.PrivateKey(rawRepresentation: bytes)
+        let signature = try key.signature(for: Array(text.utf8)).base64EncodedString()
+        return (
+            NKeyText.publicKey.encode(Array(key.publicKey.rawRepresentation)),
+            signature.replacing("+", with: "-").replacing("/", with: "_").replacing("=", with: "")
+        )
+    }
+}

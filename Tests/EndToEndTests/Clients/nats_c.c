@@ -376,6 +376,32 @@ static void reconnect(char **urls, pid_t process)
     natsOptions_Destroy(options);
 }
 
+// Stores a message with each mechanism. The working directory has the keys.
+static void secure(const char *url, const char *nkey)
+{
+    natsOptions *logins[4] = {NULL};
+    for (int index = 0; index < 4; index++) MUST(natsOptions_Create(&logins[index]));
+    MUST(natsOptions_SetUserInfo(logins[0], "alice", "password-of-alice"));
+    MUST(natsOptions_SetToken(logins[1], "token-of-the-test"));
+    MUST(natsOptions_SetNKeyFromSeed(logins[2], nkey, "worker.nk"));
+    MUST(natsOptions_LoadCertificatesChain(logins[3], "certs/billing.pem", "certs/billing.key"));
+    for (int index = 0; index < 4; index++) {
+        natsOptions *options = logins[index];
+        natsConnection *client = NULL;
+        natsMsg *answer = NULL;
+        MUST(natsOptions_SetURL(options, url));
+        MUST(natsOptions_SetTimeout(options, 3 * patience));
+        MUST(natsOptions_SetSecure(options, true));
+        MUST(natsOptions_LoadCATrustedCertificates(options, "certs/ca.pem"));
+        MUST(natsConnection_Connect(&client, options));
+        MUST(natsConnection_RequestString(&answer, client, "orders", "c", 3 * patience));
+        EXPECT(strstr(natsMsg_GetData(answer), "\"error\"") == NULL);
+        natsMsg_Destroy(answer);
+        natsConnection_Destroy(client);
+        natsOptions_Destroy(options);
+    }
+}
+
 int main(int count, char **arguments)
 {
     const char *scenario = count > 2 ? arguments[1] : "";
@@ -383,7 +409,12 @@ int main(int count, char **arguments)
     else if (strcmp(scenario, "stored") == 0) stored(arguments + 2, count - 2);
     else if (strcmp(scenario, "reconnect") == 0 && count > 4)
         reconnect(arguments + 3, (pid_t)strtol(arguments[2], NULL, 10));
-    else fail(scenario, "is no scenario: basics, stored or reconnect, then URLs");
+    else if (strcmp(scenario, "secure") == 0 && count > 3) {
+        for (int index = 3; index < count; index++) secure(arguments[index], arguments[2]);
+        // OpenSSL cleans up at exit, so the library's threads must have ended by then.
+        MUST(nats_CloseAndWait(3 * patience));
+        return 0;
+    } else fail(scenario, "is no scenario: basics, stored, reconnect or secure, then URLs");
     nats_Close();
     return 0;
 }

@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import signal
+import ssl
 import sys
 
 import nats
@@ -212,11 +213,32 @@ async def stored(urls):
     await subscriber.drain()
 
 
+async def secure(urls, handshake_first):
+    """Stores a message with each mechanism. The working directory has the keys."""
+    logins = [
+        {"user": "alice", "password": "password-of-alice"},
+        {"token": "token-of-the-test"},
+        {"nkeys_seed": "worker.nk"},
+        {},
+    ]
+    for url, login in itertools.product(urls, logins):
+        tls = ssl.create_default_context(cafile="certs/ca.pem")
+        if not login:
+            tls.load_cert_chain("certs/billing.pem", "certs/billing.key")
+        client = await connect(
+            url, tls=tls, tls_handshake_first=handshake_first, connect_timeout=30, **login
+        )
+        assert (await client.jetstream().publish("orders", b"python", timeout=30)).seq > 0
+        await client.close()
+
+
 async def main(scenario, arguments):
     if scenario == "basics":
         await basics(arguments)
     elif scenario == "stored":
         await stored(arguments)
+    elif scenario == "secure":
+        await secure(arguments[1:], arguments[0] == "true")
     elif scenario == "reconnect":
         await reconnect(arguments[1:], int(arguments[0]))
     else:

@@ -28,7 +28,10 @@ final class ChildProcess {
         let flags = O_WRONLY | O_CREAT | O_APPEND
         posix_spawn_file_actions_addopen(&actions, 1, output.path, flags, 0o644)
         posix_spawn_file_actions_addopen(&actions, 2, errors.path, flags, 0o644)
-        let all = ProcessInfo.processInfo.environment.merging(environment) { $1 }
+        var inherited = ProcessInfo.processInfo.environment
+        // A developer's selected `nats` context must not send a test's commands to a real cluster.
+        inherited["XDG_CONFIG_HOME"] = folder.path
+        let all = inherited.merging(environment) { $1 }
         // `env` changes the directory and executes the program, which keeps the process ID.
         let inFolder = ["/usr/bin/env", "-C", folder.path] + arguments
         var pid: pid_t = 0

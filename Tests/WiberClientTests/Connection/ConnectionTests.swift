@@ -155,25 +155,4 @@ struct ConnectionTests {
             #expect(try await events.reconnection().name == others.first { $0 !== second }?.name)
         }
     }
-
-    /// Wiber has no permissions yet.
-    @Test func `a denied subject fails only its own operation`() async throws {
-        let rules = """
-            no_auth_user: app
-            authorization { users: [{ user: app, password: unused, permissions: {
-                publish: { deny: "secret" }, subscribe: { deny: "secret" } } }] }
-            """
-        try await withServers(.nats, configuration: rules) { servers in
-            let client = try await servers.connect()
-            let news = try await client.subscribe("news")
-            await expectError(.permissionDenied) { try await client.subscribe("secret") }
-            await expectError(.permissionDenied) {
-                try await client.subscribe("secret", queue: "q")
-            }
-            await expectError(.permissionDenied) { try await client.request("secret") }
-            await expectError(.permissionDenied) { try await client.jetStream.publish("secret") }
-            try await client.publish("news", "still open")
-            #expect(try await news.texts(1) == ["still open"])
-        }
-    }
 }

@@ -67,6 +67,16 @@ final class ServerProcess: Sendable {
         while waitpid(child, nil, 0) < 0, errno == EINTR {}
     }
 
+    /// Collects the wait status of a process that has exited by itself; `nil` while it runs.
+    func exitStatus() -> Int32? {
+        pid.withLock { child in
+            var status: Int32 = 0
+            guard let running = child, waitpid(running, &status, WNOHANG) > 0 else { return nil }
+            child = nil
+            return status
+        }
+    }
+
     /// Freezes the process, whose connections stay open, and waits until all threads have stopped.
     func pause() {
         guard let child = pid.withLock({ $0 }) else { return }

@@ -13,18 +13,20 @@ enum ServerKind: CaseIterable {
 
 /// Runs `body` with a new single node or cluster, and kills the nodes afterwards.
 ///
-/// `configuration` is appended to each node's configuration file.
+/// `configuration` is appended to each node's configuration file. A client with `options` checks
+/// that the nodes are ready.
 func withServers(
     _ kind: ServerKind,
     nodes: Int = 1,
     configuration: String = "",
+    options: WiberClient.Options = .quiet,
     _ body: @escaping @Sendable (Servers) async throws -> Void
 ) async throws {
     try await (nodes == 1 ? Slots.single : Slots.cluster).withSlot {
         let servers = try Servers(kind, count: nodes, more: configuration)
         defer { servers.remove() }
         do {
-            try await servers.start()
+            try await servers.start(options)
             try await withDeadline { try await body(servers) }
         } catch {
             for node in servers.nodes { print("The log of \(kind) \(node.name):\n\(node.logTail)") }
@@ -105,11 +107,11 @@ struct Servers {
     func others(than node: ServerProcess) -> [ServerProcess] { nodes.filter { $0 !== node } }
 
     /// Returns once a topic can have a replica on every node.
-    fileprivate func start() async throws {
+    fileprivate func start(_ options: WiberClient.Options) async throws {
         for node in nodes { try node.launch() }
         for node in nodes {
             try await obtain("JetStream on \(node.name)", within: .seconds(60)) {
-                try await WiberClient.withConnection(node.url, options: .quiet) { client in
+                try await WiberClient.withConnection(node.url, options: options) { client in
                     let jetStream = JetStream(client, timeout: .seconds(1))
                     guard nodes.count > 1, node === nodes.last else {
                         _ = try await jetStream.topics()
@@ -126,12 +128,12 @@ struct Servers {
         try? FileManager.default.removeItem(at: folder)
     }
 
-    private static var wiber: String {
+    static var wiber: String {
         ProcessInfo.processInfo.environment["WIBER_BINARY"]
             ?? root.path + "/.build/check/release/wiber"
     }
 
-    private static func yaml(_ ports: [[Int]]) -> String {
+    static func yaml(_ ports: [[Int]]) -> String {
         let nodes = ports.enumerated().map { index, own in
             "  - { id: n\(index + 1), host: 127.0.0.1, port: \(own[0]), rpc_port: \(own[1]),"
                 + " http_port: \(own[2]) }\n"

@@ -94,7 +94,7 @@ let package = Package(
                 "WiberBase", "WiberSubject",
             ]
         ),
-        pure("WiberWire", ["WiberBase", "WiberTime"]),
+        pure("WiberWire", ["WiberAuth", "WiberBase", "WiberTime"]),
         pure(
             "WiberConsumer",
             [

@@ -1,3 +1,4 @@
+package import WiberAuth
 import WiberBase
 package import WiberBroker
 package import WiberCluster
@@ -33,6 +34,8 @@ package final class Frontend {
     private let history: HistoryReader
     private let requests: LineRequests
     private let lines: LineFrontend
+    private let gate: Gatekeeper
+    private let review: AccessReview
 
     private var nextSweep = Instant.zero
 
@@ -77,18 +80,28 @@ package final class Frontend {
         lines = LineFrontend(lower, sessions, router, nats, meter, requests)
         jetStreamMonitor = JetStreamMonitor(lower)
         monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
+        gate = Gatekeeper(lower, sessions)
+        review = AccessReview(lower, router, gate)
+        gate.admit = { [unowned self] connection, input, hasEnded in
+            if !input.isEmpty { _ = input.withUnsafeBytes { receive($0, on: connection) } }
+            if hasEnded { inputEnded(connection) }
+        }
+        gate.expel = { [unowned self] in closeSession($0, $1) }
+        review.expel = gate.expel
     }
 
     // MARK: Connections
 
     /// Accepts a client connection and sends it INFO, or refuses it at `max_connections`.
-    package func openSession(_ connection: ConnectionID, _ address: String) {
+    package func openSession(_ connection: ConnectionID, _ address: String, nonce: String?) {
         guard sessions.count < shard.limits.clients.connections else {
             return refuseSession(connection)
         }
-        sessions.open(connection, address: address).infoVersion = announcer.infoVersion
+        let session = sessions.open(connection, address: address)
+        session.infoVersion = announcer.infoVersion
+        gate.open(session, nonce: nonce)
         sessions.withOutput(of: connection) { out in
-            announcer.info(connection, address).write(into: &out)
+            announcer.info(connection, address, nonce: nonce).write(into: &out)
         }
         clients.touch(connection)
     }
@@ -104,7 +117,11 @@ package final class Frontend {
             return true
         }
         guard sessions[connection] != nil else { return false }
-        lines.receive(bytes, on: connection)
+        if gate.holds(connection) {
+            gate.receive(bytes, on: connection)
+        } else {
+            lines.receive(bytes, on: connection)
+        }
         return true
     }
 
@@ -142,6 +159,7 @@ package final class Frontend {
             return nats.inputEnded(client)
         }
         guard sessions[connection] != nil else { return }
+        guard !gate.holds(connection) else { return gate.inputEnded(connection) }
         sessions[connection]?.hasInputEnded = true
         clients.touch(connection)
     }
@@ -187,6 +205,7 @@ package final class Frontend {
         guard let session = sessions[connection] else { return }
         monitor.rememberClosed(session, reason)
         sessions.clientMemory.close(session.account)
+        gate.closed(connection)
         nats.closed(connection)
         sessions.remove(connection)
         subscriptions.removeAll(of: session)
@@ -236,12 +255,31 @@ package final class Frontend {
 
     /// Checks all clients for timeouts, about once a second.
     package func sweepSessions() {
+        gate.sweep()
         guard nextSweep <= shard.now else { return }
         nextSweep = shard.now + shard.limits.clients.sweepInterval
         nats.sweep()
         proxy.sweep()
         lines.sweep()
     }
+
+    // MARK: Users
+
+    /// Takes the facts that the host has verified about a client.
+    package func identified(_ connection: ConnectionID, _ identity: ConnectionIdentity) {
+        gate.identified(connection, identity)
+    }
+
+    /// Admits or closes a connection whose credentials the host has checked.
+    package func authenticated(_ connection: ConnectionID, _ verdict: Verdict) {
+        gate.authenticated(connection, verdict)
+    }
+
+    /// Applies reloaded users, also to the clients that are already connected.
+    package func reload(_ policy: AccessPolicy) { review.reload(policy) }
+
+    /// Ends the text subscriptions that a change of a topic's subjects makes forbidden.
+    package func topicsChanged() { review.topicsChanged() }
 
     // MARK: Limits
 
@@ -280,6 +318,7 @@ package final class Frontend {
     /// Starts the subscriptions that waited for a topic to be created.
     package func startWaitingSubscriptions(_ slot: Int) {
         for (connection, options) in subscriptions.waiting.take(groups[slot].nameBytes) {
+            sessions[connection]?.subscribedTopics.insert(groups[slot].id)
             var start = options
             start.from = options.from ?? Sequence(1)
             if groups[slot].proxiesReads {
@@ -288,6 +327,7 @@ package final class Frontend {
                 subscriptions.subscribe(connection, slot, start)
             }
         }
+        review.topicsChanged()
     }
 
     /// Moves all reads of a topic to another node, because the local replica is being removed.
@@ -313,6 +353,7 @@ package final class Frontend {
             subscriptions.announceEnd(of: name, to: connection)
         }
         proxy.topicDeleted(id, named: name, text)
+        for session in sessions.values { session.subscribedTopics.remove(id) }
         router.endCapture(id)
     }
 

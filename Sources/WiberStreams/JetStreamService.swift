@@ -15,6 +15,7 @@ package final class JetStreamService {
     package let pulls: RememberedPulls
     package let leader: LeaderRequests
     package let router: RequestRouter
+    package let commands: CommandGuard
 
     /// Creates the components on top of the lower layers.
     package init(
@@ -42,6 +43,7 @@ package final class JetStreamService {
         pulls = RememberedPulls(lower)
         leader = LeaderRequests(lower, responder, streams, ConsumerAPI(lower, responder))
         router = RequestRouter(lower, responder, gateway, streams, pulls)
+        commands = CommandGuard(lower, router)
         broker.publisher.requestHandler = leader
     }
 

@@ -68,6 +68,16 @@ final class Responder {
         }
     }
 
+    /// Refuses a request that the user's permissions forbid, with the code 403.
+    func refuse(_ message: NATSPublish, _ endpoint: Endpoint, _ reason: Forbidden) {
+        let reply = message.reply.map { Array($0) }
+        guard endpoint.isDataPath || endpoint == .directGet else {
+            return fail(endpoint, reply: reply, reason.apiError)
+        }
+        guard let reply else { return }
+        output.send(headers: Array("NATS/1.0 403 \(reason.text)\r\n\r\n".utf8), to: reply)
+    }
+
     /// Publishes an advisory, at most once.
     func announce(_ json: [UInt8], on subject: String) {
         output.publish(json, to: Array(subject.utf8))

@@ -62,6 +62,11 @@ public enum Subject {
         return rights.next() == nil
     }
 
+    /// Whether some subject matches both patterns; `false` if either pattern is invalid.
+    public static func overlaps(_ left: [UInt8], _ right: [UInt8]) -> Bool {
+        left.withUnsafeBytes { left in right.withUnsafeBytes { overlaps(left, $0) } }
+    }
+
     /// Whether the valid pattern `outer` matches every subject that the pattern `inner` matches.
     public static func covers(
         _ outer: UnsafeRawBufferPointer,

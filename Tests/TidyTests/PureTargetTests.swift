@@ -26,7 +26,7 @@ struct PureTargetTests {
         PureTarget("WiberTopic", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberMeta", ["WiberBase", "WiberSubject"]),
         PureTarget("WiberBackup", ["WiberBase", "WiberTopic", "WiberMeta"]),
-        PureTarget("WiberWire", ["WiberBase", "WiberTime", "WiberSubject"]),
+        PureTarget("WiberWire", ["WiberAuth", "WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget("WiberConsumer", ["WiberBase", "WiberTime", "WiberSubject"]),
         PureTarget(
             "WiberJetStream",

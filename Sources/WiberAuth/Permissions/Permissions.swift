@@ -53,7 +53,19 @@ public struct Permissions: Equatable, Sendable {
     /// Whether the rules permit a publish to `subject`, in which no token is a wildcard.
     public func mayPublish(to subject: UnsafeRawBufferPointer) -> Bool {
         publish.allow?.contains { $0.matches(subject) } != false
-            && !publish.deny.contains { $0.matches(subject) }
+            && !deniesPublish(to: subject)
+    }
+
+    /// Whether a `deny` rule for publishing matches `subject`.
+    public func deniesPublish(to subject: UnsafeRawBufferPointer) -> Bool {
+        publish.deny.contains { $0.matches(subject) }
+    }
+
+    /// Whether the user may have the node send replies or deliveries to `subject`.
+    ///
+    /// An inbox needs no permission, because few users who make requests may publish there.
+    public func mayDirectReplies(to subject: UnsafeRawBufferPointer) -> Bool {
+        subject.starts(with: "_INBOX".utf8) || mayPublish(to: subject)
     }
 
     /// Whether the rules permit a publish to `subject`, in which no token is a wildcard.

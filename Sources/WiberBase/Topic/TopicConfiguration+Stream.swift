@@ -68,6 +68,8 @@ extension TopicConfiguration {
         public var deleteMarkerTimeToLive: UInt64 = 0
         /// The subject transform, republishing, and the mirror or the sources.
         public var copying = Copying()
+        /// The patterns of stored subjects that the settings do not imply, as of dead letters.
+        public var inheritedSubjects: [String] = []
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

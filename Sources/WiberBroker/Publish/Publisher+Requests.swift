@@ -36,7 +36,7 @@ extension Publisher {
     /// Adds a request to the topic's outbox, even if this node could perform it now.
     package func enqueue(request: NATSPublish, _ slot: Int) {
         var body = MessageBody(payload: request.payload)
-        (body.subject, body.id) = (request.subject, request.reply)
+        (body.subject, body.id, body.headers) = (request.subject, request.reply, request.headers)
         guard !groups[slot].isLost, enqueueUntracked(body, isRequest: true, slot) else {
             requestHandler?.refuse(request, isTopicDeleted: false)
             return
@@ -85,7 +85,14 @@ extension PublishBatch {
             guard let encoded, let body = try? MessageBody.decode(encoded),
                 let subject = body.subject
             else { return }
-            visit(NATSPublish(subject: subject, reply: body.id, payload: body.payload))
+            visit(
+                NATSPublish(
+                    subject: subject,
+                    reply: body.id,
+                    headers: body.headers,
+                    payload: body.payload
+                )
+            )
         }
     }
 }

@@ -1,9 +1,12 @@
 import WiberBase
 import WiberBroker
+import WiberCluster
 import WiberConsumer
 import WiberJetStream
+import WiberMeta
 import WiberReplica
 import WiberShard
+import WiberSubject
 import WiberWire
 
 /// Copies the dead messages of one consumer to its dead-letter topic (decision 37).
@@ -36,6 +39,8 @@ final class DeadLetterCourier: Job {
     private var inFlight = (count: 0, bytes: 0)
     /// The number of lost messages that the node's metric includes.
     private var lostCount: UInt64
+    /// Whether the dead-letter topic's settings are being changed, and why that last failed.
+    private var declaration: (isRunning: Bool, problem: String?) = (false, nil)
 
     init(_ consumer: ConsumerRunner, in topic: TopicConsumers, lostCount: UInt64) {
         context = topic.context
@@ -48,6 +53,7 @@ final class DeadLetterCourier: Job {
     /// Why copies are not stored, or `nil` if there is no known reason.
     var problem: String? {
         if case .failure(let obstacle) = target { return obstacle.text }
+        if let problem = declaration.problem, consumer.progress.deadCount > 0 { return problem }
         let hasFailed = retried != nil || (0..<failed.count).contains { isDead(failed[$0]) }
         return hasFailed ? failure : nil
     }
@@ -70,7 +76,7 @@ final class DeadLetterCourier: Job {
         dropDeleted()
         guard topic.mayDeliver else { return runLater() }
         awaitCommit()
-        guard case .success(let slot) = target else { return runLater() }
+        guard case .success(let slot) = target, declareSubjects(in: slot) else { return runLater() }
         if retried == nil, retryAt <= context.shard.now {
             while retried == nil, let next = failed.popFirst() {
                 if isDead(next) { retried = next }
@@ -125,6 +131,34 @@ final class DeadLetterCourier: Job {
     }
 
     // MARK: Copying
+
+    /// Returns whether the dead-letter topic lists this topic's subjects, and otherwise adds them.
+    ///
+    /// The list keeps denied users from reading the letters (decision 42).
+    private func declareSubjects(in slot: Int) -> Bool {
+        guard !declaration.isRunning else { return false }
+        let old = groups[slot].configuration
+        var new = old
+        new.inheritSubjects(of: groups[topic.slot].configuration)
+        guard new != old else {
+            declaration.problem = nil
+            return true
+        }
+        declaration.isRunning = true
+        let token = context.shard.commandToken { [self] outcome in
+            declaration = (false, nil)
+            guard !isCancelled else { return }
+            guard outcome != .done else { return context.scheduler.wake(self) }
+            var reason = "Check `wiber cluster status`."
+            if case .refused(let text) = outcome { reason = text }
+            declaration.problem = "Topic \(old.name) is not ready for dead letters. \(reason)"
+        }
+        context.lower.cluster.commands.begin(
+            token,
+            .updateTopic(groups[slot].id, from: old, to: new)
+        )
+        return false
+    }
 
     private struct Obstacle: Error { let text: String }
 

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberShard
 import WiberWire
@@ -24,6 +25,8 @@ struct ConnectionReport {
     var version = ""
     /// Whether the client is not reading its output, so that the socket's buffer is full.
     var isSlow = false
+    var user: String?
+    var tlsVersion: String?
     /// When and why the connection closed; `nil` while it is open.
     var end: (at: Timestamp, reason: String)?
 
@@ -54,6 +57,8 @@ struct ConnectionReport {
         if !name.isEmpty { json.field("name", name) }
         if !language.isEmpty { json.field("lang", language) }
         if !version.isEmpty { json.field("version", version) }
+        if let tlsVersion { json.field("tls_version", tlsVersion) }
+        if let user { json.field("authorized_user", user) }
     }
 
     /// Splits an address such as `127.0.0.1:4222` or `[::1]:4222` into host and port.
@@ -111,7 +116,9 @@ extension ConnectionReport {
             pendingBytes: session.out.count,
             messagesIn: session.requestCount,
             subscriptionCount: session.subscriptions.count,
-            isSlow: session.unwritableSince != nil
+            isSlow: session.unwritableSince != nil,
+            user: session.identity?.user?.name,
+            tlsVersion: session.identity?.tlsVersion
         )
     }
 
@@ -135,7 +142,9 @@ extension ConnectionReport {
             name: client.options.name,
             language: client.options.language,
             version: client.options.version,
-            isSlow: client.unwritableSince != nil
+            isSlow: client.unwritableSince != nil,
+            user: client.session.identity?.user?.name,
+            tlsVersion: client.session.identity?.tlsVersion
         )
     }
 }

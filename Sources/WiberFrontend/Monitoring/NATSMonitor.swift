@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberShard
 import WiberSubject
@@ -232,6 +233,9 @@ package final class NATSMonitor {
         json.field("host", own?.listen ?? "")
         json.field("port", UInt64(clamping: own?.port ?? 0))
         let connections = UInt64(clamping: shard.limits.clients.connections)
+        let tls = shard.configuration.tls
+        if sessions.policy.isEnabled { json.field("auth_required", true) }
+        if tls.clients != nil, !tls.allowsPlainClients { json.field("tls_required", true) }
         json.field("max_connections", min(connections, process.connectionsMax))
         json.field("ping_interval", shard.limits.clients.pingInterval.nanoseconds)
         json.field("ping_max", UInt64(clamping: shard.limits.clients.pingsMax))

@@ -35,13 +35,19 @@ package final class TopicListing {
     /// One page of the topics whose names contain `search`, as a JSON array sorted by name.
     ///
     /// The search is case-sensitive. `total` counts the matching topics on all pages.
-    package func topicsPage(search: String, offset: Int, limit: Int) -> (json: [UInt8], total: Int)
-    {
+    package func topicsPage(
+        search: String,
+        offset: Int,
+        limit: Int,
+        isVisible: (_ slot: Int) -> Bool = { _ in true }
+    ) -> (json: [UInt8], total: Int) {
         let wanted = Array(search.utf8)
         var matches: [(name: String, slot: Int)] = []
         for (slot, group) in groups.enumerated() where group.id != .meta && !group.isVacant {
             let name = group.nameBytes
-            guard name.indices.contains(where: { name[$0...].starts(with: wanted) }) else {
+            guard name.indices.contains(where: { name[$0...].starts(with: wanted) }),
+                isVisible(slot)
+            else {
                 continue
             }
             matches.append((group.configuration.name, slot))

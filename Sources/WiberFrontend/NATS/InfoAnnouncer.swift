@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberJetStream
 import WiberShard
@@ -25,7 +26,7 @@ package final class InfoAnnouncer {
     }
 
     /// Builds the INFO message for one client.
-    func info(_ connection: ConnectionID, _ address: String) -> ServerInfo {
+    func info(_ connection: ConnectionID, _ address: String, nonce: String? = nil) -> ServerInfo {
         var info = ServerInfo()
         info.serverID = shard.serverID
         info.serverName = shard.configuration.serverName
@@ -45,6 +46,8 @@ package final class InfoAnnouncer {
         info.hasJetStream = shard.configuration.jetStream.isEnabled
         info.apiLevel = APIResponse.level
         info.domain = shard.configuration.jetStream.domain
+        info.requiresAuthentication = router.sessions.policy.isEnabled
+        (info.nonce, info.tls) = (nonce, shard.configuration.tls)
         return info
     }
 

@@ -89,7 +89,7 @@ final class NATSClient {
         usage.input = inbox.capacity
         usage.output = output.ownBytes
         usage.shared = output.sharedBytes
-        usage.subscriptions = isClosing ? 0 : subscriptionBytes
+        usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
         usage.publishes = session.channel.replies.memoryBytes + replyBytes
         memory.charge(session.account) {
             $0.update(usage, requestCount: messagesIn, isPaused: isHeld || isStalled, at: now)

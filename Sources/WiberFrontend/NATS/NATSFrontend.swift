@@ -212,7 +212,10 @@ final class NATSFrontend {
             do throws(NATSFailure) {
                 // Update a copy. An update in place would add an exclusivity check to each publish.
                 var options = client.options
-                try options.update(json)
+                let login = try options.update(json)
+                guard client.session.identity?.accepts(repeated: login) != false else {
+                    throw .authorization
+                }
                 client.options = options
                 // A repeated CONNECT removes all subscriptions, as in nats-server 2.15.
                 if client.hasConnected { router.removeSubscriptions(client) }
@@ -242,6 +245,9 @@ final class NATSFrontend {
         if let reply = publish.reply, NATSReserved.isReply(reply) {
             return NATSWriter.violation(replyTo: reply, into: &client.output.tail)
         }
+        if let permit = client.session.permit, !router.admit(publish, from: client, permit) {
+            return
+        }
         sendOK(to: client)
         // `nats trace` only asks where a message would go. Tracing is not supported yet.
         if publish.headers.map(NATSHeaders.isTraceOnly) == true { return }
@@ -260,10 +266,14 @@ final class NATSFrontend {
 
     /// Passes a request to the JetStream API, or returns `false` if it addresses no endpoint.
     private func performJetStream(_ publish: NATSPublish, _ client: NATSClient) -> Bool {
-        let isRouted = jetStream?.route(publish) {
+        let endpoint = jetStream?.route(publish, with: client.session.permit?.permissions) {
             publish.reply.flatMap { router.subscription(of: client, to: $0)?.rawValue }
         }
-        guard isRouted == true else { return false }
+        guard let endpoint else { return false }
+        if endpoint.isAdministrative {
+            let subject = String(decoding: publish.subject, as: UTF8.self)
+            sessions.accessLog.audit(client.session, "publish \(subject)", outcome: "requested")
+        }
         // Subscribers can watch the API's traffic, as on nats-server.
         if router.hub.watch.jetStreamCount > 0 { router.route(publish, from: client) }
         return true
@@ -281,6 +291,7 @@ final class NATSFrontend {
             subject: Array(request.subject),
             queue: request.queue.map { Array($0) }
         )
+        guard router.admit(interest, of: client) else { return }
         guard router.hub.add(.client(client, sid: sid), interest) != nil else {
             return NATSWriter.error("Invalid Subject", into: &client.output.tail)
         }

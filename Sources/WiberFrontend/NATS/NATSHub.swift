@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberShard
 import WiberSubject
@@ -213,13 +214,15 @@ struct NATSHub {
     /// a silent node only after that.
     func drawWorker(
         of queue: QueueMatch,
-        for sender: NATSClient?,
+        for subject: UnsafeRawBufferPointer,
+        from sender: NATSClient?,
         peers: PeerTable,
         using random: inout RandomSource
     ) -> SubscriptionID? {
         for minimumReach in Peer.Reach.preferred {
             let id = queue.draw(using: &random) { id in
-                peer(of: id).map { peers[$0].reach >= minimumReach } ?? isReceiver(id, of: sender)
+                peer(of: id).map { peers[$0].reach >= minimumReach }
+                    ?? isReceiver(id, of: subject, from: sender)
             }
             if let id { return id }
         }
@@ -227,8 +230,19 @@ struct NATSHub {
     }
 
     /// Whether a subscription belongs to a client of this node that may get a message of `sender`.
-    func isReceiver(_ id: SubscriptionID, of sender: NATSClient?) -> Bool {
+    ///
+    /// Without a `subject`, permissions are ignored.
+    func isReceiver(
+        _ id: SubscriptionID,
+        of subject: UnsafeRawBufferPointer?,
+        from sender: NATSClient?
+    ) -> Bool {
         guard case .client(let client, _)? = self[id]?.target else { return false }
+        if let permit = client.session.permit, let subject,
+            permit.permissions.denies(subject, queue: self[id]?.interest.queue)
+        {
+            return false
+        }
         return client.accepts(from: sender)
     }
 

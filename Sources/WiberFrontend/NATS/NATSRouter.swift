@@ -1,3 +1,4 @@
+import WiberAuth
 package import WiberBase
 import WiberShard
 import WiberSubject
@@ -46,7 +47,8 @@ package final class NATSRouter {
         by target: UnsafeRawBufferPointer? = nil,
         from sender: NATSClient?
     ) -> Routing {
-        let matches = hub.table.match(target ?? message.subject)
+        let subject = target ?? message.subject
+        let matches = hub.table.match(subject)
         var routing = Routing()
         var isRemote = false
         sharePayload(message, matches)
@@ -55,7 +57,7 @@ package final class NATSRouter {
             guard let subscription = hub[id] else { continue }
             switch subscription.target {
             case .client(let client, let sid):
-                if deliver(message, id, subscription, client, sid, from: sender) {
+                if deliver(message, by: subject, id, subscription, client, sid, from: sender) {
                     routing.hasReceiver = true
                 }
             case .node(let peerIndex):
@@ -70,10 +72,16 @@ package final class NATSRouter {
         }
         for queue in matches.queues {
             guard
-                let id = hub.drawWorker(of: queue, for: sender, peers: peers, using: &shard.random)
+                let id = hub.drawWorker(
+                    of: queue,
+                    for: subject,
+                    from: sender,
+                    peers: peers,
+                    using: &shard.random
+                )
             else { continue }
             routing.hasReceiver = true
-            if assign(message, to: id, in: queue, from: sender) { isRemote = true }
+            if assign(message, by: subject, to: id, in: queue, from: sender) { isRemote = true }
         }
         if isRemote {
             routing.hasReceiver = true
@@ -84,7 +92,8 @@ package final class NATSRouter {
 
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage) {
-        let matches = hub.table.match(routed.target ?? routed.message.subject)
+        let subject = routed.target ?? routed.message.subject
+        let matches = hub.table.match(subject)
         sharePayload(routed.message, matches)
         defer { hub.sharedPayload = nil }
         if routed.isPlain {
@@ -92,18 +101,29 @@ package final class NATSRouter {
                 guard let subscription = hub[id],
                     case .client(let client, let sid) = subscription.target
                 else { continue }
-                _ = deliver(routed.message, id, subscription, client, sid, from: nil)
+                _ = deliver(routed.message, by: subject, id, subscription, client, sid, from: nil)
             }
         }
         var isRemote = false
         for name in routed.queues {
+            guard let queue = matches.queue(named: name) else { continue }
+            var id = queue.draw(using: &shard.random) { hub.isReceiver($0, of: subject, from: nil) }
             // If the last local worker has just left, forward the message to another node. That
             // node learns of the worker's departure first, so it will not send the message back.
-            guard let queue = matches.queue(named: name),
-                let id = queue.draw(using: &shard.random, where: { hub.isReceiver($0, of: nil) })
-                    ?? hub.drawWorker(of: queue, for: nil, peers: peers, using: &shard.random)
-            else { continue }
-            if assign(routed.message, to: id, in: queue, from: nil) { isRemote = true }
+            // It would if a worker remains that is only denied this subject.
+            if id == nil, !queue.members.contains(where: { hub.isReceiver($0, of: nil, from: nil) })
+            {
+                id = hub.drawWorker(
+                    of: queue,
+                    for: subject,
+                    from: nil,
+                    peers: peers,
+                    using: &shard.random
+                )
+            }
+            if let id, assign(routed.message, by: subject, to: id, in: queue, from: nil) {
+                isRemote = true
+            }
         }
         if isRemote { send(routed.message, by: routed.target, from: nil) }
     }
@@ -139,6 +159,7 @@ package final class NATSRouter {
     /// Delivers to a local worker, or marks the worker's node in `hub.routes` and returns `true`.
     private func assign(
         _ message: NATSPublish,
+        by subject: UnsafeRawBufferPointer,
         to id: SubscriptionID,
         in queue: QueueMatch,
         from sender: NATSClient?
@@ -148,13 +169,14 @@ package final class NATSRouter {
             return true
         }
         if let worker = hub[id], case .client(let client, let sid) = worker.target {
-            _ = deliver(message, id, worker, client, sid, from: sender)
+            _ = deliver(message, by: subject, id, worker, client, sid, from: sender)
         }
         return false
     }
 
     private func deliver(
         _ message: NATSPublish,
+        by subject: UnsafeRawBufferPointer,
         _ id: SubscriptionID,
         _ subscription: NATSSubscription,
         _ client: NATSClient,
@@ -162,6 +184,12 @@ package final class NATSRouter {
         from sender: NATSClient?
     ) -> Bool {
         guard client.accepts(from: sender) else { return false }
+        if let permit = client.session.permit {
+            let isOwn = sender?.session.identity?.user?.name == client.session.identity?.user?.name
+            guard admit(message, by: subject, to: id, of: client, isOwn: isOwn, permit) else {
+                return false
+            }
+        }
         write(message, sid, to: client)
         client.messagesOut &+= 1
         sessions.counters.natsMessagesOut &+= 1

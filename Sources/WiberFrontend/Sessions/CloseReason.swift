@@ -13,6 +13,7 @@ enum CloseReason: String {
     case controlLine = "Maximum Control Line Exceeded"
     case clientProtocol = "Bad Client Protocol Version"
     case authentication = "Authentication Failure"
+    case authenticationTimeout = "Authentication Timeout"
     case lameDuck = "Server Shutdown"
 
     init(_ failure: NATSFailure) {

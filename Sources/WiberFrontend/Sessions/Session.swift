@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberShard
 import WiberTransport
@@ -37,6 +38,12 @@ final class Session {
     let channel: ReplyChannel
     let account = ClientAccount()
     let since: Instant
+    /// `nil` for a read that another node has authorized and relays.
+    var identity: ClientIdentity?
+    /// `nil` if the client may use every subject.
+    private(set) var permit: Permit?
+    /// The topics of the text subscriptions, including the proxied ones.
+    var subscribedTopics: Set<GroupID> = []
 
     /// Unparsed input: an incomplete line, or requests that must wait.
     var inbox: [UInt8] = []
@@ -85,6 +92,16 @@ final class Session {
         lastHeard = now
     }
 
+    /// Gives the connection a user, or none, and that user's permissions.
+    func assign(_ user: User?) {
+        identity?.user = user
+        guard let permissions = user?.permissions, !permissions.isUnrestricted else {
+            permit = nil
+            return
+        }
+        if let permit { permit.permissions = permissions } else { permit = Permit(permissions) }
+    }
+
     /// Whether reading must pause until replies have gone out.
     func isCongested(_ limits: ClientLimits, _ memory: ClientMemory) -> Bool {
         unwritableSince != nil || isStalled
@@ -117,16 +134,21 @@ final class Session {
     }
 
     /// Returns the last output for a client that is disconnected to free memory.
-    ///
-    /// The error is left out while a request is unanswered. The client would take it for the reply,
-    /// and conclude that a message was not stored.
     func shed() -> [UInt8] {
-        channel.replies.drain(into: &out)
-        guard channel.replies.requestCount == 0 else { return out }
         let text =
             "The node's client_memory is full, and this connection held too much of it"
             + " (\(account.cause)). Reconnect, or raise client_memory."
-        LineWriter.error(.limit, text, into: &out)
+        return lastOutput(.limit, text)
+    }
+
+    /// Returns the last output for a client that is disconnected with an error.
+    ///
+    /// The error is left out while a request is unanswered. The client would take it for the reply,
+    /// and conclude that a message was not stored.
+    func lastOutput(_ code: LineErrorCode, _ text: String) -> [UInt8] {
+        channel.replies.drain(into: &out)
+        guard channel.replies.requestCount == 0 else { return out }
+        LineWriter.error(code, text, into: &out)
         return out
     }
 }

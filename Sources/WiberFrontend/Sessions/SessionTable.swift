@@ -1,3 +1,4 @@
+import WiberAuth
 package import WiberShard
 import WiberTransport
 import WiberWire
@@ -10,10 +11,15 @@ package final class SessionTable {
     private var sessions: [ConnectionID: Session] = [:]
     package let clientMemory: ClientMemory
     let counters = ClientCounters()
+    let accessLog: AccessLog
+    /// The users that are in force.
+    var policy: AccessPolicy
 
     init(_ lower: FrontendDependencies) {
         shard = lower.shard
         clients = lower.transport.clients
+        accessLog = AccessLog(shard)
+        policy = shard.configuration.access
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
     }
 
@@ -141,6 +147,6 @@ package final class SessionTable {
                 counters.readingPauses
             ),
             .gauge("wiber_client_connections", "Open client connections.", sessions.count),
-        ] + clientMemory.metrics
+        ] + clientMemory.metrics + accessLog.metrics
     }
 }

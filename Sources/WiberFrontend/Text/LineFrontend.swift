@@ -129,7 +129,7 @@ final class LineFrontend {
     /// own publishes.
     private func mustWait(_ request: LineRequest, _ connection: ConnectionID) -> Bool {
         switch request {
-        case .ping, .help, .connect: return false
+        case .authenticate, .ping, .help, .connect: return false
         case .publish: return isHeld(connection)
         case .subscribe, .unsubscribe, .history, .topics, .stats:
             return hasUnanswered(connection) || isHeld(connection)

@@ -1,9 +1,11 @@
+import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberMeta
 import WiberReplica
 import WiberShard
+import WiberStreams
 import WiberTransport
 import WiberWire
 
@@ -61,13 +63,18 @@ final class LineRequests {
         sessions[connection]?.requestCount += 1
         sessions.counters.requests += 1
         switch request {
+        case .authenticate where sessions.policy.isEnabled:
+            let text = "AUTH must be the first command. Open a new connection to change the user."
+            sessions.reply(connection, error: .unsupported, text)
+        case .authenticate:
+            sessions.reply(connection, Array("OK authentication is not required\r\n".utf8))
         case .ping: sessions.reply(connection, Array("PONG\r\n".utf8))
         case .publish(let publish): handle(publish, connection)
         case .subscribe(let topic, let options): handleSubscribe(topic, options, connection)
         case .unsubscribe(let topic): handleUnsubscribe(topic, connection)
         case .history(let topic, let from, let limit):
             handleHistory(topic, from, limit, connection)
-        case .topics: replyJSON(connection, listing.topicsJSON())
+        case .topics: listTopics(connection)
         case .stats(let topic): handleStats(topic, connection)
         case .help:
             var text: [UInt8] = []
@@ -90,6 +97,7 @@ final class LineRequests {
 
     private func handle(_ publish: PublishRequest, _ connection: ConnectionID) {
         sessions.counters.textPublishes &+= 1
+        guard admit(publish, connection) else { return }
         var body = MessageBody(payload: publish.payload)
         body.id = publish.id
         body.eventTime = publish.eventTime
@@ -153,7 +161,9 @@ final class LineRequests {
         _ connection: ConnectionID,
         at ticket: UInt64
     ) {
-        guard admitSubscription(connection, at: ticket) else { return }
+        guard admitRead(slot, connection, at: ticket), admitSubscription(connection, at: ticket)
+        else { return }
+        sessions[connection]?.subscribedTopics.insert(groups[slot].id)
         // A second SUB to the same topic replaces the first.
         proxy.cancelReads(of: connection, topic: groups[slot].id)
         guard !groups[slot].proxiesReads else {
@@ -195,6 +205,7 @@ final class LineRequests {
 
     private func handleUnsubscribe(_ topic: UnsafeRawBufferPointer, _ connection: ConnectionID) {
         let slot = slot(named: topic)
+        if let slot { sessions[connection]?.subscribedTopics.remove(groups[slot].id) }
         let wasLocal = slot.map { subscriptions.unsubscribe(connection, $0) } ?? false
         let wasProxied =
             slot.map { proxy.cancelReads(of: connection, topic: groups[$0].id) } ?? false
@@ -231,6 +242,7 @@ final class LineRequests {
         _ connection: ConnectionID,
         at ticket: UInt64
     ) {
+        guard admitRead(slot, connection, at: ticket) else { return }
         guard !groups[slot].proxiesReads else {
             var line = "HISTORY \(groups[slot].configuration.name)"
             if from != nil || limit != nil { line += " " + (from.map { "\($0)" } ?? "-") }
@@ -249,7 +261,7 @@ final class LineRequests {
     }
 
     private func handleStats(_ topic: UnsafeRawBufferPointer?, _ connection: ConnectionID) {
-        guard let topic else { return replyJSON(connection, listing.topicsJSON()) }
+        guard let topic else { return listTopics(connection) }
         guard let slot = slot(named: topic) else {
             return lookUp(topic, .stats, connection)
         }
@@ -258,10 +270,64 @@ final class LineRequests {
 
     private func answerStats(_ slot: Int, _ connection: ConnectionID, at ticket: UInt64) {
         let name = groups[slot].configuration.name
+        let isVisible = admit(connection, at: ticket) { access throws(Forbidden) in
+            if !access.maySee(groups[slot].configuration) {
+                throw Forbidden(publishTo: "$JS.API.STREAM.INFO.\(name)")
+            }
+        }
+        guard isVisible else { return }
         guard !groups[slot].proxiesReads || groups[slot].isLost else {
             return proxy.forward(.request("STATS \(name)"), slot, for: connection, at: ticket)
         }
         clients.complete(connection, ticket, Self.line(listing.topicJSON(name) ?? []))
+    }
+
+    private func listTopics(_ connection: ConnectionID) {
+        let access = sessions[connection]?.permit.map { TopicAccess($0.permissions, groups) }
+        let page = listing.topicsPage(search: "", offset: 0, limit: .max) {
+            access?.maySee(groups[$0].configuration) != false
+        }
+        replyJSON(connection, page.json)
+    }
+
+    // MARK: Permissions
+
+    /// Runs `check` for a restricted client, and fails the request if it throws.
+    private func admit(
+        _ connection: ConnectionID,
+        at ticket: UInt64?,
+        _ check: (TopicAccess) throws(Forbidden) -> Void
+    ) -> Bool {
+        guard let session = sessions[connection], let permit = session.permit else { return true }
+        do { try check(TopicAccess(permit.permissions, groups)) } catch {
+            sessions.accessLog.denied(session, error.text)
+            clients.fail(
+                connection,
+                ticket ?? clients.reserveReply(for: connection),
+                .forbidden,
+                error.text
+            )
+            return false
+        }
+        return true
+    }
+
+    private func admitRead(_ slot: Int, _ connection: ConnectionID, at ticket: UInt64) -> Bool {
+        admit(connection, at: ticket) { access throws(Forbidden) in
+            try access.checkSubscription(to: groups[slot].configuration.name)
+        }
+    }
+
+    private func admit(_ publish: PublishRequest, _ connection: ConnectionID) -> Bool {
+        admit(connection, at: nil) { access throws(Forbidden) in
+            let name = text(publish.topic)
+            try access.checkPublish(to: name)
+            guard !publish.topicIsSubject else { return }
+            try access.checkWrite(to: name)
+            if slot(named: publish.topic) == nil {
+                try access.checkPublish(to: "$JS.API.STREAM.CREATE.\(name)")
+            }
+        }
     }
 
     // MARK: Finding topics

@@ -145,6 +145,7 @@ final class JetStreamCalls: Sendable {
         case .missing(let text): throw JetStreamFailure(.notFound, text)
         case .late(let text): throw JetStreamFailure(.gatewayTimeout, text)
         case .busy(let text): throw JetStreamFailure(.tooManyRequests, text)
+        case .forbidden(let text): throw JetStreamFailure(.forbidden, text)
         case .done, .block, .elsewhere: break
         }
         throw JetStreamFailure(.internalServerError, "Internal error: unexpected API response.")

@@ -265,6 +265,7 @@ package struct AdminRoutes: Sendable {
         case .message(let json): .json(json)
         case .missing(let text): .error(.notFound, text)
         case .busy(let text): .error(.tooManyRequests, text)
+        case .forbidden(let text): .error(.forbidden, text)
         }
     }
 }

@@ -7,6 +7,7 @@ import WiberBase
 import WiberConfig
 import WiberNIO
 import WiberShard
+import WiberSubject
 
 /// The HTTP routes for backup and restore.
 ///
@@ -165,7 +166,9 @@ struct BackupRoutes: Sendable {
                 )
             }
         }
+        let original = topic
         if let subjects { topic.subjects = subjects }
+        topic.inheritSubjects(of: original)
         guard topic.subjects.allSatisfy(SubjectPattern.isValid),
             topic.subjects.count <= 64
         else {

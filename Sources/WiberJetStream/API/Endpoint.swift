@@ -89,6 +89,21 @@ public enum Endpoint: Sendable, CaseIterable {
         }
     }
 
+    /// Whether the endpoint changes a stream or a consumer, so that the audit log records it.
+    public var isAdministrative: Bool {
+        switch self {
+        case .streamCreate, .streamUpdate, .streamDelete, .streamPeerRemove, .streamPurge,
+            .streamStepDown, .messageDelete, .streamRedrive, .streamSnapshot, .streamRestore,
+            .consumerCreate, .consumerDurableCreate, .consumerDelete, .consumerPause,
+            .consumerReset,
+            .consumerStepDown, .consumerUnpin:
+            true
+        case .accountInfo, .streamNames, .streamList, .streamInfo, .messageGet, .consumerInfo,
+            .consumerNames, .consumerList, .pull, .acknowledge, .flowControl, .directGet:
+            false
+        }
+    }
+
     /// Whether the replies are messages and statuses instead of JSON.
     public var isDataPath: Bool { self == .pull || self == .acknowledge || self == .flowControl }
 }

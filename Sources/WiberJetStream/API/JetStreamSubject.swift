@@ -56,6 +56,17 @@ public struct JetStreamSubject {
         guard hasValidArguments else { return nil }
     }
 
+    /// The subject without a domain or an account, as permissions name it.
+    public var canonical: [UInt8] {
+        let root = endpoint == .acknowledge || endpoint == .flowControl ? "$JS." : "$JS.API."
+        var bytes = Array(root.utf8) + endpoint.row.prefix.utf8
+        for part in [stream, consumer, rest] where !part.isEmpty {
+            bytes.append(Self.dot)
+            bytes += part
+        }
+        return bytes
+    }
+
     private var hasValidArguments: Bool {
         guard endpoint != .acknowledge else { return !stream.isEmpty && !rest.isEmpty }
         switch endpoint.row.arguments {

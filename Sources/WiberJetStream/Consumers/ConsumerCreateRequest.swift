@@ -74,6 +74,11 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         action = envelope.action
     }
 
+    /// The settings as the client sent them; `nil` if the payload cannot be decoded.
+    public static func uncheckedSettings(_ payload: [UInt8]) -> ConsumerConfiguration? {
+        try? Envelope.table.decode(ConsumerRequests.bounded(payload)).fields.plain
+    }
+
     /// Compares the name in the subject with the durable name.
     private static func checkName(
         _ consumer: String,

@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 
 /// A stream's settings in the terms of the JetStream API.
 ///
@@ -27,7 +27,7 @@ public struct StreamConfiguration: Equatable, Sendable {
 
     var name = ""
     var description = ""
-    var subjects: [String] = []
+    package internal(set) var subjects: [String] = []
     var retentionPolicy = TopicConfiguration.RetentionPolicy.limits
     var limits = Limits()
     var discardsNew = false
@@ -47,7 +47,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     var consumerLimits = ConsumerLimits()
     var allowsTimeToLive = false
     var deleteMarkerTimeToLive: Int64 = 0
-    var copying = TopicConfiguration.Copying()
+    package internal(set) var copying = TopicConfiguration.Copying()
     var metadata: [String: String] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false

@@ -32,6 +32,8 @@ extension MetaCommand {
     private static let retentionTag: UInt8 = 129
     /// The tag of the settings in `TopicConfiguration.Copying`.
     private static let copyingTag: UInt8 = 130
+    /// The tag of one inherited subject, which repeats for each.
+    private static let inheritedTag: UInt8 = 131
     private static let overheadMax: UInt64 = 1 << 10
 
     static func encode(_ stream: Stream, into bytes: inout [UInt8]) {
@@ -54,6 +56,7 @@ extension MetaCommand {
             value.appendString(text)
             settings.append((metadataTag, value))
         }
+        settings += stream.inheritedSubjects.map { (inheritedTag, Array($0.utf8)) }
         bytes.appendInteger(UInt32(settings.count))
         for (tag, value) in settings {
             bytes.append(tag)
@@ -79,6 +82,9 @@ extension MetaCommand {
                 stream.retentionPolicy = policy
             } else if tag == copyingTag {
                 stream.copying = try TopicConfiguration.Copying(&value)
+            } else if tag == inheritedTag {
+                let subject = try value.slice(value.remaining)
+                stream.inheritedSubjects.append(String(decoding: subject, as: UTF8.self))
             } else if let flag = flags.first(where: { $0.tag == tag }) {
                 stream[keyPath: flag.path] = true
             } else if let number = numbers.first(where: { $0.tag == tag }) {

@@ -136,6 +136,7 @@ final class MetaApplier {
             frontend.router.capture(id, record.configuration.subjects)
             replicas.groups.invalidateNameCaches()
         }
+        frontend.topicsChanged()
         shard.trace(.info, "topic updated", [("topic", record.configuration.name)])
     }
 

@@ -128,9 +128,12 @@ public final class ShardCore {
         switch event {
         case .identified(let connection, .node(let name)):
             transport.links.certify(connection, as: name)
-        case .clientOpened(let connection, let address, _):
-            frontend.openSession(connection, address)
-        case .identified, .authenticated, .accessReloaded: break
+        case .clientOpened(let connection, let address, let nonce):
+            frontend.openSession(connection, address, nonce: nonce)
+        case .identified(let connection, let identity): frontend.identified(connection, identity)
+        case .authenticated(let connection, let verdict):
+            frontend.authenticated(connection, verdict)
+        case .accessReloaded(let policy): frontend.reload(policy)
         case .peerAccepted(let connection, let address):
             transport.links.accept(connection, from: address)
         case .dialed(let connection): transport.links.connected(connection)
@@ -155,9 +158,7 @@ public final class ShardCore {
         case .recoveryCompleted(let token, let result):
             repair.segmentRepair.recoveryCompleted(token, result)
         case .archiveCompleted(let token, let result): broker.archiveCompleted(token, result)
-        case .admin(let token, .jetStream(let subject, let payload)):
-            jetStream.router.submit(token, subject: subject, payload: payload)
-        case .admin(let token, let command): broker.admin.submit(token, command)
+        case .admin(let token, let command): jetStream.commands.submit(token, command)
         case .lameDuck: shutdown.beginLameDuck()
         case .shutdown: shutdown.begin()
         }

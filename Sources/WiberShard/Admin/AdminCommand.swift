@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 
 /// An operator's request, which ends with one ``AdminOutcome``.
@@ -64,6 +65,8 @@ public enum AdminCommand: Equatable, Sendable {
     ///
     /// The outcome is the JSON response, which may describe an error.
     case jetStream(subject: String, payload: [UInt8])
+    /// Performs a command if a user's permissions allow it, and otherwise ends as `.forbidden`.
+    indirect case restricted(Permissions, AdminCommand)
 
     /// The existing topic that the command applies to; `nil` if it needs none.
     package var topic: String? {
@@ -75,7 +78,7 @@ public enum AdminCommand: Equatable, Sendable {
             .finishRestore(let name), .readMessage(let name, _):
             name
         case .balance, .balanceLeaders, .createTopic, .drain, .addNode, .removeNode, .replaceNode,
-            .readBackup, .endBackup, .confirmState, .jetStream:
+            .readBackup, .endBackup, .confirmState, .jetStream, .restricted:
             nil
         }
     }

@@ -26,6 +26,8 @@ public enum AdminOutcome: Equatable, Sendable {
     ///
     /// The client may retry.
     case busy(String)
+    /// The user's permissions do not allow the command, for the given reason.
+    case forbidden(String)
 
     /// Balancing has ended, but too few nodes may be available for some topics.
     package static func balanced(shortTopics: Int) -> AdminOutcome {

@@ -1,4 +1,5 @@
 public import WiberBase
+import WiberSubject
 
 /// Changes to a topic's configuration.
 ///
@@ -69,6 +70,7 @@ public struct TopicChanges: Equatable, Sendable {
         if let quotaMessages { new.quota.messages = quotaMessages }
         if let compression { new.compression = compression }
         if let isArchived { new.isArchived = isArchived }
+        new.inheritSubjects(of: configuration)
         return new
     }
 }

@@ -20,6 +20,7 @@ extension TraceRecorder {
         case .late(let text): note("late \(text)")
         case .missing(let text): note("missing \(text)")
         case .busy(let text): note("busy \(text)")
+        case .forbidden(let text): note("forbidden \(text)")
         case .elsewhere(let host, let port): note("elsewhere \(host) \(port)")
         case .message(let json): note(json)
         case .block(let session, let bytes, let isLast):

@@ -202,6 +202,15 @@ package final class LeaderRequests: RequestHandler {
         _ subject: JetStreamSubject,
         _ consumer: ConsumerRunner
     ) {
+        if let hidden = message.headers?.split(separator: UInt8(ascii: " ")).map({ Array($0) }) {
+            let topic = String(decoding: subject.stream, as: UTF8.self)
+            let filters = consumer.definition.configuration.filters
+            do { try TopicAccess.check(filters, against: hidden, in: topic) } catch {
+                // A client would take any reply to an acknowledgement for a confirmation.
+                if subject.endpoint == .pull { responder.refuse(message, .pull, error) }
+                return
+            }
+        }
         let reply = message.reply.map { Array($0) }
         if subject.endpoint == .acknowledge {
             guard let delivery = AckSubject.parse(subject.rest) else { return }

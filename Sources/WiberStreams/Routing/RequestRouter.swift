@@ -1,9 +1,10 @@
+package import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberCluster
 import WiberConsumer
 import WiberDelivery
-import WiberJetStream
+package import WiberJetStream
 import WiberReplica
 import WiberShard
 package import WiberWire
@@ -11,7 +12,7 @@ package import WiberWire
 /// Decides where a JetStream request goes, on the node that has the client's connection.
 ///
 /// The router reads only the subject. The request travels as the client's bytes, and is parsed by
-/// the node that performs it.
+/// the node that performs it. Only the request of a restricted user is also parsed here.
 package final class RequestRouter {
     private let shard: ShardContext
     private let groups: GroupTable
@@ -54,25 +55,36 @@ package final class RequestRouter {
     ///
     /// `inbox` identifies the client's subscription to the reply subject, if it has one.
     ///
-    /// - Returns: `false` if the subject addresses no endpoint of this cluster.
-    package func route(_ message: NATSPublish, inbox: () -> UInt64?) -> Bool {
+    /// - Returns: The endpoint, or `nil` if the subject addresses none of this cluster.
+    package func route(
+        _ message: NATSPublish,
+        with permissions: Permissions?,
+        inbox: () -> UInt64?
+    ) -> Endpoint? {
         guard let subject = JetStreamSubject(message.subject),
             subject.domain.isEmpty || domain.isEqual(to: subject.domain)
-        else { return false }
+        else { return nil }
         let endpoint = subject.endpoint
         if let headers = message.headers, APILevel.isRequiredAbove(headers) {
             responder.refuse(message, endpoint, .apiLevelRequired, or: .apiLevelRequired)
-            return true
+            return endpoint
         }
+        // From here on, the headers are those that `submit` adds.
+        var message = message
+        message.headers = nil
+        let access = permissions.map { TopicAccess($0, groups) }
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
-        case .entryNode: streams.perform(APIRequest(subject, message))
+        case .entryNode:
+            if access.map({ admit(message, $0) }) != false {
+                streams.perform(APIRequest(subject, message))
+            }
         case .leader, .replica:
-            sendToTopic(message, subject, inbox: endpoint == .pull ? inbox() : nil)
+            sendToTopic(message, subject, access, inbox: endpoint == .pull ? inbox() : nil)
         case .unsupported:
             let error = APIError.unsupported("$JS.API.\(endpoint.row.prefix)")
             responder.refuse(message, endpoint, error, or: .noResponders)
         }
-        return true
+        return endpoint
     }
 
     /// Refuses a request below `$JS.API.` that addresses no endpoint and has no subscriber.
@@ -95,13 +107,18 @@ package final class RequestRouter {
         else { return shard.refuse(token, "Invalid topic or consumer name, or request too long.") }
         guard let reply = gateway.begin(token) else { return }
         StoredRequest(subject: subject, reply: reply, payload: payload).withMessage { message in
-            _ = route(message) { nil }
+            _ = route(message, with: nil) { nil }
         }
     }
 
-    private func sendToTopic(_ message: NATSPublish, _ subject: JetStreamSubject, inbox: UInt64?) {
+    private func sendToTopic(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        _ access: TopicAccess?,
+        inbox: UInt64?
+    ) {
         if let slot = slot(named: subject.stream) {
-            return submit(message, subject.endpoint, slot, inbox: inbox)
+            return submit(message, subject.endpoint, slot, access, inbox: inbox)
         }
         // Without a reply subject, nothing would tell the client about an unknown stream.
         guard message.reply != nil || !subject.endpoint.isDataPath else { return }
@@ -116,13 +133,40 @@ package final class RequestRouter {
             lookupBytes -= request.byteCount
             request.withMessage { message in
                 if let slot = groups.slotOfName[name] {
-                    return submit(message, endpoint, slot, inbox: inbox)
+                    return submit(message, endpoint, slot, access, inbox: inbox)
                 }
                 guard case .current = result else {
                     return responder.refuse(message, endpoint, .unavailable, or: .leadershipChange)
                 }
                 responder.refuse(message, endpoint, .streamNotFound, or: .noResponders)
             }
+        }
+    }
+
+    private func admit(_ message: NATSPublish, _ access: TopicAccess) -> Bool {
+        guard let subject = JetStreamSubject(message.subject) else { return false }
+        do { try access.check(message, subject) } catch {
+            responder.refuse(message, subject.endpoint, error)
+            return false
+        }
+        return true
+    }
+
+    private func submit(
+        _ message: NATSPublish,
+        _ endpoint: Endpoint,
+        _ slot: Int,
+        _ access: TopicAccess?,
+        inbox: UInt64?
+    ) {
+        guard let access else { return submit(message, endpoint, slot, inbox: inbox) }
+        guard admit(message, access) else { return }
+        // Only the leader knows a consumer's filters, so it gets the denied patterns as headers.
+        let hidden = endpoint.isDataPath ? access.hidden(in: groups[slot].configuration.name) : []
+        Array(hidden.joined(separator: [UInt8(ascii: " ")])).withUnsafeBytes { patterns in
+            var restricted = message
+            restricted.headers = hidden.isEmpty ? nil : patterns
+            submit(restricted, endpoint, slot, inbox: inbox)
         }
     }
 

@@ -67,7 +67,8 @@ final class CommandThrottle {
         runningCount -= 1
         switch outcome {
         case .done: command.completion(.done)
-        case .refused(let text), .missing(let text): command.completion(.refused(text))
+        case .refused(let text), .missing(let text), .forbidden(let text):
+            command.completion(.refused(text))
         case .busy: command.completion(.failed(.tooManyRequests))
         case .late, .block, .elsewhere, .message: command.completion(.failed(.unavailable))
         }

@@ -4,6 +4,7 @@ import WiberJetStream
 import WiberMeta
 import WiberReplica
 import WiberShard
+import WiberSubject
 import WiberTransport
 
 /// Turns a change of a stream into the next meta command, according to this node's metadata.
@@ -83,6 +84,7 @@ struct StreamPlanner {
         let count = new.replicas
         if count != old.replicas || new.placement != old.placement { try checkPlacement(of: new) }
         new.replicas = old.replicas
+        new.inheritSubjects(of: old)
         guard new != old else { return resize(record, to: count) }
         return Step(
             command: .updateTopic(record.group, from: old, to: new),

@@ -72,6 +72,10 @@ public enum LineErrorCode: String, Sendable, CaseIterable {
     case notSubscribed = "NOT_SUBSCRIBED"
     /// This node has no replica of the topic.
     case notHere = "NOT_HERE"
+    /// The credentials are missing or wrong, and the connection is closed.
+    case unauthorized = "UNAUTHORIZED"
+    /// The user's permissions do not allow the request.
+    case forbidden = "FORBIDDEN"
 }
 
 /// The error for an invalid request line.

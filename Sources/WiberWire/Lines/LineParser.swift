@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberTime
 
@@ -36,6 +37,8 @@ struct LineParser {
         _ command: UnsafeRawBufferPointer
     ) throws(LineError) -> LineRequest {
         switch packed {
+        case 0x4155_5448: return try authenticate()  // AUTH
+        case 0x41_5554_484b_4559: return try authenticateByKey()  // AUTHKEY
         case 0x5049_4e47: return try alone(.ping, "PING")
         case 0x53_5542: return try subscribe()  // SUB
         case 0x55_4e53_5542: return .unsubscribe(try lastName("UNSUB <topic>"))  // UNSUB
@@ -99,6 +102,28 @@ struct LineParser {
             )
         }
         return .publish(request)
+    }
+
+    private mutating func authenticate() throws(LineError) -> LineRequest {
+        try checkControl()
+        var login = Login()
+        let first = text(word())
+        if offset + 1 < line.count {
+            login.user = first
+            login.password = Secret(String(decoding: line[(offset + 1)...], as: UTF8.self))
+        } else if !first.isEmpty {
+            login.token = Secret(first)
+        }
+        return .authenticate(login)
+    }
+
+    private mutating func authenticateByKey() throws(LineError) -> LineRequest {
+        try checkControl()
+        var login = Login()
+        login.nkey = text(word())
+        login.signature = text(word())
+        try end("AUTHKEY <nkey> <signature>")
+        return .authenticate(login)
     }
 
     private mutating func subscribe() throws(LineError) -> LineRequest {

@@ -1,8 +1,11 @@
+public import WiberAuth
 public import WiberBase
 public import WiberTime
 
 /// A request of the text protocol; byte ranges are borrowed from the line.
 public enum LineRequest {
+    /// `AUTH [<token> | <user> <password>]` and `AUTHKEY <nkey> <signature>`
+    case authenticate(Login)
     /// `PING`
     case ping
     /// `PUB <topic> <text>`, `PUBID <topic> <id> <text>` and `PUBAT <topic> <time> <text>`

@@ -116,6 +116,8 @@ public enum LineWriter {
             ),
             ("TOPICS", "List the topics."),
             ("STATS [topic]", "Show statistics for all topics or for one."),
+            ("AUTH <user> <password>", "Log in, as the first command. AUTH <token> also works."),
+            ("AUTHKEY <nkey> <signature>", "Log in with a signature of the nonce in INFO."),
             ("HELP", "List the commands."),
             ("QUIT", "Close the connection."),
         ]

@@ -1,3 +1,4 @@
+public import WiberAuth
 import WiberBase
 
 /// The options and identity that a NATS client sends in CONNECT.
@@ -36,9 +37,13 @@ public struct NATSConnect: Equatable, Sendable {
     ///
     /// Unknown fields are ignored, but the fields that nats-server knows must have the right type.
     ///
+    /// - Returns: The credentials, which are not kept.
     /// - Throws: ``NATSFailure`` if the JSON or an option is invalid. The connection must then be
     ///   closed.
-    public mutating func update(_ json: UnsafeRawBufferPointer) throws(NATSFailure) {
+    @discardableResult
+    public mutating func update(_ json: UnsafeRawBufferPointer) throws(NATSFailure) -> Login {
+        func given(_ text: String?) -> String? { text == "" ? nil : text }
+        var login = Login()
         var hasAccount = false
         var isAccountNew = false
         var reader = JSONReader(json)
@@ -55,9 +60,12 @@ public struct NATSConnect: Equatable, Sendable {
                 case "name": if let text = try reader.text() { self.name = text }
                 case "lang": if let text = try reader.text() { language = text }
                 case "version": if let text = try reader.text() { version = text }
-                case "user", "pass", "auth_token", "nkey", "jwt", "sig", "proxy_sig",
-                    "remote_account":
-                    _ = try reader.text()
+                case "user": login.user = given(try reader.text())
+                case "pass": login.password = given(try reader.text()).map(Secret.init)
+                case "auth_token": login.token = given(try reader.text()).map(Secret.init)
+                case "nkey": login.nkey = given(try reader.text())
+                case "sig": login.signature = given(try reader.text())
+                case "jwt", "proxy_sig", "remote_account": _ = try reader.text()
                 case "tls_required": _ = try reader.flag()
                 case "account": if let text = try reader.text() { hasAccount = !text.isEmpty }
                 case "new_account": if let flag = try reader.flag() { isAccountNew = flag }
@@ -71,5 +79,6 @@ public struct NATSConnect: Equatable, Sendable {
         guard protocolVersion == 0 || protocolVersion == 1 else { throw .clientProtocol }
         guard !hasAccount, !isAccountNew else { throw .authorization }
         guard hasHeaders || !wantsNoResponders else { throw .noRespondersWithoutHeaders }
+        return login
     }
 }

@@ -67,7 +67,7 @@ public enum NATSFailure: Error, Hashable, Sendable {
     case clientProtocol
     /// CONNECT enables `no_responders` without `headers`.
     case noRespondersWithoutHeaders
-    /// CONNECT names an account.
+    /// CONNECT names an account, or tries to change the user.
     case authorization
     /// PINGs were not answered.
     case stale

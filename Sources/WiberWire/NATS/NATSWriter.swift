@@ -25,6 +25,17 @@ public enum NATSWriter {
         error("Permissions Violation for Publish with Reply of \(quoted(reply))", into: &bytes)
     }
 
+    /// Writes the error for a subscription that the user's permissions forbid.
+    public static func violation(
+        subscribeTo subject: [UInt8],
+        queue: [UInt8]?,
+        into bytes: inout [UInt8]
+    ) {
+        let group = queue.map { " using queue " + $0.withUnsafeBytes(quoted) } ?? ""
+        let name = subject.withUnsafeBytes(quoted)
+        error("Permissions Violation for Subscription to \(name)\(group)", into: &bytes)
+    }
+
     /// A subject in quotes, with its control characters and quotes escaped as in Go.
     private static func quoted(_ subject: UnsafeRawBufferPointer) -> String {
         var text = "\""
@@ -162,6 +173,7 @@ public enum NATSWriter {
     private static func jetStreamCode(_ code: LineErrorCode) -> (UInt64, UInt64)? {
         switch code {
         case .unknown, .storage: nil
+        case .unauthorized, .forbidden: (403, 10_003)
         case .noLeader, .notHere: (503, 10_008)
         case .noTopic: (404, 10_059)
         case .restoring, .lost: (500, 10_118)

@@ -1,3 +1,4 @@
+public import WiberAuth
 import WiberBase
 
 /// The INFO line that a node sends first on every client connection, in either protocol.
@@ -41,6 +42,12 @@ public struct ServerInfo: Sendable {
     public var apiLevel: UInt64 = 0
     /// The JetStream domain; empty for none.
     public var domain = ""
+    /// Whether clients must authenticate.
+    public var requiresAuthentication = false
+    /// The text that an NKey signs.
+    public var nonce: String?
+    /// The ports that use TLS.
+    public var tls = TLSSettings()
 
     /// Creates an INFO with default values.
     public init() {}
@@ -65,6 +72,17 @@ public struct ServerInfo: Sendable {
                 json.field("listen_port", UInt64(clamping: listenPort))
             }
             json.field("headers", true)
+            if requiresAuthentication { json.field("auth_required", true) }
+            if let nonce { json.field("nonce", nonce) }
+            if let port = tls.clients {
+                if tls.allowsPlainClients {
+                    json.field("tls_available", true)
+                } else {
+                    json.field("tls_required", true)
+                }
+                if port.requiresCertificate { json.field("tls_verify", true) }
+            }
+            if tls.http != nil { json.field("https", true) }
             json.field("max_payload", UInt64(clamping: payloadMax))
             if hasJetStream { json.field("jetstream", true) }
             if hasJetStream, !domain.isEmpty { json.field("domain", domain) }

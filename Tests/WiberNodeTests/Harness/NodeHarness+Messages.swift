@@ -18,6 +18,7 @@ extension NodeHarness {
         case .missing(let text): "missing: \(text)"
         case .late(let text): "late: \(text)"
         case .refused(let text): "refused: \(text)"
+        case .forbidden(let text): "forbidden: \(text)"
         case .busy(let text): "busy: \(text)"
         case .elsewhere(let host, _): "elsewhere: \(host)"
         case .done, .block, nil: "nothing"

@@ -398,7 +398,8 @@ final class NodeHarness {
         case .trace(let event):
             let facts = event.metadata.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
             note(nodeIndex, "\(event.message) \(facts)")
-        case .authenticate, .stopListening: break
+        case .authenticate(let connection, let login): authenticate(nodeIndex, connection, login)
+        case .stopListening: break
         case .fatal(let reason): failed(nodeIndex, reason)
         case .stopped:
             note(nodeIndex, "stopped")

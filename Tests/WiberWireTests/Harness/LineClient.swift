@@ -4,6 +4,7 @@ import WiberBase
 
 /// The result of scanning a line, in a form that can be compared.
 enum Outcome: Hashable, CustomStringConvertible {
+    case authenticate
     case ping
     case publish(topic: [UInt8], isSubject: Bool, id: [UInt8]?, payload: [UInt8])
     case subscribe([UInt8], from: UInt64?, isJSON: Bool = false)
@@ -18,6 +19,7 @@ enum Outcome: Hashable, CustomStringConvertible {
 
     init(_ request: LineRequest) {
         switch request {
+        case .authenticate: self = .authenticate
         case .ping: self = .ping
         case .publish(let publish):
             self = .publish(
@@ -43,6 +45,7 @@ enum Outcome: Hashable, CustomStringConvertible {
     var description: String {
         func text(_ bytes: [UInt8]) -> String { String(decoding: bytes.prefix(40), as: UTF8.self) }
         switch self {
+        case .authenticate: return "authenticate"
         case .ping: return "ping"
         case .publish(let topic, let isSubject, let id, let payload):
             let kind = isSubject ? "subject" : "topic"

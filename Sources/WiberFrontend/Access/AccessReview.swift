@@ -1,0 +1,102 @@
+import WiberAuth
+import WiberBase
+import WiberReplica
+import WiberShard
+import WiberStreams
+import WiberWire
+
+/// Applies changed users and changed topics to the connections that are open.
+final class AccessReview {
+    /// Releases the state of a connection that is being closed.
+    var expel: (ConnectionID, CloseReason) -> Void = { _, _ in }
+
+    private let shard: ShardContext
+    private let groups: GroupTable
+    private let sessions: SessionTable
+    private let router: NATSRouter
+    private let gate: Gatekeeper
+
+    init(_ lower: FrontendDependencies, _ router: NATSRouter, _ gate: Gatekeeper) {
+        shard = lower.shard
+        groups = lower.replicas.groups
+        sessions = router.sessions
+        self.router = router
+        self.gate = gate
+    }
+
+    /// Disconnects the clients whose credentials no longer hold, and restricts the others.
+    func reload(_ policy: AccessPolicy) {
+        let old = sessions.policy
+        sessions.policy = policy
+        for connection in sessions.connections where !gate.holds(connection) {
+            guard let session = sessions[connection], let identity = session.identity else {
+                continue
+            }
+            let user: User? =
+                switch identity.origin {
+                case .anonymous: policy.anonymousUser
+                case .login: identity.user.flatMap(policy.current)
+                case .inProcess:
+                    identity.user.flatMap { old[$0.name] == policy[$0.name] ? $0 : nil }
+                }
+            guard user != nil || !policy.isEnabled else {
+                revoke(session)
+                continue
+            }
+            guard user != identity.user else { continue }
+            session.assign(user)
+            if let client = router.hub.clients[connection] {
+                router.removeForbiddenSubscriptions(of: client)
+            } else {
+                reviewSubscriptions(of: session)
+            }
+        }
+    }
+
+    /// Disconnects the text subscribers of topics that can now store subjects they are denied.
+    func topicsChanged() {
+        guard sessions.policy.isEnabled else { return }
+        let readers = sessions.values.filter { $0.permit != nil && !$0.subscribedTopics.isEmpty }
+        for session in readers.sorted(by: { $0.connection.rawValue < $1.connection.rawValue }) {
+            reviewSubscriptions(of: session)
+        }
+    }
+
+    private func reviewSubscriptions(of session: Session) {
+        guard let permissions = session.permit?.permissions else { return }
+        do {
+            for group in session.subscribedTopics.sorted() {
+                guard let slot = groups.slotOfGroup[group] else { continue }
+                try TopicAccess(permissions, groups)
+                    .checkSubscription(to: groups[slot].configuration.name)
+            }
+        } catch {
+            sessions.accessLog.denied(session, error.text)
+            close(session, .forbidden, error.text)
+        }
+    }
+
+    private func revoke(_ session: Session) {
+        let reason = "the credentials are no longer valid"
+        sessions.accessLog.authenticationFailed(
+            session,
+            user: session.identity?.user?.name,
+            reason: reason
+        )
+        guard let client = router.hub.clients[session.connection] else {
+            return close(
+                session,
+                .unauthorized,
+                "Authorization Violation: \(reason). Log in again."
+            )
+        }
+        NATSWriter.error("Authorization Violation", into: &client.output.tail)
+        router.close(client, .authentication)
+    }
+
+    private func close(_ session: Session, _ code: LineErrorCode, _ text: String) {
+        shard.emit(.write(session.connection, session.lastOutput(code, text)))
+        shard.emit(.close(session.connection, reason: CloseReason.authentication.rawValue))
+        expel(session.connection, .authentication)
+    }
+}

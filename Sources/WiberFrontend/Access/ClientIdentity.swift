@@ -1,0 +1,25 @@
+import WiberAuth
+
+/// The facts about a client's authentication.
+struct ClientIdentity {
+    /// How a connection came by its user.
+    enum Origin: Equatable {
+        /// The client presented no credentials.
+        case anonymous
+        /// The client presented these credentials.
+        case login(Login)
+        /// The HTTP API acts for the user, possibly with wider permissions.
+        case inProcess
+    }
+
+    /// `nil` before authentication, or if none is required.
+    var user: User?
+    var origin = Origin.anonymous
+    /// `nil` if the connection is not encrypted.
+    var tlsVersion: String?
+
+    /// Whether a later CONNECT may carry `login`, given that a connection never changes its user.
+    func accepts(repeated login: Login) -> Bool {
+        user == nil || login.isAnonymous || origin == .inProcess || origin == .login(login)
+    }
+}

@@ -1,0 +1,97 @@
+import WiberAuth
+import WiberJetStream
+import WiberShard
+import WiberSubject
+import WiberWire
+
+/// Applies the permissions of restricted NATS clients, and tells them of each violation.
+extension NATSRouter {
+    func admit(_ publish: NATSPublish, from client: NATSClient, _ permit: Permit) -> Bool {
+        guard permit.admitPublish(to: publish.subject, at: shard.now) else {
+            let subject = String(decoding: publish.subject, as: UTF8.self)
+            let isAudited = JetStreamSubject(publish.subject)?.endpoint.isAdministrative == true
+            sessions.accessLog.denied(client.session, "publish \(subject)", isAudited: isAudited)
+            NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
+            return false
+        }
+        // A reply from the node counts as the client's own publish.
+        guard let reply = publish.reply, !permit.permissions.mayDirectReplies(to: reply),
+            JetStreamSubject.isJetStream(publish.subject) || isCaptured(publish.subject)
+        else { return true }
+        sessions.accessLog.denied(client.session, "reply \(String(decoding: reply, as: UTF8.self))")
+        NATSWriter.violation(replyTo: reply, into: &client.output.tail)
+        return false
+    }
+
+    func admit(_ interest: Interest, of client: NATSClient) -> Bool {
+        guard let permissions = client.session.permit?.permissions,
+            !interest.subject.withUnsafeBytes({
+                permissions.maySubscribe(to: $0, queue: interest.queue)
+            })
+        else { return true }
+        report(interest, to: client)
+        return false
+    }
+
+    func removeForbiddenSubscriptions(of client: NATSClient) {
+        for id in client.subscriptions.values.sorted(by: >) {
+            if let interest = hub[id]?.interest, !admit(interest, of: client) { hub.remove(id) }
+        }
+    }
+
+    /// Returns whether a restricted client may get a message that was routed by `target`.
+    ///
+    /// A denied core message is withheld silently, as in nats-server. A stored one never is.
+    func admit(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer,
+        to id: SubscriptionID,
+        of client: NATSClient,
+        isOwn: Bool,
+        _ permit: Permit
+    ) -> Bool {
+        guard let interest = hub[id]?.interest else { return false }
+        let permissions = permit.permissions
+        guard !permissions.denies(target, queue: interest.queue) else { return false }
+        let isDenied = permissions.denies(message.subject, queue: nil)
+        if isDenied || message.originalSubject.map({ permissions.denies($0, queue: nil) }) == true {
+            report(interest, to: client)
+            // A consumer stops when its subscriber is gone, and so does not skip messages.
+            if isDenied, interest.subject.elementsEqual(target) { hub.remove(id) }
+            return false
+        }
+        // A user must not grant itself a subject by sending itself a request.
+        if let reply = message.reply, !isOwn || permissions.mayDirectReplies(to: reply) {
+            permit.didReceiveRequest(replyTo: reply, at: shard.now)
+        }
+        return true
+    }
+
+    private func report(_ interest: Interest, to client: NATSClient) {
+        let subject = String(decoding: interest.subject, as: UTF8.self)
+        sessions.accessLog.denied(client.session, "subscribe \(subject)")
+        NATSWriter.violation(
+            subscribeTo: interest.subject,
+            queue: interest.queue,
+            into: &client.output.tail
+        )
+        hub.pendingBytes += interest.subject.count + 64
+        hub.touch(client)
+    }
+
+    private func isCaptured(_ subject: UnsafeRawBufferPointer) -> Bool {
+        hub.table.match(subject).plain.contains {
+            if case .topic? = hub[$0]?.target { true } else { false }
+        }
+    }
+}
+
+extension NATSPublish {
+    /// The stored subject of a republished message or of the reply to a direct get.
+    fileprivate var originalSubject: UnsafeRawBufferPointer? {
+        guard let headers, NATSHeaders.value(of: "Nats-Stream", in: headers) != nil else {
+            return nil
+        }
+        return NATSHeaders.value(of: "Nats-Subject", in: headers)
+    }
+}

@@ -1,0 +1,107 @@
+import WiberAuth
+import WiberBase
+import WiberConsumer
+import WiberJetStream
+import WiberShard
+import WiberWire
+
+/// Checks what a request would read or write, beyond the permission for its API subject.
+extension TopicAccess {
+    /// Checks a JetStream request.
+    ///
+    /// A payload that cannot be parsed passes, because its performer rejects it in the same way.
+    func check(_ message: NATSPublish, _ subject: JetStreamSubject) throws(Forbidden) {
+        guard !subject.endpoint.isDataPath else { return }
+        let request = APIRequest(subject, message)
+        let (topic, payload) = (request.stream, request.payload)
+        switch request.endpoint {
+        case .streamCreate, .streamUpdate:
+            guard let new = try? StreamConfiguration(payload, for: topic) else { return }
+            let isNew = request.endpoint == .streamCreate
+            try checkSettings(of: topic, subjects: new.subjects, copying: new.copying, isNew: isNew)
+        case .consumerCreate, .consumerDurableCreate:
+            guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
+            try checkRead(of: topic, filters: consumer.filters)
+            if let target = consumer.deadLetterTopic { try checkWrite(to: target) }
+            let target = consumer.push.subject
+            if consumer.isPush, !Array(target.utf8).withUnsafeBytes(permissions.mayDirectReplies) {
+                throw Forbidden(publishTo: target)
+            }
+        case .messageGet:
+            guard let get = try? MessageGetRequest.decode(payload) else { return }
+            let last = get.startTime == nil ? get.lastSubject : ""
+            try checkRead(of: topic, filters: [get.nextSubject.isEmpty ? last : get.nextSubject])
+        case .directGet:
+            let get = try? DirectGetRequest(subject: subject.afterStream, payload: message.payload)
+            if let get { try checkRead(of: topic, filters: get.selection.filters) }
+        case .streamRedrive:
+            guard let redrive = try? RedriveRequest(payload: payload) else { return }
+            try checkRead(of: topic, filters: [redrive.subject])
+            try checkWrite(to: redrive.topic)
+        case .streamSnapshot: try checkRead(of: topic, filters: [])
+        case .accountInfo, .streamDelete, .streamNames, .streamList, .streamPeerRemove, .streamInfo,
+            .streamPurge, .streamStepDown, .messageDelete, .consumerDelete, .consumerInfo,
+            .consumerNames, .consumerList, .consumerPause, .consumerReset, .consumerStepDown, .pull,
+            .acknowledge, .flowControl, .streamRestore, .consumerUnpin:
+            break
+        }
+    }
+
+    /// Checks an admin command, in which a change needs the permission for its JetStream subject.
+    func check(_ command: AdminCommand) throws(Forbidden) {
+        func require(_ endpoint: Endpoint, _ topic: String) throws(Forbidden) {
+            try checkPublish(to: "$JS.API.\(endpoint.row.prefix).\(topic)")
+        }
+        switch command {
+        case .createTopic(let topic):
+            try require(topic.isRestoring ? .streamRestore : .streamCreate, topic.name)
+            let (subjects, copying) = (topic.subjects, topic.stream.copying)
+            try checkSettings(of: topic.name, subjects: subjects, copying: copying, isNew: true)
+        case .updateTopic(let name, let changes):
+            try require(.streamUpdate, name)
+            guard let subjects = changes.subjects else { return }
+            try checkSettings(of: name, subjects: subjects, copying: .init(), isNew: false)
+        case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)
+        case .deleteTopic(let name): try require(.streamDelete, name)
+        case .transfer(let name, _): try require(.streamStepDown, name)
+        case .purge(let name, _), .keep(let name, _), .purgeSubject(let name, _, _, _):
+            try require(.streamPurge, name)
+        case .remove(let name, _), .erase(let name, _): try require(.messageDelete, name)
+        case .importBlock(let name, _), .finishRestore(let name): try require(.streamRestore, name)
+        case .beginBackup(let name): try checkSubscription(to: name)
+        case .readMessage(let name, let query):
+            let subject = query.subject.map { String(decoding: $0, as: UTF8.self) }
+            try checkSubscription(to: name, subject: subject)
+        case .jetStream(let subject, let payload): try check("$JS.API.\(subject)", payload)
+        case .restricted(_, let inner): try check(inner)
+        case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
+            .endBackup, .confirmState:
+            break  // The user's role decides.
+        }
+    }
+
+    private func check(_ subject: String, _ payload: [UInt8]) throws(Forbidden) {
+        let request = StoredRequest(subject: Array(subject.utf8), reply: nil, payload: payload)
+        try request.withMessage { message in
+            Result { () throws(Forbidden) in
+                guard let parsed = JetStreamSubject(message.subject) else { return }
+                if parsed.endpoint.isAdministrative {
+                    try checkPublish(to: String(decoding: parsed.canonical, as: UTF8.self))
+                }
+                try check(message, parsed)
+            }
+        }.get()
+    }
+}
+
+extension DirectGetRequest.Selection {
+    fileprivate var filters: [String] {
+        let patterns: [SubjectPattern] =
+            switch self {
+            case .at, .next(nil, _): []
+            case .last(let pattern), .next(let pattern?, _): [pattern]
+            case .lastOfEach(let patterns, _, _): patterns
+            }
+        return patterns.map { String(decoding: $0.bytes, as: UTF8.self) }
+    }
+}

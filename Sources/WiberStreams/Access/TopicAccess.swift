@@ -1,0 +1,165 @@
+package import WiberAuth
+package import WiberBase
+import WiberJetStream
+package import WiberReplica
+import WiberSubject
+
+/// A request that a user's permissions forbid.
+package struct Forbidden: Error {
+    /// The reason and the remedy.
+    package let text: String
+
+    package init(_ reason: String) { text = "Permissions Violation: \(reason)" }
+
+    /// A request needs the permission to publish to `subject`.
+    package init(publishTo subject: String) {
+        self.init(
+            "this user may not publish to \(subject.prefix(256)). Ask an administrator to allow it."
+        )
+    }
+
+    /// A request could return messages that match the denied pattern.
+    init(reading denied: [UInt8], in topic: String) {
+        self.init(
+            "the request could read \(String(decoding: denied, as: UTF8.self)) in \(topic), which"
+                + " this user is denied. Use a subject filter that excludes it, or another user."
+        )
+    }
+
+    var apiError: APIError { APIError(403, 10_003, text) }
+}
+
+/// Applies a user's permissions to whole topics, from this node's metadata (decision 42).
+package struct TopicAccess {
+    let permissions: Permissions
+    private let groups: GroupTable
+
+    package init(_ permissions: Permissions, _ groups: GroupTable) {
+        self.permissions = permissions
+        self.groups = groups
+    }
+
+    // MARK: Reading
+
+    /// The denied patterns that messages of a topic can match; all of them if it is unknown.
+    func hidden(in topic: String) -> [[UInt8]] {
+        let denied = permissions.unreadable
+        guard !denied.isEmpty else { return [] }
+        let stored = storedSubjects(of: topic, withNames: true)
+        return denied.filter { rule in stored.contains { Subject.overlaps(rule, $0) } }
+    }
+
+    /// Refuses a read whose filters overlap a denied subject of the topic.
+    ///
+    /// An empty filter or an empty list selects all messages.
+    func checkRead(of topic: String, filters: [String]) throws(Forbidden) {
+        try Self.check(filters, against: hidden(in: topic), in: topic)
+    }
+
+    static func check(
+        _ filters: [String],
+        against hidden: [[UInt8]],
+        in topic: String
+    ) throws(Forbidden) {
+        for filter in filters.isEmpty ? [""] : filters {
+            let pattern = Array(filter.utf8)
+            let isValid = pattern.withUnsafeBytes(Subject.isValid)
+            if let denied = hidden.first(where: { !isValid || Subject.overlaps($0, pattern) }) {
+                throw Forbidden(reading: denied, in: topic)
+            }
+        }
+    }
+
+    /// Refuses a read outside the JetStream API, for which the `allow` list counts too.
+    package func checkSubscription(to topic: String, subject: String? = nil) throws(Forbidden) {
+        try checkRead(of: topic, filters: [subject ?? ""])
+        guard permissions.subscribe.allow != nil else { return }
+        let patterns =
+            subject.map { [Array($0.utf8)] } ?? storedSubjects(of: topic, withNames: false)
+        for pattern in patterns.isEmpty ? [Array(topic.utf8)] : patterns
+        where !pattern.withUnsafeBytes({ permissions.maySubscribe(to: $0, queue: nil) }) {
+            throw Forbidden(
+                "this user may not subscribe to \(String(decoding: pattern, as: UTF8.self)), which"
+                    + " \(topic) stores. Ask an administrator to allow it."
+            )
+        }
+    }
+
+    /// Whether the text protocol shows a topic's settings and size to the user.
+    package func maySee(_ topic: TopicConfiguration) -> Bool {
+        if permissions.mayPublish(to: "$JS.API.STREAM.INFO.\(topic.name)") { return true }
+        let rules = (permissions.publish.allow ?? []) + (permissions.subscribe.allow ?? [])
+        return (try? checkSubscription(to: topic.name)) != nil
+            || topic.subjects.contains { subject in
+                rules.contains { Subject.overlaps($0.subject, Array(subject.utf8)) }
+            }
+    }
+
+    /// Patterns that match every subject that a topic's messages can have.
+    private func storedSubjects(of topic: String, withNames: Bool) -> [[UInt8]] {
+        guard let first = slot(topic) else { return [Array(">".utf8)] }
+        var patterns: [String] = []
+        var (waiting, seen) = ([first], Set([first]))
+        while let next = waiting.popLast() {
+            let settings = groups[next].configuration
+            patterns += settings.localSubjects + (withNames ? settings.nameSubjects : [])
+            for origin in settings.stream.copying.origins {
+                // Only an older topic is certain to be the one from which all copies came.
+                guard origin.filter.isEmpty, origin.transforms.isEmpty,
+                    settings.restoredFrom == nil,
+                    let source = slot(origin.name), groups[source].id < groups[next].id
+                else {
+                    patterns += origin.rules.map(\.results)
+                    continue
+                }
+                if seen.insert(source).inserted { waiting.append(source) }
+            }
+        }
+        return patterns.map { Array($0.utf8) }
+    }
+
+    // MARK: Writing
+
+    package func checkPublish(to subject: String) throws(Forbidden) {
+        guard permissions.mayPublish(to: subject) else { throw Forbidden(publishTo: subject) }
+    }
+
+    /// Refuses to put messages into a topic by name, unless one of its subjects is permitted.
+    package func checkWrite(to topic: String) throws(Forbidden) {
+        guard let subjects = settings(of: topic)?.subjects, let first = subjects.first else {
+            return try checkPublish(to: topic)
+        }
+        guard subjects.contains(where: { permissions.mayPublish(toAll: Array($0.utf8)) }) else {
+            throw Forbidden(publishTo: first)
+        }
+    }
+
+    /// Refuses topic settings that would capture, copy or rename denied messages.
+    func checkSettings(
+        of topic: String,
+        subjects: [String],
+        copying: TopicConfiguration.Copying,
+        isNew: Bool
+    ) throws(Forbidden) {
+        let denied = permissions.unreadable
+        try Self.check(subjects + [topic], against: denied, in: topic)
+        if !isNew { try checkRead(of: topic, filters: []) }
+        let renames = copying.transform != nil || copying.republish != nil
+        for origin in copying.origins {
+            // No later check could recognize a renamed message, whatever the origin stores then.
+            let hidden = renames || !origin.transforms.isEmpty ? denied : hidden(in: origin.name)
+            try Self.check(origin.rules.map(\.source), against: hidden, in: origin.name)
+        }
+        if let target = copying.republish?.transform.results,
+            !permissions.mayPublish(toAll: Array(target.utf8))
+        {
+            throw Forbidden(publishTo: target)
+        }
+    }
+
+    func settings(of topic: String) -> TopicConfiguration? {
+        slot(topic).map { groups[$0].configuration }
+    }
+
+    private func slot(_ topic: String) -> Int? { groups.slotOfName[Array(topic.utf8)] }
+}

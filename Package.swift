@@ -307,15 +307,20 @@ let package = Package(
         .target(
             name: "WiberHTTP",
             dependencies: [
-                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberClient",
+                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
+                "WiberClient",
                 "WiberConfig", "WiberConsole", "WiberConsumer", "WiberFrontend",
-                "WiberJetStream", "WiberNIO", "WiberNode", "WiberShard", "WiberWire",
+                "WiberJetStream", "WiberNIO", "WiberNode", "WiberSecurity", "WiberShard",
+                "WiberWire",
+                .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "NIOTLS", package: "swift-nio"),
             ],
             swiftSettings: settings
         ),
@@ -412,7 +417,11 @@ let package = Package(
             swiftSettings: settings + [quickTests]
         ),
         tests("TidyTests"),
-        tests("EndToEndTests", exclude: ["Clients"]),
+        tests(
+            "EndToEndTests",
+            ["WiberNATSProtocol", .product(name: "Crypto", package: "swift-crypto")],
+            exclude: ["Clients"]
+        ),
         tests("WiberBaseTests", ["CWiber", "WiberBase"]),
         tests(
             "WiberRaftTests",
@@ -498,7 +507,7 @@ let package = Package(
         tests(
             "WiberHTTPTests",
             [
-                "WiberAdminClient", "WiberFrontend", "WiberHTTP", "WiberJetStream",
+                "WiberAdminClient", "WiberAuth", "WiberFrontend", "WiberHTTP", "WiberJetStream",
                 "WiberNode", "WiberShard",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
@@ -507,7 +516,8 @@ let package = Package(
         tests(
             "WiberServerTests",
             [
-                "WiberAdminClient", "WiberBase", "WiberNIO", "WiberNode", "WiberServer",
+                "WiberAdminClient", "WiberBase", "WiberHTTP", "WiberNIO", "WiberNode",
+                "WiberServer",
                 "WiberShard",
             ]
         ),

@@ -22,14 +22,15 @@ extension WiberClient {
         return try await withConnection(urls, options: options, body)
     }
 
-    /// Runs `body` with the client of one HTTP request, which talks only to the node that has it.
+    /// Runs `body` with the client of one HTTP request, on the socket that `connect` returns.
     package static func withRouteConnection<Result>(
-        _ node: ServerAddress,
+        _ connect: @escaping @Sendable () throws -> CInt,
         _ body: (WiberClient) async throws -> Result
     ) async throws -> Result {
         var options = quietOptions(name: "HTTP API")
         options.reconnectTimeout = .zero
-        return try await withConnection(node.description, options: options, body)
+        options.connectedSocket = connect
+        return try await withConnection("localhost", options: options, body)
     }
 
     /// Commands and routes report failures themselves, so the library must not log them.

@@ -3,6 +3,7 @@ import Hummingbird
 import Synchronization
 import UnixSignals
 import WiberAdminClient
+import WiberAuth
 import WiberBase
 import WiberConfig
 import WiberConsole
@@ -70,6 +71,9 @@ final class ClusterLauncher: Sendable {
         }
     }
 
+    /// Whether the nodes have users or HTTPS, which the launcher's own console would bypass.
+    private var isSecured: Bool { configuration.access.isEnabled || configuration.tls.http != nil }
+
     /// Starts all nodes, and returns when Ctrl-C has stopped them or all have failed.
     ///
     /// The console listens on `consoleHost` and `consolePort`; `nil` chooses a port.
@@ -91,7 +95,7 @@ final class ClusterLauncher: Sendable {
         let signals = await UnixSignalsSequence(trapping: [.sigterm, .sigint, .sighup, .sigusr1])
         let tasks = [
             Task { await forward(signals) },
-            Task { await poll() },
+            Task { await poll(console: server) },
         ]
         defer { for task in tasks { task.cancel() } }
         for node in configuration.nodes { try await start(node.name) }
@@ -128,13 +132,13 @@ final class ClusterLauncher: Sendable {
         say("Asked the nodes to \(task). Their logs show the result.")
     }
 
-    /// Returns the console's address; `nil` if it is disabled.
+    /// Returns the console's address; `nil` if it is disabled, or the cluster is secured.
     private func serveConsole(
         on server: HTTPServer,
         _ host: String,
         _ port: Int?
     ) async throws -> ServerAddress? {
-        guard configuration.http.console != .disabled else { return nil }
+        guard configuration.http.console != .disabled, !isSecured else { return nil }
         let routes = LauncherRoutes(launcher: self, configuration: configuration)
         func listen(_ port: Int) async throws -> ServerAddress {
             let address = ListenAddress(host: host, port: port, purpose: .http)
@@ -332,11 +336,16 @@ final class ClusterLauncher: Sendable {
     /// Reports changes until the task is cancelled.
     ///
     /// A large or idle cluster is polled less often.
-    private func poll() async {
+    private func poll(console: HTTPServer) async {
+        guard !isSecured else { return }
         var watch = ClusterWatch(nodes: configuration.nodes)
         while !Task.isCancelled {
             let start = ContinuousClock.now
             let lines = await watch.poll()
+            if watch.isLockedOut {
+                say("The cluster has users now. Use the console on a node's HTTP port.")
+                return await console.stop()
+            }
             if !lines.isEmpty { events.continuation.yield(.changes(lines)) }
             let rest = Duration.milliseconds(lines.isEmpty ? 1_000 : 400)
             let pause = max(rest, (ContinuousClock.now - start) * 10)
@@ -347,7 +356,8 @@ final class ClusterLauncher: Sendable {
     /// Records a node's standard error, and prints the lines that are not info or warning lines.
     private func forwardProblems(of node: String, _ pipe: Pipe) {
         let splitter = LineSplitter()
-        pipe.fileHandleForReading.readabilityHandler = { [say, log = logs[node]] handle in
+        pipe.fileHandleForReading.readabilityHandler = {
+            [say, isSecured, log = logs[node]] handle in
             let data = handle.availableData
             var lines = splitter.lines(in: data)
             if data.isEmpty {
@@ -355,6 +365,9 @@ final class ClusterLauncher: Sendable {
                 lines += splitter.last().map { [$0] } ?? []
             }
             for line in lines { log?.add(line) }
+            if isSecured, lines.contains(where: { $0.contains(" info Server is ready") }) {
+                say("\(node) is up.")
+            }
             for line in lines where !line.contains(" info ") && !line.contains(" warning ") {
                 say("\(node): \(line)")
             }
@@ -387,6 +400,10 @@ final class ClusterLauncher: Sendable {
         }
         if let console { say("Console: http://\(console)") }
         guard let first = configuration.nodes.first else { return }
+        if isSecured, configuration.http.console != .disabled {
+            let scheme = configuration.tls.http == nil ? "http" : "https"
+            say("Console: \(scheme)://\(ServerAddress(host: first.host, port: first.httpPort))")
+        }
         let topic = configuration.topics.first?.name ?? "notifications"
         let replicas = configuration.nodes.count >= 3 ? " --replicas 3" : ""
         var examples: [(command: String, purpose: String)] = [

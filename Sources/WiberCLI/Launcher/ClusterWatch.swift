@@ -7,6 +7,8 @@ struct ClusterWatch {
     static let topicsMax = 20
 
     private let nodes: [NodeAddress]
+    /// Whether a node has asked for credentials, which the launcher does not have.
+    private(set) var isLockedOut = false
     private var seen: [String: NodeState] = [:]
     private var leaders: [String: Leader] = [:]
 
@@ -27,7 +29,10 @@ struct ClusterWatch {
                 ServerAddress(host: node.host, port: node.httpPort),
                 timeout: 1
             )
-            guard let metrics = try? await http.send("GET", "/metrics").text() else { continue }
+            let response = try? await http.send("GET", "/metrics")
+            isLockedOut = response?.status == 401
+            if isLockedOut { return [] }
+            guard let metrics = try? await response?.text() else { continue }
             states[node.name] = NodeState(metrics: metrics)
         }
         // A cancelled request says nothing about its node.

@@ -122,8 +122,7 @@ final class LauncherRoutes: Sendable {
                         target,
                         body: body,
                         type: type,
-                        to: node,
-                        timeout: Connection.replyWait
+                        with: NodeHTTPClient(ServerAddress(host: node.host, port: node.httpPort))
                     )
                     self.preferred.withLock { $0 = node.name }
                     return response

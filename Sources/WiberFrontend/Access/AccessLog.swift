@@ -35,7 +35,7 @@ final class AccessLog {
             ("action", action), ("violations_so_far", "\(violationCount)"),
         ]
         shard.trace(.warning, "permission denied", facts)
-        if isAudited { audit(session, action, outcome: "denied") }
+        if isAudited { audit(session, action, outcome: "forbidden") }
     }
 
     /// Records an administrative request of an authenticated client.

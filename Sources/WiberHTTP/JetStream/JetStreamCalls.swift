@@ -144,8 +144,8 @@ final class JetStreamCalls: Sendable {
         case .refused(let text): throw JetStreamFailure(.badRequest, text)
         case .missing(let text): throw JetStreamFailure(.notFound, text)
         case .late(let text): throw JetStreamFailure(.gatewayTimeout, text)
-        case .busy(let text): throw JetStreamFailure(.tooManyRequests, text)
         case .forbidden(let text): throw JetStreamFailure(.forbidden, text)
+        case .busy(let text): throw JetStreamFailure(.tooManyRequests, text)
         case .done, .block, .elsewhere: break
         }
         throw JetStreamFailure(.internalServerError, "Internal error: unexpected API response.")
@@ -154,6 +154,7 @@ final class JetStreamCalls: Sendable {
     /// The API gives some invalid settings the status 500, so its statuses cannot be passed on.
     private static func status(of error: APIError, isChange: Bool) -> HTTPResponse.Status {
         if error.code == APIError.unavailable.code { return .gatewayTimeout }
+        if error.status == 403 { return .forbidden }
         if error.status == 429 { return .tooManyRequests }
         return error.status == 404 && !isChange ? .notFound : .badRequest
     }

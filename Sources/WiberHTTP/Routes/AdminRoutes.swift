@@ -1,6 +1,7 @@
 import Foundation
 package import Hummingbird
 import NIOCore
+import Synchronization
 import WiberBase
 import WiberConfig
 import WiberNIO
@@ -92,7 +93,9 @@ package struct AdminRoutes: Sendable {
 
     func add(to router: Router<BasicRequestContext>) {
         route(router, .post, "/api/topics") { _, body in
-            .createTopic(try TopicRequest.topic(body))
+            let topic = try TopicRequest.topic(body)
+            Caller.current.created.withLock { $0 = topic.name }
+            return .createTopic(topic)
         }
         route(router, .patch, "/api/topics/:name") { name, body in
             .updateTopic(name: name, try TopicRequest.changes(body))
@@ -153,9 +156,11 @@ package struct AdminRoutes: Sendable {
             let sequence = Sequence(number)
             switch request.uri.query ?? "" {
             case "", "erase=false":
-                return Self.response(try await host.administer(.remove(topic: name, sequence)))
+                return Self.response(
+                    try await host.administerForCaller(.remove(topic: name, sequence))
+                )
             case "erase=true":
-                let outcome = try await host.administer(.erase(topic: name, sequence))
+                let outcome = try await host.administerForCaller(.erase(topic: name, sequence))
                 guard case .done = outcome else { return Self.response(outcome) }
                 return .json(Array(#"{"status":"done","erasing":true}"#.utf8))
             case let query:
@@ -167,14 +172,16 @@ package struct AdminRoutes: Sendable {
         }
         router.delete("/api/topics/:name") { _, context in
             let name = context.name
-            return Self.response(try await host.administer(.deleteTopic(name: name)))
+            return Self.response(try await host.administerForCaller(.deleteTopic(name: name)))
         }
     }
 
     private func addNodes(to router: Router<BasicRequestContext>) {
         let example = #"{"id":"n4","host":"10.0.0.4","port":4222}"#
         route(router, .post, "/api/nodes") { _, body in
-            .addNode(try Self.decode(Node.self, body, example).address(named: nil))
+            let node = try Self.decode(Node.self, body, example).address(named: nil)
+            Caller.current.created.withLock { $0 = node.name }
+            return .addNode(node)
         }
         route(router, .post, "/api/nodes/:name/replace") { name, body in
             if let empty = try? JSONDecoder().decode([String: String].self, from: body),
@@ -188,7 +195,7 @@ package struct AdminRoutes: Sendable {
         let host = host
         router.delete("/api/nodes/:name") { _, context in
             let name = context.name
-            return Self.response(try await host.administer(.removeNode(name)))
+            return Self.response(try await host.administerForCaller(.removeNode(name)))
         }
     }
 
@@ -208,7 +215,7 @@ package struct AdminRoutes: Sendable {
             } catch {
                 return Response.error(.badRequest, "\(error)")
             }
-            return Self.response(try await host.administer(asked))
+            return Self.response(try await host.administerForCaller(asked))
         }
     }
 
@@ -264,8 +271,8 @@ package struct AdminRoutes: Sendable {
             )
         case .message(let json): .json(json)
         case .missing(let text): .error(.notFound, text)
-        case .busy(let text): .error(.tooManyRequests, text)
         case .forbidden(let text): .error(.forbidden, text)
+        case .busy(let text): .error(.tooManyRequests, text)
         }
     }
 }

@@ -30,10 +30,10 @@ struct BackupRoutes: Sendable {
         }
         block(router, "/api/topics/:name/restore") { name, block, request in
             let topic = try Self.topic(name, block, request)
-            return AdminRoutes.response(try await host.administer(.createTopic(topic)))
+            return AdminRoutes.response(try await host.administerForCaller(.createTopic(topic)))
         }
         block(router, "/api/topics/:name/import") { name, block, _ in
-            let outcome = try await host.administer(.importBlock(topic: name, block))
+            let outcome = try await host.administerForCaller(.importBlock(topic: name, block))
             return AdminRoutes.response(outcome)
         }
         router.post("/api/topics/:name/restored") { request, context in
@@ -44,22 +44,25 @@ struct BackupRoutes: Sendable {
                 )
             }
             let name = context.name
-            return AdminRoutes.response(try await host.administer(.finishRestore(topic: name)))
+            return AdminRoutes.response(
+                try await host.administerForCaller(.finishRestore(topic: name))
+            )
         }
     }
 
     // MARK: Backup
 
     private func backup(_ name: String) async throws -> Response {
-        switch try await host.administer(.beginBackup(topic: name)) {
+        switch try await host.administerForCaller(.beginBackup(topic: name)) {
         case .block(let session, let first, _):
-            let host = host
+            // The session's number never leaves this request, so no other user can continue it.
+            let (host, caller) = (host, Caller.current)
             return Response(
                 status: .ok,
                 headers: [.contentType: "application/octet-stream"],
                 body: ResponseBody { writer in
                     do {
-                        try await Self.write(first, session, host, to: &writer)
+                        try await Self.write(first, session, host, for: caller, to: &writer)
                     } catch {
                         _ = try? await host.administer(.endBackup(session))
                         throw error
@@ -68,7 +71,7 @@ struct BackupRoutes: Sendable {
                 }
             )
         case .elsewhere(let host, let port):
-            return .elsewhere(host, port, "/api/topics/\(name.inURL)/backup")
+            return self.host.redirect(to: host, port, "/api/topics/\(name.inURL)/backup")
         case let outcome: return AdminRoutes.response(outcome)
         }
     }
@@ -79,11 +82,12 @@ struct BackupRoutes: Sendable {
         _ first: [UInt8],
         _ session: UInt64,
         _ host: ShardHost,
+        for caller: Caller,
         to writer: inout any ResponseBodyWriter
     ) async throws {
         try await writer.write(ByteBuffer(bytes: first))
         while true {
-            switch try await host.administer(.readBackup(session)) {
+            switch try await caller.administer(.readBackup(session), on: host) {
             case .block(_, let bytes, let isLast):
                 try await writer.write(ByteBuffer(bytes: bytes))
                 if isLast { return }

@@ -2,10 +2,11 @@ import Foundation
 import Hummingbird
 import WiberAdminClient
 import WiberClient
+import WiberNIO
 
 /// The routes that browse key-value buckets and object buckets, and that put and delete keys.
 ///
-/// These routes are clients of the node's own client port, so they read and write exactly what
+/// These routes are in-process clients of the node, so they read and write exactly what
 /// `wiber kv` and the NATS clients do.
 struct BucketRoutes: Sendable {
     private static let example = #"{"data":"dark"}, or {"data":"dark","revision":3}"#
@@ -16,8 +17,7 @@ struct BucketRoutes: Sendable {
     /// How long one operation may wait for a bucket, such as one without a leader.
     private static let timeout = Duration.seconds(5)
 
-    /// This node's client port.
-    private let server: ServerAddress
+    private let host: ShardHost
     private let calls = CallLimit(8)
 
     private struct Put: RequestBody {
@@ -32,7 +32,7 @@ struct BucketRoutes: Sendable {
         }
     }
 
-    init(server: ServerAddress) { self.server = server }
+    init(host: ShardHost) { self.host = host }
 
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/buckets") { _, _ in
@@ -146,7 +146,8 @@ struct BucketRoutes: Sendable {
         _ body: (KeyValueStore, _ key: String) async throws -> [String: Any]
     ) async -> Response {
         let part = context.parameters.get("key") ?? ""
-        return await respond(isChange: isChange) { jetStream in
+        let topic = isChange ? nil : "KV_" + context.name
+        return await respond(isChange: isChange, scanning: topic) { jetStream in
             let store = try jetStream.keyValueStore(context.name)
             return try await store.bucket.withRemedies {
                 try await body(store, part.removingPercentEncoding ?? part)
@@ -156,11 +157,12 @@ struct BucketRoutes: Sendable {
 
     private func respond(
         isChange: Bool = false,
+        scanning topic: String? = nil,
         _ body: (JetStream) async throws -> [String: Any]
     ) async -> Response {
         await calls.respond {
             await TopicDataRoutes.attempt(isChange: isChange) {
-                try await WiberClient.withRouteConnection(server) { client in
+                try await Caller.current.withClient(of: host, scanning: topic) { client in
                     try await body(JetStream(client, timeout: Self.timeout))
                 }
             }

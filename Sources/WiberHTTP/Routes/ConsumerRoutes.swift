@@ -1,5 +1,6 @@
 import Foundation
 import Hummingbird
+import Synchronization
 import WiberAdminClient
 import WiberBase
 import WiberConsumer
@@ -131,6 +132,7 @@ struct ConsumerRoutes: Sendable {
     /// Wraps the settings in a create request, for a durable consumer with explicit acks.
     static func creation(_ body: Data, topic: String) throws -> ConsumerRequest {
         let name = try checked(AdminRoutes.decode(Settings.self, body, example).name, "consumer")
+        Caller.current.created.withLock { $0 = name }
         guard let settings = EncodedObject(Array(body)) else {
             throw JetStreamFailure(.badRequest, "Invalid request body. Example: \(example)")
         }

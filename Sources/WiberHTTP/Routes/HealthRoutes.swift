@@ -1,15 +1,17 @@
 import Hummingbird
+import WiberAuth
 import WiberNIO
+import WiberSecurity
 import WiberWire
 
 /// The health probes.
 ///
-/// Each answers 200, or 503 with the reason.
+/// Each answers 200, or 503 with the reason. If authentication is on, only users get the reason.
 struct HealthRoutes: Sendable {
     /// The paths of the probes.
     static let paths = ["/healthz", "/livez", "/readyz"]
 
-    let health: Health
+    let host: ShardHost
     let requests: RequestCounts
 
     func add(to router: Router<BasicRequestContext>) {
@@ -37,13 +39,15 @@ struct HealthRoutes: Sendable {
                 )
             }
         }
-        guard let problem = await health.problem(check) else {
+        guard let problem = await Health(of: host).problem(check) else {
             return .json(Array(#"{"status":"ok"}"#.utf8))
         }
         var json = JSONWriter()
         json.object { json in
             json.field("status", "unavailable")
-            json.field("error", problem)
+            if Caller.current.user != nil || !host.authenticator.policy.isEnabled {
+                json.field("error", problem)
+            }
         }
         return .json(json.bytes, status: .serviceUnavailable)
     }

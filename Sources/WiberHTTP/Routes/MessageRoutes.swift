@@ -3,6 +3,7 @@ import Hummingbird
 import WiberAdminClient
 import WiberBase
 import WiberNIO
+import WiberSecurity
 import WiberShard
 
 /// The HTTP routes that read single messages by sequence, subject or time.
@@ -39,10 +40,10 @@ struct MessageRoutes: Sendable {
     }
 
     private func read(_ name: String, _ query: MessageQuery) async throws -> Response {
-        switch try await host.administer(.readMessage(topic: name, query)) {
+        switch try await host.administerForCaller(.readMessage(topic: name, query)) {
         case .elsewhere(let host, let port):
             let path = "/api/topics/\(name.inURL)/" + Self.text(query)
-            return .elsewhere(host, port, path)
+            return self.host.redirect(to: host, port, path)
         case let outcome: return AdminRoutes.response(outcome)
         }
     }
@@ -95,13 +96,13 @@ struct MessageRoutes: Sendable {
     }
 }
 
-extension Response {
+extension ShardHost {
     /// A redirect to another node that can answer the request.
-    static func elsewhere(_ host: String, _ port: Int, _ path: String) -> Response {
+    func redirect(to host: String, _ port: Int, _ path: String) -> Response {
         let authority = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
         return Response(
             status: .temporaryRedirect,
-            headers: [.location: "http://\(authority)\(path)"]
+            headers: [.location: "\(tls.http == nil ? "http" : "https")://\(authority)\(path)"]
         )
     }
 }

@@ -26,7 +26,7 @@ struct MonitoringRoutes: Sendable {
     let requests: RequestCounts
 
     func add(to router: Router<BasicRequestContext>) {
-        HealthRoutes(health: Health(of: host), requests: requests).add(to: router)
+        HealthRoutes(host: host, requests: requests).add(to: router)
         page("/varz", router) { _ in
             let facts = facts
             return .json(try await host.inspect { $0.varzJSON(facts) })

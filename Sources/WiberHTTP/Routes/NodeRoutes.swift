@@ -3,65 +3,83 @@ import HTTPTypes
 package import Hummingbird
 import NIOCore
 package import WiberAdminClient
+import WiberAuth
 import WiberBase
 package import WiberConfig
 import WiberConsole
 package import WiberNIO
 import WiberNode
+import WiberSecurity
 package import WiberShard
+import WiberWire
 
 /// Everything that a node serves on its HTTP port.
 package struct NodeRoutes: Sendable {
-    /// The documents of another node that `/api/nodes/{name}/…` fetches, and their paths there.
-    static let remoteDocuments = [
-        "stats": "/api/stats", "logs": "/api/logs", "connz": "/connz", "timez": "/timez",
-    ]
-
     let host: ShardHost
-    /// This node's client port.
-    let server: ServerAddress
+    /// This node.
+    let node: NodeAddress
     let settings: HTTPSettings
     let version: String
     let log: RecentLines
+    let audit: @Sendable (AuditRecord) -> Void
     let extraMetrics: @Sendable () -> [Metric]
 
     package init(
         host: ShardHost,
-        server: ServerAddress,
+        node: NodeAddress,
         settings: HTTPSettings,
         version: String,
         log: RecentLines,
+        audit: @escaping @Sendable (AuditRecord) -> Void,
         extraMetrics: @escaping @Sendable () -> [Metric]
     ) {
         self.host = host
-        self.server = server
+        self.node = node
         self.settings = settings
         self.version = version
         self.log = log
+        self.audit = audit
         self.extraMetrics = extraMetrics
     }
 
     package var router: Router<BasicRequestContext> {
         let router = Router(options: .autoGenerateHeadEndpoints)
+        let remote = RemoteDocuments(host: host, node: node.name)
+        let logins = Logins(
+            authenticator: host.authenticator,
+            cookieName: "wiber_session_\(node.name.inURL)_\(node.httpPort)",
+            audit: audit
+        )
+        router.add(
+            middleware: AccessControl(
+                logins: logins,
+                tickets: remote.tickets,
+                treatsVarzAsProbe: settings.treatsVarzAsProbe
+            )
+        )
         router.add(middleware: RequestLimit())
         router.add(
             middleware: RequestGuard(settings: settings) {
-                try await host.inspect { $0.nodeAddresses() }.flatMap(\.hosts) + [server.host]
+                try await host.inspect { $0.nodeAddresses() }.flatMap(\.hosts) + [node.listen]
             }
         )
         router.add(middleware: ErrorsAsJSON())
         router.add(middleware: BodyBudget(host: host))
+        LoginRoutes(logins: logins, isEncrypted: host.tls.http != nil).add(to: router)
         ConsoleRoutes(mode: .node, access: settings.console, version: version).add(to: router)
-        let api = JetStreamCalls { try await host.administer(.jetStream(subject: $0, payload: $1)) }
+        let api = JetStreamCalls {
+            try await host.administerForCaller(.jetStream(subject: $0, payload: $1))
+        }
         MonitoringRoutes(host: host, api: api, requests: RequestCounts()).add(to: router)
         ConsumerRoutes(host: host, api: api).add(to: router)
         AdminRoutes(host: host).add(to: router)
         BackupRoutes(host: host).add(to: router)
         MessageRoutes(host: host).add(to: router)
-        TopicDataRoutes(host: host, server: server).add(to: router)
-        BucketRoutes(server: server).add(to: router)
+        TopicDataRoutes(host: host).add(to: router)
+        BucketRoutes(host: host).add(to: router)
         addStatus(to: router)
-        addRemoteDocuments(to: router)
+        remote.add(to: router)
+        addIndex(to: router)
         return router
     }
 
@@ -110,27 +128,19 @@ package struct NodeRoutes: Sendable {
         return response
     }
 
-    private func addRemoteDocuments(to router: Router<BasicRequestContext>) {
-        let calls = CallLimit(32)
-        for (document, path) in Self.remoteDocuments {
-            router.get(RouterPath("/api/nodes/:name/\(document)")) { request, context in
-                let name = context.name
-                let nodes = try await host.inspect { $0.nodeAddresses() }
-                guard let node = nodes.first(where: { $0.name == name }) else {
-                    return Response.error(.notFound, "The cluster has no node with this name.")
-                }
-                let target = path + (request.uri.query.map { "?" + $0 } ?? "")
-                return await calls.respond {
-                    let response = try? await Response.forwarding(
-                        .get,
-                        target,
-                        to: node,
-                        timeout: 2
-                    )
-                    return response ?? .unreachable(name)
+    /// Adds the list of all routes and their roles, so it must be called last.
+    private func addIndex(to router: Router<BasicRequestContext>) {
+        let routes = router.routes.map(\.description) + ["GET /api/routes"]
+        var json = JSONWriter()
+        json.object { json in
+            json.array("routes", routes.sorted()) { json, route in
+                json.object { json in
+                    json.field("route", route)
+                    json.field("role", RouteRule(route).role?.name)
                 }
             }
         }
+        router.get("/api/routes") { [bytes = json.bytes] _, _ in Response.json(bytes) }
     }
 
     /// The error response if `all=true` is set and the meta leader does not confirm the metadata.
@@ -166,20 +176,15 @@ extension Request {
 extension Response {
     /// Sends a request to a node and returns its response.
     ///
-    /// It fails if the node sends nothing for `timeout` seconds.
-    ///
     /// - Throws: ``ClientError``
     package static func forwarding(
         _ method: HTTPRequest.Method,
         _ target: String,
         body: [UInt8] = [],
         type: String = "application/json",
-        to node: NodeAddress,
-        timeout: Int
+        with client: NodeHTTPClient
     ) async throws -> Response {
-        let address = ServerAddress(host: node.host, port: node.httpPort)
-        let answer = try await NodeHTTPClient(address, timeout: timeout)
-            .send(method.rawValue, target, body: body, type: type)
+        let answer = try await client.send(method.rawValue, target, body: body, type: type)
         guard (200...599).contains(answer.status) else {
             throw ClientError.unexpected("HTTP \(answer.status)")
         }

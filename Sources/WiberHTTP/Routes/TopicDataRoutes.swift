@@ -10,7 +10,7 @@ import WiberWire
 
 /// Publishing and browsing over HTTP.
 ///
-/// These routes are clients of the node's own client port, so they behave exactly as other clients
+/// These routes are in-process clients of the node, so they behave exactly as other clients
 /// do, also on a node without a replica of the topic.
 struct TopicDataRoutes: Sendable {
     /// Fits a 1 MiB payload in which JSON escapes every byte, and its headers.
@@ -18,8 +18,6 @@ struct TopicDataRoutes: Sendable {
     private static let example = #"{"subject":"orders.eu","data":"hello","headers":{"A":["b"]}}"#
 
     let host: ShardHost
-    /// This node's client port.
-    let server: ServerAddress
     private let calls = BlockingCalls(limit: 16)
     private let publishes = CallLimit(16)
 
@@ -38,10 +36,7 @@ struct TopicDataRoutes: Sendable {
 
     private struct Invalid: Error, CustomStringConvertible { let description: String }
 
-    init(host: ShardHost, server: ServerAddress) {
-        self.host = host
-        self.server = server
-    }
+    init(host: ShardHost) { self.host = host }
 
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/topics/:name/history") { request, context in
@@ -51,9 +46,10 @@ struct TopicDataRoutes: Sendable {
             } catch {
                 return Response.error(.badRequest, error.description)
             }
+            let caller = Caller.current
             return try await host.withTopic(context.name) { json in
                 await calls.respond {
-                    Self.response { try history(query, ofTopic: json) }
+                    Self.response { try history(query, ofTopic: json, for: caller) }
                 }
             }
         }
@@ -71,9 +67,13 @@ struct TopicDataRoutes: Sendable {
         }
     }
 
-    private func history(_ query: HistoryQuery, ofTopic json: [UInt8]) throws -> [String: Any] {
+    private func history(
+        _ query: HistoryQuery,
+        ofTopic json: [UInt8],
+        for caller: Caller
+    ) throws -> [String: Any] {
         let topic = try decodeReply(TopicSummary.self, String(decoding: json, as: UTF8.self))
-        let line = try LineClient(servers: server.description)
+        let line = try caller.lineClient(of: host)
         let page = try query.read(first: topic.firstSequence) { from, limit in
             let start = from.map { "\($0)" } ?? "-"
             let reply = try line.request("HISTORY \(topic.name) \(start) \(limit)")
@@ -110,7 +110,7 @@ struct TopicDataRoutes: Sendable {
         return await publishes.respond {
             await Self.attempt {
                 do {
-                    let stored = try await WiberClient.withRouteConnection(server) { client in
+                    let stored = try await Caller.current.withClient(of: host) { client in
                         try await client.storeOnce(subject, payload, headers: headers, in: topic)
                     }
                     return ["sequence": stored.sequence, "duplicate": stored.isDuplicate]
@@ -195,6 +195,7 @@ struct TopicDataRoutes: Sendable {
         guard case .refused = error else { return .gatewayTimeout }
         return switch error.code {
         case "NO_TOPIC", "NO_BUCKET", "NO_KEY": isChange ? .badRequest : .notFound
+        case "FORBIDDEN": .forbidden
         case "CONFLICT": .conflict
         case "OVERLOADED", "LIMIT": .tooManyRequests
         case "NO_LEADER", "UNKNOWN", "STORAGE": .gatewayTimeout

@@ -22,7 +22,10 @@ struct BodyBudget: RouterMiddleware {
         let announced = request.headers[.contentLength].flatMap { Int($0) } ?? 0
         let isChunked = request.headers[.transferEncoding] != nil
         let size = isChunked ? Self.sizeMax : min(announced, Self.sizeMax)
-        guard size > Self.smallSize else { return try await next(request, context) }
+        // The routes that are open to everyone read no large body.
+        guard size > Self.smallSize, HTTPConnection.current?.isAdmitted == true else {
+            return try await next(request, context)
+        }
         guard try await host.inspect({ $0.reserveHTTPBody(size) }) else {
             return .error(
                 .tooManyRequests,

@@ -8,7 +8,7 @@ import Synchronization
 /// clients could keep health probes from being answered.
 final class HTTPConnections: Sendable {
     private struct Entry {
-        let channel: any Channel
+        let connection: HTTPConnection
         /// Whether the server is working on a request, and not waiting for the client.
         var isBusy = false
         /// Orders the connections by their last change of state.
@@ -27,31 +27,34 @@ final class HTTPConnections: Sendable {
     init(limit: @escaping @Sendable () -> Int) { self.limit = limit }
 
     /// Adds a connection, and closes others while there are too many.
-    func add(_ channel: any Channel) {
+    func add(_ connection: HTTPConnection) {
         let limit = limit()
         let displaced = state.withLock { state in
-            var displaced: [any Channel] = []
+            var displaced: [HTTPConnection] = []
             while state.entries.count >= limit, let victim = Self.victim(in: state.entries) {
                 state.entries[ObjectIdentifier(victim)] = nil
                 displaced.append(victim)
             }
             state.clock += 1
-            state.entries[ObjectIdentifier(channel)] = Entry(channel: channel, since: state.clock)
+            state.entries[ObjectIdentifier(connection)] = Entry(
+                connection: connection,
+                since: state.clock
+            )
             return displaced
         }
-        for victim in displaced { victim.close(promise: nil) }
+        for victim in displaced { victim.abort() }
     }
 
-    func remove(_ channel: any Channel) {
-        state.withLock { $0.entries[ObjectIdentifier(channel)] = nil }
+    func remove(_ connection: HTTPConnection) {
+        state.withLock { $0.entries[ObjectIdentifier(connection)] = nil }
     }
 
-    func set(_ channel: any Channel, isBusy: Bool) {
+    func set(_ connection: HTTPConnection, isBusy: Bool) {
         state.withLock { state in
             state.clock += 1
             let now = state.clock
-            state.entries[ObjectIdentifier(channel)]?.isBusy = isBusy
-            state.entries[ObjectIdentifier(channel)]?.since = now
+            state.entries[ObjectIdentifier(connection)]?.isBusy = isBusy
+            state.entries[ObjectIdentifier(connection)]?.since = now
         }
     }
 
@@ -59,10 +62,21 @@ final class HTTPConnections: Sendable {
     ///
     /// If most connections are busy, the few others are new and about to send their requests. The
     /// oldest busy one is chosen then.
-    private static func victim(in entries: [ObjectIdentifier: Entry]) -> (any Channel)? {
-        let areMostBusy = entries.values.count { $0.isBusy } * 4 > entries.count * 3
-        let candidates = entries.values.filter { $0.isBusy == areMostBusy }
-        return candidates.min { $0.since < $1.since }?.channel
+    private static func victim(in entries: [ObjectIdentifier: Entry]) -> HTTPConnection? {
+        let group = dispensable(Array(entries.values))
+        let areMostBusy = group.count { $0.isBusy } * 4 > group.count * 3
+        return group.filter { $0.isBusy == areMostBusy }.min { $0.since < $1.since }?.connection
+    }
+
+    /// The unauthenticated connections of the address that has most of them.
+    ///
+    /// Every connection starts unauthenticated, so a quarter of the limit is left to those.
+    private static func dispensable(_ entries: [Entry]) -> [Entry] {
+        let strangers = entries.filter { !$0.connection.isAdmitted }
+        guard strangers.count * 4 > entries.count else { return entries }
+        let groups = Dictionary(grouping: strangers, by: \.connection.ip).values
+        let most = groups.map(\.count).max()
+        return groups.filter { $0.count == most }.flatMap(\.self)
     }
 
     /// Reports the state of one connection.
@@ -71,20 +85,24 @@ final class HTTPConnections: Sendable {
         typealias OutboundIn = NIOAny
 
         private let connections: HTTPConnections
+        private let connection: HTTPConnection
 
-        init(_ connections: HTTPConnections) { self.connections = connections }
+        init(_ connections: HTTPConnections, _ connection: HTTPConnection) {
+            self.connections = connections
+            self.connection = connection
+        }
 
-        func handlerAdded(context: ChannelHandlerContext) { connections.add(context.channel) }
+        func handlerAdded(context: ChannelHandlerContext) { connections.add(connection) }
 
-        func handlerRemoved(context: ChannelHandlerContext) { connections.remove(context.channel) }
+        func handlerRemoved(context: ChannelHandlerContext) { connections.remove(connection) }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-            connections.set(context.channel, isBusy: true)
+            connections.set(connection, isBusy: true)
             context.fireChannelRead(data)
         }
 
         func flush(context: ChannelHandlerContext) {
-            connections.set(context.channel, isBusy: false)
+            connections.set(connection, isBusy: false)
             context.flush()
         }
     }

@@ -20,26 +20,23 @@ package final class HTTPServer: Sendable {
 
     /// Starts listening, and returns the port once requests are answered.
     ///
+    /// `host` supplies the certificates, and the limits before authentication.
+    ///
     /// - Throws: ``ListenError`` if the port cannot be bound.
     @discardableResult
     package func start(
         _ router: Router<BasicRequestContext>,
-        at address: ListenAddress
+        at address: ListenAddress,
+        securedBy host: ShardHost? = nil
     ) async throws -> Int {
         let logger = Logger(label: "http") { _ in SwiftLogNoOpLogHandler() }
         let started = AsyncStream<Result<Int, ListenError>>.makeStream()
         let connections = connections
         let application = Application(
             router: router,
-            server: .http1(
-                configuration: .init(
-                    additionalChannelHandlers: [
-                        HTTPConnections.Handler(connections),
-                        SlowReaderHandler(timeout: Self.idleTimeout),
-                    ],
-                    idleTimeout: Self.idleTimeout
-                )
-            ),
+            server: HTTPServerBuilder {
+                HTTPChannel(host: host, connections: connections, responder: $0)
+            },
             configuration: .init(
                 address: .hostname(address.host, port: address.port),
                 backlog: 1_024,

@@ -68,8 +68,10 @@ package struct RequestGuard: RouterMiddleware {
         }
         // Browsers send Origin with every change, and other clients do not.
         let isChange = ![.get, .head].contains(request.method)
-        guard isChange, settings.console != .enabled, !request.uri.path.hasPrefix("/api/sandboxes")
-        else { return nil }
+        let isHarmless = ["/api/sandboxes", "/api/login", "/api/logout"].contains {
+            request.uri.path.hasPrefix($0)
+        }
+        guard isChange, settings.console != .enabled, !isHarmless else { return nil }
         return "The console cannot make changes, because http.console is"
             + " \(settings.console.rawValue). Use the `wiber` command instead."
     }

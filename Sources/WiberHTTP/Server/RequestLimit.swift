@@ -1,14 +1,14 @@
 import Hummingbird
-import Synchronization
 
 /// Bounds the requests in progress, except for health probes.
 ///
 /// A request outlives a displaced connection, so the limit on connections does not bound them.
-final class RequestLimit: RouterMiddleware, Sendable {
+struct RequestLimit: RouterMiddleware {
     typealias Context = BasicRequestContext
 
-    private static let requestsMax = 1_024
-    private let running = Atomic(0)
+    private let admitted = CallLimit(1_024)
+    /// Requests without credentials have a limit of their own, and cannot use up the other.
+    private let strangers = CallLimit(256)
 
     func handle(
         _ request: Request,
@@ -18,11 +18,7 @@ final class RequestLimit: RouterMiddleware, Sendable {
         guard !HealthRoutes.paths.contains(request.uri.path) else {
             return try await next(request, context)
         }
-        let count = running.add(1, ordering: .relaxed).newValue
-        defer { running.subtract(1, ordering: .relaxed) }
-        guard count <= Self.requestsMax else {
-            return .error(.tooManyRequests, "Too many requests are in progress. Try again.")
-        }
-        return try await next(request, context)
+        let limit = HTTPConnection.current?.isAdmitted == true ? admitted : strangers
+        return try await limit.respond { try await next(request, context) }
     }
 }

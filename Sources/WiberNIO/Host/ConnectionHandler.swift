@@ -26,6 +26,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     var isUnflushed = false
     /// `nil` on a port without TLS.
     weak var gate: TLSGate?
+    /// `nil` unless the other end is in this process.
+    var inProcess: InProcessClient?
     /// `nil` before the connection is open.
     private(set) var channel: (any Channel)?
     private(set) var isClosing = false
@@ -50,6 +52,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         channel = context.channel
         // The shard hears of a node only once its certificate is verified.
         if origin == .client || gate == nil { host.opened(self, address: address) }
+        if let inProcess { identified(.inProcess(inProcess.user)) }
         context.fireChannelActive()
     }
 
@@ -71,7 +74,9 @@ final class ConnectionHandler: ChannelInboundHandler {
         return origin == .client && policy.isEnabled && policy.anonymousUser == nil
     }
 
-    private var address: String { channel?.remoteAddress.map(Self.text) ?? "unknown" }
+    private var address: String {
+        inProcess?.address ?? channel?.remoteAddress.map(Self.text) ?? "unknown"
+    }
 
     private static func text(_ address: SocketAddress) -> String {
         let host = address.ipAddress ?? "unknown"

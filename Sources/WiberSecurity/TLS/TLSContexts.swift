@@ -21,6 +21,7 @@ public final class TLSContexts: Sendable {
     private struct Loaded {
         var clients: Port?
         var http: Port?
+        var httpClient: TLSConfiguration?
         var peers: NIOSSLContext?
     }
 
@@ -54,6 +55,8 @@ public final class TLSContexts: Sendable {
     public var clients: NIOSSLContext? { choose(loaded.withLock { $0.clients }) }
     /// The context of the HTTP port, or `nil` if the port is not encrypted.
     public var http: NIOSSLContext? { choose(loaded.withLock { $0.http }) }
+    /// The settings of requests to other nodes' HTTP ports, or `nil` if those are not encrypted.
+    public var httpClient: TLSConfiguration? { loaded.withLock { $0.httpClient } }
     /// The context of connections from and to other nodes, or `nil` if they are not encrypted.
     ///
     /// It verifies the chain only. The caller must also check ``nodeID(in:)``.
@@ -63,7 +66,10 @@ public final class TLSContexts: Sendable {
     public func reload() throws(CertificateProblem) {
         var new = Loaded()
         if let port = settings.clients { new.clients = try Self.load(port, closeTime: .zero) }
-        if let port = settings.http { new.http = try Self.load(port, closeTime: .seconds(1)) }
+        if let port = settings.http {
+            new.http = try Self.load(port, closeTime: .seconds(1))
+            new.httpClient = Self.client(try PortFiles(port))
+        }
         if let port = settings.peers {
             let files = try PortFiles(port)
             try files.requireIdentity(own)
@@ -110,6 +116,20 @@ public final class TLSContexts: Sendable {
             usual: try context(files, usual, closeTime: closeTime),
             asking: mayAsk ? try context(files, .optionalVerification, closeTime: closeTime) : nil
         )
+    }
+
+    private static func client(_ files: PortFiles) -> TLSConfiguration {
+        var configuration = TLSConfiguration.makeClientConfiguration()
+        configuration.minimumTLSVersion = .tlsv12
+        configuration.cipherSuites = cipherSuites
+        if !files.authorities.isEmpty {
+            configuration.trustRoots = .certificates(files.authorities)
+        }
+        if files.port.requiresCertificate {
+            configuration.certificateChain = files.chain.map { .certificate($0) }
+            configuration.privateKey = .privateKey(files.key)
+        }
+        return configuration
     }
 
     /// `closeTime` is how long a closing connection waits for the other side's `close_notify`.

@@ -91,7 +91,7 @@ final class LogSink: Sendable {
 }
 
 /// A ``LogFile`` that is safe to share between threads.
-private final class OpenLogFile: Sendable {
+final class OpenLogFile: Sendable {
     private let path: String
     /// The directory to create for the file, if any.
     private let directory: String?

@@ -64,6 +64,7 @@ package struct GuestNode: Sendable {
             logger: logger,
             files: .current,
             recentLines: RecentLines(),
+            audit: { _ in },
             metrics: { ProcessMetrics.current },
             fatal: { logger.critical("node failed", metadata: ["why": "\($0)"]) }
         )

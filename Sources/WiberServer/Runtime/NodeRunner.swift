@@ -124,13 +124,16 @@ package struct NodeRunner: Sendable {
         if format == .json { logger[metadataKey: "node_id"] = "\(configuration.nodeName)" }
         logStart(logger)
         do {
-            let node = try open(data, in: ownProcess(sink, logger, data))
+            let audit = try AuditLog(directory: directory + "/logs")
+            defer { audit.flush() }
+            let node = try open(data, in: ownProcess(sink, audit, logger, data))
             let reloader = Reloader(
                 path: configurationPath,
                 read: readConfiguration,
                 startupSettings: startupSettings,
                 host: node.host,
                 sink: sink,
+                audit: audit,
                 logger: logger
             )
             // A reload makes the shard run, which must not happen before its threads have started.
@@ -153,6 +156,7 @@ package struct NodeRunner: Sendable {
     /// Adjusts the process to the node, which is its only user and ends it after a failure.
     private func ownProcess(
         _ sink: LogSink,
+        _ audit: AuditLog,
         _ logger: Logger,
         _ data: DataDirectory
     ) -> NodeSurroundings {
@@ -164,11 +168,13 @@ package struct NodeRunner: Sendable {
             logger: logger,
             files: FileLimit.raise(),
             recentLines: sink.recent,
+            audit: { audit.write($0) },
             metrics: { ProcessMetrics.current + [sink.droppedLinesMetric] },
             fatal: { reason in
                 ExitDeadline.set(seconds: 3)
                 sink.write(logFormat.fatalLine(reason))
                 sink.flush()
+                audit.flush()
                 data.removeProcessID()
                 _exit(1)  // Without exit handlers: other threads still run.
             }
@@ -258,7 +264,10 @@ package struct NodeRunner: Sendable {
             authenticator: Authenticator(configuration.access),
             tls: tls,
             callbacks: ShardHost.Callbacks(
-                trace: { logger.log($0) },
+                trace: { event in
+                    guard event.level == .audit else { return logger.log(event) }
+                    surroundings.audit(AuditRecord(event))
+                },
                 tracesConnections: isVerbose,
                 fatal: { reason in
                     surroundings.fatal(reason)

@@ -10,6 +10,8 @@ struct NodeSurroundings: Sendable {
     let files: FileLimit
     /// The log lines that the console shows.
     let recentLines: RecentLines
+    /// Records an administrative action, on any thread and without blocking.
+    let audit: @Sendable (AuditRecord) -> Void
     /// The metrics that the shard does not count.
     let metrics: @Sendable () -> [Metric]
     /// Receives the reason why the shard has halted, on any thread.

@@ -1,6 +1,7 @@
 import Logging
 import WiberAuth
 import WiberConfig
+import WiberHTTP
 import WiberNIO
 import WiberSecurity
 import WiberShard
@@ -22,6 +23,7 @@ struct Reloader: Sendable {
     let startupSettings: [String: Int]
     let host: ShardHost
     let sink: LogSink
+    let audit: AuditLog
     let logger: Logger
 
     /// Handles requests until the task is cancelled; `limits` are those in force at first.
@@ -40,8 +42,10 @@ struct Reloader: Sendable {
     private func reloadCertificates() {
         do {
             try host.tls.reload()
+            record("certificates", AuditRecord.ok)
             logger.info("certificates reloaded")
         } catch {
+            record("certificates", AuditRecord.failed)
             logger.error(
                 "certificates not reloaded: the old ones stay in force",
                 metadata: ["why": "\(error)"]
@@ -60,6 +64,7 @@ struct Reloader: Sendable {
         do {
             file = try read(path)
         } catch {
+            record(path, AuditRecord.failed)
             let problems = "\(error)".split(separator: "\n").prefix(10)
             logger.error(
                 "configuration not reloaded: the file is invalid, and the old settings stay in force",
@@ -72,6 +77,7 @@ struct Reloader: Sendable {
             .map { "\($1.key): \($0.value) to \($1.value)" }
         if reloadUsers(file.access) { changes.append("users") }
         let changed = changes.isEmpty ? "nothing" : changes.joined(separator: ", ")
+        record(path, AuditRecord.ok)
         logger.info("configuration reloaded", metadata: ["changed": "\(changed)"])
         let ignored = Set(startupSettings.keys).union(file.startupSettings.keys)
             .filter { startupSettings[$0] != file.startupSettings[$0] }
@@ -98,7 +104,16 @@ struct Reloader: Sendable {
         return policy != old
     }
 
+    private func record(_ target: String, _ outcome: String) {
+        audit.write(
+            AuditRecord(user: nil, address: "", action: "reload", target: target, outcome: outcome)
+        )
+    }
+
     private func reopenLog() {
+        audit.reopen { [logger] in
+            logger.error("audit log not reopened", metadata: ["why": "\($0)"])
+        }
         sink.reopenFile { [logger] failure in
             guard let failure else { return logger.info("log file reopened") }
             logger.error("log file not reopened", metadata: ["why": "\(failure)"])

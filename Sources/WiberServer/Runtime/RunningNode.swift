@@ -1,6 +1,5 @@
 import Hummingbird
 import Logging
-import WiberAdminClient
 import WiberConfig
 import WiberHTTP
 import WiberNIO
@@ -99,8 +98,9 @@ struct RunningNode: Sendable {
         var httpAddress = httpHost.map { HostPort(host: $0, port: address.httpPort) }
         if let wanted = httpAddress {
             httpAddress?.port = try await http.start(
-                routes(clientPort: ports.client).router,
-                at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http)
+                routes.router,
+                at: ListenAddress(host: wanted.host, port: wanted.port, purpose: .http),
+                securedBy: host
             )
         }
         let bound = { HostPort(host: address.listen, port: $0) }
@@ -130,17 +130,14 @@ struct RunningNode: Sendable {
         )
     }
 
-    private func routes(clientPort: Int) -> NodeRoutes {
-        let wildcards = ["0.0.0.0": "127.0.0.1", "::": "::1"]
-        return NodeRoutes(
+    private var routes: NodeRoutes {
+        NodeRoutes(
             host: host,
-            server: ServerAddress(
-                host: wildcards[address.listen] ?? address.listen,
-                port: clientPort
-            ),
+            node: address,
             settings: settings,
             version: version,
             log: surroundings.recentLines,
+            audit: surroundings.audit,
             extraMetrics: surroundings.metrics
         )
     }

@@ -11,6 +11,9 @@ export class ApiError extends Error {
   }
 }
 
+/** Dispatches `unauthorized` when the server asks for a login. */
+export const apiEvents = new EventTarget();
+
 export type Query = Record<string, string | number | undefined>;
 
 /** Builds an API address, such as `api/topics/orders?limit=5`. Empty parameters are left out. */
@@ -30,6 +33,7 @@ async function send<T>(method: string, url: string, body?: object, signal?: Abor
   try {
     const response = await fetch(url, { method, headers, body: JSON.stringify(body), signal: controller.signal });
     if (response.ok) return { document: (await response.json()) as T, headers: response.headers };
+    if (response.status === 401) apiEvents.dispatchEvent(new Event("unauthorized"));
     const failure = await response.json().catch(() => null);
     throw new ApiError(failure?.error ?? `The server answered with status ${response.status}.`, response.status);
   } catch (error) {

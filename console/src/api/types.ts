@@ -6,6 +6,15 @@ export interface ConsoleInfo {
   read_only: boolean;
 }
 
+export interface Login {
+  auth_required: boolean;
+  /** Absent unless a user is logged in. */
+  user?: string;
+  role?: "reader" | "operator" | "admin";
+  /** False if the browser sends a certificate or a password with each request, so that it cannot log out. */
+  has_session?: boolean;
+}
+
 export type ClockState = "ok" | "warn" | "outlier" | "unsynchronized";
 
 export interface ClusterNode {

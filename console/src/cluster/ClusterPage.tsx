@@ -10,16 +10,16 @@ import { NodeCard } from "./NodeCard";
 
 export function ClusterPage() {
   const session = useSession();
-  const { cluster, nodes, info, canChange } = session;
+  const { cluster, nodes, info, canAdminister } = session;
   const health = describeHealth(session);
-  const description = info.mode === "launcher" && canChange
+  const description = info.mode === "launcher" && canAdminister
     ? "The nodes run on this machine. Kill a leader to watch the other nodes take over."
     : cluster.data && `The nodes, as ${cluster.data.node} sees them.`;
 
   return (
     <div className="page">
       <PageHeader title="Cluster" description={description}>
-        {canChange && (
+        {canAdminister && (
           <button className="button" disabled={!!cluster.error} onClick={balance}>Balance leadership</button>
         )}
       </PageHeader>

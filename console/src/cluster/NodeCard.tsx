@@ -9,7 +9,7 @@ import { NodeView, useSession } from "../shell/session";
 import { clockConditions } from "../time/conditions";
 
 export function NodeCard({ node }: { node: NodeView }) {
-  const { cluster, stats, traffic, canChange } = useSession();
+  const { cluster, stats, traffic, canAdminister } = useSession();
   const { id, member, process, isUp } = node;
   const live = isUp ? member : undefined;
   const lag = stats?.lag_entries[id];
@@ -36,7 +36,7 @@ export function NodeCard({ node }: { node: NodeView }) {
         ["Clock offset", formatOffset(live?.clock_offset_ms)],
         ["Uptime", uptime === undefined ? missing : uptime < 1 ? "0 s" : formatMs(Math.floor(uptime) * 1000)],
       ]} />
-      {process && canChange && <ProcessControls process={process} />}
+      {process && canAdminister && <ProcessControls process={process} />}
     </section>
   );
 }

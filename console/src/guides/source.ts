@@ -22,9 +22,11 @@ class RequestError extends Error {
   }
 }
 
+const headers = { "Content-Type": "application/json", "X-Wiber-Console": "1" };
+
 async function request<T>(path: string, body?: object): Promise<T> {
-  const post = body && { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
-  const response = await fetch(`api/${path}`, post).catch(() => {
+  const post = body && { method: "POST", body: JSON.stringify(body) };
+  const response = await fetch(`api/${path}`, { headers, ...post }).catch(() => {
     throw new RequestError("Cannot reach the server. Check that it is still running.", 0);
   });
   const reply = await response.json().catch(() => null);
@@ -68,7 +70,7 @@ export function useSandbox(guide: string) {
     opening.then((opened) => isMounted && setTimeline(opened), (error) => setFailure(error.message));
     const close = () => {
       opening
-        .then(({ sandbox }) => fetch(`api/sandboxes/${sandbox}`, { method: "DELETE", keepalive: true }))
+        .then(({ sandbox }) => fetch(`api/sandboxes/${sandbox}`, { method: "DELETE", headers, keepalive: true }))
         .catch(() => {}); // The server ends an unused sandbox by itself.
     };
     window.addEventListener("pagehide", close);

@@ -1,5 +1,5 @@
-import { Component, ReactNode } from "react";
-import { endpoint, get } from "../api/client";
+import { Component, ReactNode, useEffect, useState } from "react";
+import { apiEvents, endpoint, get } from "../api/client";
 import { usePoll } from "../api/poll";
 import { ConsoleInfo } from "../api/types";
 import { BucketsPage } from "../buckets/BucketsPage";
@@ -19,6 +19,7 @@ import { TimePage } from "../time/TimePage";
 import { TopicPage } from "../topics/TopicPage";
 import { TopicsPage } from "../topics/TopicsPage";
 import { Frame } from "./Frame";
+import { LoginPage, UserMenu } from "./Login";
 import { href, useRoute } from "./route";
 import { SessionContext, useSessionPolling } from "./session";
 
@@ -36,6 +37,18 @@ const sections = [
 ];
 
 export function App() {
+  const [needsLogin, setNeedsLogin] = useState(false);
+  useEffect(() => {
+    const ask = () => setNeedsLogin(true);
+    apiEvents.addEventListener("unauthorized", ask);
+    return () => apiEvents.removeEventListener("unauthorized", ask);
+  }, []);
+  // Unmounting the pages discards the previous user's data.
+  if (!needsLogin) return <Pages />;
+  return <Frame sections={[overview]} path={[]}><LoginPage onLogin={() => setNeedsLogin(false)} /></Frame>;
+}
+
+function Pages() {
   const route = useRoute();
   // `wiber guide --export` defines `wiberStories`. Such a page has no server to ask.
   const isExport = "wiberStories" in window;
@@ -61,6 +74,7 @@ function Console({ info, path }: { info: ConsoleInfo; path: string[] }) {
       <span className="topbar-context" title={`Wiber ${info.version}`}>{session.cluster.data?.cluster}</span>
       {info.read_only && <Badge tone="neutral" label="Read-only" />}
       {health && <a href={href(overview.id)} title={health.sentence}><Badge {...health} /></a>}
+      {session.login?.user && <UserMenu login={session.login} />}
     </>
   );
   return (

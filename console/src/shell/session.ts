@@ -1,7 +1,7 @@
 import { createContext, useContext } from "react";
 import { endpoint, get } from "../api/client";
 import { Polled, usePoll } from "../api/poll";
-import { Cluster, ClusterNode, ConsoleInfo, NodeProcess, Stats } from "../api/types";
+import { Cluster, ClusterNode, ConsoleInfo, Login, NodeProcess, Stats } from "../api/types";
 import { Traffic, useTraffic } from "../overview/traffic";
 
 /** One node, as the cluster and the launcher see it. */
@@ -18,7 +18,11 @@ export interface NodeView {
 /** The data that all pages share. It is polled once for the whole console. */
 export interface Session {
   info: ConsoleInfo;
+  login?: Login;
+  /** Whether the user may publish, and manage topics and consumers. */
   canChange: boolean;
+  /** Whether the user may manage nodes and the cluster. */
+  canAdminister: boolean;
   cluster: Polled<Cluster>;
   nodes: NodeView[];
   traffic: Traffic;
@@ -41,12 +45,21 @@ export function useSessionPolling(info: ConsoleInfo, statsIntervalMs: number): S
     (signal) => get<NodeProcess[]>(endpoint(["processes"]), signal),
     { intervalMs: 1000 },
   );
+  // A reload of the configuration can change the role.
+  const login = usePoll(
+    info.mode === "node" ? "login" : null,
+    (signal) => get<Login>(endpoint(["login"]), signal),
+    { intervalMs: 5000 },
+  ).data;
+  const isOpen = info.mode !== "node" || login?.auth_required === false;
+  const canAdminister = !info.read_only && (isOpen || login?.role === "admin");
+  const canChange = canAdminister || (!info.read_only && login?.role === "operator");
   const nodes = mergeNodes(cluster, processes.error ? [] : processes.data ?? []);
   const traffic = useTraffic(nodes.filter((node) => node.isUp).map((node) => node.id), statsIntervalMs);
   const latest = cluster.data && !cluster.error ? traffic.latest.get(cluster.data.node) : undefined;
   // A node that starts without a majority does not know its topics yet, and would report zeros.
   const stats = latest?.topics === 0 && !cluster.data?.meta_leader ? undefined : latest;
-  return { info, canChange: !info.read_only, cluster, nodes, traffic, stats };
+  return { info, login, canChange, canAdminister, cluster, nodes, traffic, stats };
 }
 
 function mergeNodes(cluster: Polled<Cluster>, processes: NodeProcess[]): NodeView[] {

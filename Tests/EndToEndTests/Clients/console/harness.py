@@ -132,7 +132,7 @@ class Cluster:
 
     def _console_url(self):
         assert self._process.poll() is None, "`wiber cluster up` exited"
-        match = re.search(r"Console: (http://[\d.]+:\d+)\D", self.output())
+        match = re.search(r"Console: (https?://[\d.]+:\d+)\D", self.output())
         return match and match[1]
 
 

@@ -1,0 +1,67 @@
+import WiberAuth
+
+/// The access that a route requires once authentication is on.
+struct RouteRule: Sendable {
+    /// The lowest role that may use the route; `nil` if it needs no credentials.
+    let role: Role?
+    /// Whether permitted requests go to the audit log, as refused ones always do.
+    let isAudited: Bool
+
+    /// Looks up a route such as `GET /api/topics/{name}`; an unlisted one is for admins only.
+    init(_ route: String) {
+        (role, isAudited) =
+            if Self.open.contains(route) {
+                (nil, false)
+            } else if Self.reading.contains(route) {
+                (.reader, false)
+            } else if Self.writing.contains(route) {
+                (.operator, false)
+            } else {
+                (Self.managing.contains(route) ? .operator : .admin, true)
+            }
+    }
+
+    /// Stands for every request that matches no route.
+    static let notFound = "NotFound"
+
+    private static let open: Set = [
+        "GET /healthz", "GET /livez", "GET /readyz",
+        "GET /", "GET /console.js", "GET /console.css",
+        "GET /api/login", "POST /api/login", "POST /api/logout", "GET /api/login/nodes/{name}",
+    ]
+
+    private static let reading: Set<String> = [
+        notFound, "GET /api/routes", "GET /api/console",
+        "GET /metrics", "GET /varz", "GET /connz", "GET /subsz", "GET /routez", "GET /jsz",
+        "GET /timez", "GET /api/stats", "GET /api/logs", "GET /api/cluster",
+        "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/logs",
+        "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
+        "GET /api/topics", "GET /api/topics/{name}", "GET /api/topics/{name}/history",
+        "GET /api/topics/{name}/messages", "GET /api/topics/{name}/messages/{sequence}",
+        "GET /api/topics/{name}/removed",
+        "GET /api/consumers", "GET /api/topics/{name}/consumers",
+        "GET /api/topics/{name}/consumers/{consumer}",
+        "GET /api/buckets", "GET /api/objects/{name}", "GET /api/kv/{name}",
+        "GET /api/kv/{name}/{key}", "GET /api/kv/{name}/{key}/history",
+        "GET /api/guides", "GET /api/guides/{id}",
+        "POST /api/sandboxes", "POST /api/sandboxes/{name}", "DELETE /api/sandboxes/{name}",
+    ]
+
+    private static let writing: Set = [
+        "POST /api/topics/{name}/messages", "POST /api/topics/{name}/import",
+        "POST /api/kv/{name}/{key}", "DELETE /api/kv/{name}/{key}",
+    ]
+
+    private static let managing: Set = [
+        "POST /api/topics", "PATCH /api/topics/{name}", "DELETE /api/topics/{name}",
+        "POST /api/topics/{name}/transfer", "POST /api/topics/{name}/move",
+        "POST /api/topics/{name}/replicas", "POST /api/topics/{name}/purge",
+        "DELETE /api/topics/{name}/messages/{sequence}",
+        "GET /api/topics/{name}/backup", "POST /api/topics/{name}/restore",
+        "POST /api/topics/{name}/restored",
+        "POST /api/topics/{name}/consumers", "DELETE /api/topics/{name}/consumers/{consumer}",
+        "POST /api/topics/{name}/consumers/{consumer}/pause",
+        "POST /api/topics/{name}/consumers/{consumer}/resume",
+        "POST /api/topics/{name}/consumers/{consumer}/redrive",
+    ]
+}

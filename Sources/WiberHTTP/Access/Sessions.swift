@@ -1,0 +1,59 @@
+import Synchronization
+import WiberAuth
+
+/// The login sessions of one node, which end when it restarts.
+final class Sessions: Sendable {
+    static let lifetime = Duration.seconds(12 * 3_600)
+    /// The sessions of one user, so that no user can displace those of another.
+    static let perUserMax = 256
+
+    private struct Session {
+        let user: User
+        let expiry: ContinuousClock.Instant
+        var lastUse: ContinuousClock.Instant
+    }
+
+    /// The sessions by the digests of their IDs.
+    private let sessions = Mutex<[String: Session]>([:])
+
+    /// Returns the ID of a new session, which may replace the user's least recently used one.
+    func open(for user: User, at now: ContinuousClock.Instant = .now) -> String {
+        let id = Signer.random()
+        sessions.withLock { sessions in
+            for (key, session) in sessions where session.expiry <= now { sessions[key] = nil }
+            let own = sessions.lazy.filter { $0.value.user.name == user.name }
+            if own.count >= Self.perUserMax,
+                let idlest = own.min(by: { $0.value.lastUse < $1.value.lastUse })
+            {
+                sessions[idlest.key] = nil
+            }
+            sessions[Signer.digest(id)] = Session(
+                user: user,
+                expiry: now + Self.lifetime,
+                lastUse: now
+            )
+        }
+        return id
+    }
+
+    /// The session's user with its role and permissions in `policy`; `nil` if it has ended.
+    func user(
+        of id: String,
+        in policy: AccessPolicy,
+        at now: ContinuousClock.Instant = .now
+    ) -> User? {
+        let key = Signer.digest(id)
+        return sessions.withLock { sessions in
+            guard let session = sessions[key], now < session.expiry,
+                let user = policy.current(session.user)
+            else {
+                sessions[key] = nil
+                return nil
+            }
+            sessions[key]?.lastUse = now
+            return user
+        }
+    }
+
+    func close(_ id: String) { sessions.withLock { $0[Signer.digest(id)] = nil } }
+}

@@ -1,0 +1,108 @@
+/// A sample request for one HTTP route, and the access that it needs.
+struct HTTPRouteCase {
+    /// The lowest role, or `nil` for an open route.
+    var role: String?
+    let route: String
+    let name: String
+    let query: String
+    let body: String
+    /// The status for a user with that role.
+    let status: Int
+    /// Whether the request would reach a message that the restricted user is denied.
+    let isDenied: Bool
+
+    init(
+        _ route: String,
+        name: String = "orders",
+        query: String = "",
+        body: String = "{}",
+        status: Int = 200,
+        isDenied: Bool = false
+    ) {
+        (self.route, self.name, self.query) = (route, name, query)
+        (self.body, self.status, self.isDenied) = (body, status, isDenied)
+    }
+
+    var request: String {
+        ["name": name, "sequence": "1", "consumer": "billing", "key": "pin", "id": "none"]
+            .reduce(route) { $0.replacing("{\($1.key)}", with: $1.value) } + query
+    }
+
+    /// Every route, in an order in which each request finds what it needs.
+    static var all: [Self] {
+        let groups: [(String?, [Self])] = [
+            (nil, open), ("reader", reader), ("operator", changes), ("admin", admin),
+        ]
+        return groups.flatMap { role, cases in
+            cases.map { sample in
+                var sample = sample
+                sample.role = role
+                return sample
+            }
+        }
+    }
+
+    private static let open: [Self] = [
+        Self("GET /"), Self("GET /console.js"), Self("GET /console.css"),
+        Self("GET /healthz"), Self("GET /livez"), Self("GET /readyz"),
+        Self("GET /api/login"), Self("GET /api/login/nodes/{name}"), Self("POST /api/logout"),
+        Self("POST /api/login", body: #"{"token":"SEEDED-reader"}"#),
+    ]
+
+    private static let reader: [Self] = [
+        Self("GET /metrics"), Self("GET /varz"), Self("GET /routez"), Self("GET /timez"),
+        Self("GET /connz", query: "?state=any&auth=1&subs=detail"),
+        Self("GET /subsz", query: "?subs=1"), Self("GET /jsz", query: "?consumers=1&config=1"),
+        Self("GET /api/routes"), Self("GET /api/console"), Self("GET /api/cluster"),
+        Self("GET /api/stats"), Self("GET /api/logs"),
+        Self("GET /api/nodes/{name}/stats", name: "n1"),
+        Self("GET /api/nodes/{name}/logs", name: "n1"),
+        Self("GET /api/nodes/{name}/connz", name: "n1"),
+        Self("GET /api/nodes/{name}/timez", name: "n1"),
+        Self("GET /api/topics"), Self("GET /api/topics/{name}"),
+        Self("GET /api/topics/{name}/history", isDenied: true),
+        Self("GET /api/topics/{name}/messages", query: "?last=orders.private", isDenied: true),
+        Self("GET /api/topics/{name}/messages/{sequence}", isDenied: true),
+        Self("GET /api/topics/{name}/removed"),
+        Self("GET /api/consumers"), Self("GET /api/topics/{name}/consumers"),
+        Self("GET /api/topics/{name}/consumers/{consumer}"),
+        Self("GET /api/buckets"),
+        Self("GET /api/objects/{name}", name: "files", isDenied: true),
+        Self("GET /api/kv/{name}", name: "vault", isDenied: true),
+        Self("GET /api/kv/{name}/{key}", name: "vault", isDenied: true),
+        Self("GET /api/kv/{name}/{key}/history", name: "vault", isDenied: true),
+        Self("GET /api/guides"), Self("GET /api/guides/{id}", status: 404),
+        Self("POST /api/sandboxes", status: 400), Self("POST /api/sandboxes/{name}", status: 404),
+        Self("DELETE /api/sandboxes/{name}", status: 204),
+    ]
+
+    private static let changes: [Self] = [
+        Self("GET /api/topics/{name}/backup", isDenied: true),
+        Self("POST /api/topics/{name}/restore", status: 400),
+        Self("POST /api/topics/{name}/import", status: 400),
+        Self("POST /api/topics/{name}/restored", name: "none", status: 400),
+        Self("POST /api/topics/{name}/messages", body: #"{"data":"x"}"#),
+        Self("POST /api/kv/{name}/{key}", name: "vault", body: #"{"data":"x"}"#),
+        Self("DELETE /api/kv/{name}/{key}", name: "vault"),
+        Self("POST /api/topics/{name}/consumers", body: #"{"name":"all"}"#, isDenied: true),
+        Self("POST /api/topics/{name}/consumers/{consumer}/pause"),
+        Self("POST /api/topics/{name}/consumers/{consumer}/resume"),
+        Self("POST /api/topics/{name}/consumers/{consumer}/redrive", status: 400),
+        Self("DELETE /api/topics/{name}/consumers/{consumer}"),
+        Self("POST /api/topics/{name}/transfer", body: #"{"node":"n1"}"#),
+        Self("POST /api/topics/{name}/move", body: #"{"nodes":["n9"]}"#, status: 400),
+        Self("POST /api/topics/{name}/replicas", body: #"{"replicas":3}"#, status: 400),
+        Self("DELETE /api/topics/{name}/messages/{sequence}"),
+        Self("POST /api/topics/{name}/purge"),
+        Self("POST /api/topics", body: #"{"name":"extra"}"#),
+        Self("PATCH /api/topics/{name}", name: "extra", body: #"{"description":"x"}"#),
+        Self("DELETE /api/topics/{name}", name: "extra"),
+    ]
+
+    private static let admin: [Self] = [
+        Self("POST /api/cluster/balance"), Self("POST /api/nodes", status: 400),
+        Self("POST /api/nodes/{name}/drain", name: "n9", body: #"{"drained":true}"#, status: 400),
+        Self("POST /api/nodes/{name}/replace", name: "n9", status: 400),
+        Self("DELETE /api/nodes/{name}", name: "n9", status: 400),
+    ]
+}

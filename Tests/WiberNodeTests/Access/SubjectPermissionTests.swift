@@ -16,7 +16,7 @@ struct SubjectPermissionTests {
         }
         #expect(Set(readers.flatMap(\.messages)) == ["MSG a.open 1 0"])
         #expect(
-            harness.counter("wiber_nats_messages_routed_total", 2) == 0,
+            harness.counter("nats_messages_routed", 2) == 0,
             "a message was sent back"
         )
         #expect(

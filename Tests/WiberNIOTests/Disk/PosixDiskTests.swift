@@ -67,13 +67,19 @@ struct PosixDiskTests {
     }
 
     @Test func `open files are bounded`() throws {
-        let disk = PosixDisk(root: makeRoot())
+        let root = makeRoot()
+        let disk = PosixDisk(root: root)
         for number in 0..<PosixDisk.openFilesMax * 3 {
             try disk.create("f\(number)")
             try disk.write("f\(number)", at: 0, [UInt8(truncatingIfNeeded: number)])
         }
-        let open = try PosixDisk(root: "/proc/self").list("fd").count
-        #expect(open < PosixDisk.openFilesMax + 200)
+        // Other tests in this process open files too.
+        let open = try PosixDisk(root: "/proc/self").list("fd").count { descriptor in
+            var path = [UInt8](repeating: 0, count: 256)
+            return readlink("/proc/self/fd/\(descriptor)", &path, 256) > 0
+                && path.starts(with: root.utf8)
+        }
+        #expect(1...PosixDisk.openFilesMax ~= open)
         for number in 0..<PosixDisk.openFilesMax * 3 {
             let bytes = try disk.read("f\(number)", at: 0, count: 1)
             #expect(bytes == [UInt8(truncatingIfNeeded: number)])

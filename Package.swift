@@ -398,7 +398,8 @@ let package = Package(
         pure(
             "WiberFuzz",
             [
-                "WiberBase", "WiberConsumer", "WiberJetStream", "WiberSubject", "WiberWire",
+                "WiberAuth", "WiberBase", "WiberConsumer", "WiberJetStream", "WiberNATSProtocol",
+                "WiberSubject", "WiberWire",
             ]
         ),
         .target(

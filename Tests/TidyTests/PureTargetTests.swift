@@ -34,7 +34,10 @@ struct PureTargetTests {
         ),
         PureTarget(
             "WiberFuzz",
-            ["WiberBase", "WiberSubject", "WiberWire", "WiberConsumer", "WiberJetStream"]
+            [
+                "WiberBase", "WiberSubject", "WiberWire", "WiberConsumer", "WiberJetStream",
+                "WiberAuth", "WiberNATSProtocol",
+            ]
         ),
         PureTarget("WiberSim", foundations.union(["WiberShard", "WiberReplica", "WiberNode"])),
         PureTarget("WiberModelCheck", ["WiberBase", "WiberRaft", "WiberSim"]),

@@ -27,7 +27,7 @@ extension EndToEnd {
                         output: log,
                         errors: log
                     )
-                    try wait(for: "Try this in another terminal", in: log)
+                    try waitUntilHealthy(cluster)
                     continue
                 }
                 let command = try run(script, on: cluster)
@@ -70,6 +70,20 @@ extension EndToEnd {
                 \(script)
                 """
             )
+        }
+
+        private func waitUntilHealthy(_ cluster: Cluster) throws {
+            let probe = """
+                import http.client, ssl
+                trust = ssl.create_default_context(cafile="certs/ca.pem")
+                for port in \(cluster.nodes.map(\.httpPort)):
+                    node = http.client.HTTPSConnection("127.0.0.1", port, context=trust)
+                    node.request("GET", "/healthz")
+                    assert node.getresponse().status == 200
+                """
+            try eventually("all nodes are healthy", within: .seconds(60)) {
+                try cluster.python(probe).isSuccess
+            }
         }
 
         private func wait(for text: String, in file: URL) throws {

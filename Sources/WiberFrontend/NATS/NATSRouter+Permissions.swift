@@ -14,9 +14,11 @@ extension NATSRouter {
             NATSWriter.violation(publishTo: publish.subject, into: &client.output.tail)
             return false
         }
-        // A reply from the node counts as the client's own publish.
+        // A reply from the node counts as the client's own publish. With `allow_responses`, a user
+        // could also grant itself any subject by sending itself a request.
         guard let reply = publish.reply, !permit.permissions.mayDirectReplies(to: reply),
-            JetStreamSubject.isJetStream(publish.subject) || isCaptured(publish.subject)
+            permit.permissions.responses != nil || JetStreamSubject.isJetStream(publish.subject)
+                || isCaptured(publish.subject)
         else { return true }
         sessions.accessLog.denied(client.session, "reply \(String(decoding: reply, as: UTF8.self))")
         NATSWriter.violation(replyTo: reply, into: &client.output.tail)
@@ -47,21 +49,21 @@ extension NATSRouter {
         by target: UnsafeRawBufferPointer,
         to id: SubscriptionID,
         of client: NATSClient,
-        isOwn: Bool,
         _ permit: Permit
     ) -> Bool {
         guard let interest = hub[id]?.interest else { return false }
         let permissions = permit.permissions
         guard !permissions.denies(target, queue: interest.queue) else { return false }
         let isDenied = permissions.denies(message.subject, queue: nil)
-        if isDenied || message.originalSubject.map({ permissions.denies($0, queue: nil) }) == true {
+        if isDenied
+            || message.originalSubjects.contains(where: { permissions.denies($0, queue: nil) })
+        {
             report(interest, to: client)
             // A consumer stops when its subscriber is gone, and so does not skip messages.
             if isDenied, interest.subject.elementsEqual(target) { hub.remove(id) }
             return false
         }
-        // A user must not grant itself a subject by sending itself a request.
-        if let reply = message.reply, !isOwn || permissions.mayDirectReplies(to: reply) {
+        if let reply = message.reply {
             permit.didReceiveRequest(replyTo: reply, at: shard.now)
         }
         return true
@@ -87,11 +89,12 @@ extension NATSRouter {
 }
 
 extension NATSPublish {
-    /// The stored subject of a republished message or of the reply to a direct get.
-    fileprivate var originalSubject: UnsafeRawBufferPointer? {
-        guard let headers, NATSHeaders.value(of: "Nats-Stream", in: headers) != nil else {
-            return nil
+    /// The subjects under which a republished message or the reply to a direct get was stored.
+    fileprivate var originalSubjects: [UnsafeRawBufferPointer] {
+        guard let headers, NATSHeaders.valueOrEmpty(of: "Nats-Stream", in: headers) != nil else {
+            return []
         }
-        return NATSHeaders.value(of: "Nats-Subject", in: headers)
+        return NATSHeaders.fields(in: headers).first { $0.name.elementsEqual("Nats-Subject".utf8) }?
+            .values ?? []
     }
 }

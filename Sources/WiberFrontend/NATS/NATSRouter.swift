@@ -1,4 +1,3 @@
-import WiberAuth
 package import WiberBase
 import WiberShard
 import WiberSubject
@@ -184,11 +183,10 @@ package final class NATSRouter {
         from sender: NATSClient?
     ) -> Bool {
         guard client.accepts(from: sender) else { return false }
-        if let permit = client.session.permit {
-            let isOwn = sender?.session.identity?.user?.name == client.session.identity?.user?.name
-            guard admit(message, by: subject, to: id, of: client, isOwn: isOwn, permit) else {
-                return false
-            }
+        if let permit = client.session.permit,
+            !admit(message, by: subject, to: id, of: client, permit)
+        {
+            return false
         }
         write(message, sid, to: client)
         client.messagesOut &+= 1

@@ -323,9 +323,11 @@ final class LineRequests {
             let name = text(publish.topic)
             try access.checkPublish(to: name)
             guard !publish.topicIsSubject else { return }
-            try access.checkWrite(to: name)
-            if slot(named: publish.topic) == nil {
-                try access.checkPublish(to: "$JS.API.STREAM.CREATE.\(name)")
+            guard let slot = slot(named: publish.topic) else {
+                return try access.checkPublish(to: "$JS.API.STREAM.CREATE.\(name)")
+            }
+            if !groups[slot].configuration.subjects.contains(name) {
+                try access.checkWrite(to: name)
             }
         }
     }

@@ -206,6 +206,7 @@ public final class ShardHost: @unchecked Sendable {
         }
         try? await all.get()
         timeout.cancel()
+        await authenticator.cancelAll()
         await threads.stop()
         try? await group.shutdownGracefully()
     }

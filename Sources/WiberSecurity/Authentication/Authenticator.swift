@@ -43,6 +43,11 @@ public final class Authenticator: Sendable {
                 if next.since + waitMax < .now { next.completion(.busy) } else { perform(next) }
             }
         }
+
+        func cancelAll() async {
+            while let job = jobs.withLock({ $0.popFirst() }) { job.completion(.busy) }
+            await withCheckedContinuation { continuation in queue.async { continuation.resume() } }
+        }
     }
 
     private let state: Mutex<State>
@@ -91,6 +96,12 @@ public final class Authenticator: Sendable {
         await withCheckedContinuation { continuation in
             verify(login, from: source) { continuation.resume(returning: $0) }
         }
+    }
+
+    /// Ends the waiting logins as busy, and returns once no check is running.
+    public func cancelAll() async {
+        await quickWorker.cancelAll()
+        await hashWorker.cancelAll()
     }
 
     private func finish(_ job: Job) {

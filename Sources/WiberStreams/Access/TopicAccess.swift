@@ -42,8 +42,32 @@ package struct TopicAccess {
     // MARK: Reading
 
     /// The denied patterns that messages of a topic can match; all of them if it is unknown.
-    func hidden(in topic: String) -> [[UInt8]] {
-        let denied = permissions.unreadable
+    func hidden(in topic: String) -> [[UInt8]] { hidden(among: denied, in: topic) }
+
+    /// The user's denied patterns, and those on which topics republish denied messages.
+    private var denied: [[UInt8]] {
+        var patterns = permissions.unreadable
+        guard !patterns.isEmpty else { return [] }
+        var republishers = groups.compactMap { group in
+            group.configuration.stream.copying.republish.map {
+                (group.configuration.name, $0.transform)
+            }
+        }
+        var added = patterns
+        // Republished messages may be captured and republished again.
+        while !added.isEmpty, !republishers.isEmpty {
+            let leaking = republishers.partition { name, rule in
+                (try? Self.check([rule.source], against: hidden(among: added, in: name), in: name))
+                    == nil
+            }
+            added = republishers[leaking...].map { Array($1.results.utf8) }
+            republishers.removeSubrange(leaking...)
+            patterns += added
+        }
+        return patterns
+    }
+
+    private func hidden(among denied: [[UInt8]], in topic: String) -> [[UInt8]] {
         guard !denied.isEmpty else { return [] }
         let stored = storedSubjects(of: topic, withNames: true)
         return denied.filter { rule in stored.contains { Subject.overlaps(rule, $0) } }
@@ -124,13 +148,12 @@ package struct TopicAccess {
         guard permissions.mayPublish(to: subject) else { throw Forbidden(publishTo: subject) }
     }
 
-    /// Refuses to put messages into a topic by name, unless one of its subjects is permitted.
+    /// Refuses to put messages into a topic by name, unless all its subjects are permitted.
     package func checkWrite(to topic: String) throws(Forbidden) {
-        guard let subjects = settings(of: topic)?.subjects, let first = subjects.first else {
-            return try checkPublish(to: topic)
-        }
-        guard subjects.contains(where: { permissions.mayPublish(toAll: Array($0.utf8)) }) else {
-            throw Forbidden(publishTo: first)
+        let subjects = slot(topic).map { groups[$0].configuration.subjects } ?? []
+        for subject in subjects.isEmpty ? [topic] : subjects
+        where !permissions.mayPublish(toAll: Array(subject.utf8)) {
+            throw Forbidden(publishTo: subject)
         }
     }
 
@@ -141,13 +164,15 @@ package struct TopicAccess {
         copying: TopicConfiguration.Copying,
         isNew: Bool
     ) throws(Forbidden) {
-        let denied = permissions.unreadable
+        let denied = denied
         try Self.check(subjects + [topic], against: denied, in: topic)
         if !isNew { try checkRead(of: topic, filters: []) }
         let renames = copying.transform != nil || copying.republish != nil
         for origin in copying.origins {
             // No later check could recognize a renamed message, whatever the origin stores then.
-            let hidden = renames || !origin.transforms.isEmpty ? denied : hidden(in: origin.name)
+            let hidden =
+                renames || !origin.transforms.isEmpty
+                ? denied : hidden(among: denied, in: origin.name)
             try Self.check(origin.rules.map(\.source), against: hidden, in: origin.name)
         }
         if let target = copying.republish?.transform.results,
@@ -155,10 +180,6 @@ package struct TopicAccess {
         {
             throw Forbidden(publishTo: target)
         }
-    }
-
-    func settings(of topic: String) -> TopicConfiguration? {
-        slot(topic).map { groups[$0].configuration }
     }
 
     private func slot(_ topic: String) -> Int? { groups.slotOfName[Array(topic.utf8)] }

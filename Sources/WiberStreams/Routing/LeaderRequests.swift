@@ -194,7 +194,40 @@ package final class LeaderRequests: RequestHandler {
         if request.endpoint == .consumerStepDown, topic[request.consumer] != nil {
             return streamAPI.stepDown(request, slot)
         }
+        // An update keeps the open messages of the old filters.
+        if message.headers != nil,
+            let new = ConsumerCreateRequest.uncheckedSettings(request.payload),
+            let old = topic[request.consumer.isEmpty ? new.name : request.consumer],
+            !admit(message, subject, to: old)
+        {
+            return
+        }
         consumerAPI.perform(request, topic, slot)
+    }
+
+    /// Refuses a request if the consumer's filters overlap the denied patterns in its headers.
+    private func admit(
+        _ message: NATSPublish,
+        _ subject: JetStreamSubject,
+        to consumer: ConsumerRunner
+    ) -> Bool {
+        guard let headers = message.headers else { return true }
+        let hidden = headers.split(separator: UInt8(ascii: " ")).map { Array($0) }
+        let topic = String(decoding: subject.stream, as: UTF8.self)
+        do {
+            try TopicAccess.check(
+                consumer.definition.configuration.filters,
+                against: hidden,
+                in: topic
+            )
+        } catch {
+            // A client would take any reply to an acknowledgement for a confirmation.
+            if subject.endpoint != .acknowledge {
+                responder.refuse(message, subject.endpoint, error)
+            }
+            return false
+        }
+        return true
     }
 
     private func perform(
@@ -202,15 +235,7 @@ package final class LeaderRequests: RequestHandler {
         _ subject: JetStreamSubject,
         _ consumer: ConsumerRunner
     ) {
-        if let hidden = message.headers?.split(separator: UInt8(ascii: " ")).map({ Array($0) }) {
-            let topic = String(decoding: subject.stream, as: UTF8.self)
-            let filters = consumer.definition.configuration.filters
-            do { try TopicAccess.check(filters, against: hidden, in: topic) } catch {
-                // A client would take any reply to an acknowledgement for a confirmation.
-                if subject.endpoint == .pull { responder.refuse(message, .pull, error) }
-                return
-            }
-        }
+        guard admit(message, subject, to: consumer) else { return }
         let reply = message.reply.map { Array($0) }
         if subject.endpoint == .acknowledge {
             guard let delivery = AckSubject.parse(subject.rest) else { return }

@@ -162,7 +162,10 @@ package final class RequestRouter {
         guard let access else { return submit(message, endpoint, slot, inbox: inbox) }
         guard admit(message, access) else { return }
         // Only the leader knows a consumer's filters, so it gets the denied patterns as headers.
-        let hidden = endpoint.isDataPath ? access.hidden(in: groups[slot].configuration.name) : []
+        let usesFilters =
+            [.pull, .consumerCreate, .consumerDurableCreate].contains(endpoint)
+            || endpoint == .acknowledge && message.payload.starts(with: "+NXT".utf8)
+        let hidden = usesFilters ? access.hidden(in: groups[slot].configuration.name) : []
         Array(hidden.joined(separator: [UInt8(ascii: " ")])).withUnsafeBytes { patterns in
             var restricted = message
             restricted.headers = hidden.isEmpty ? nil : patterns

@@ -35,6 +35,7 @@ struct StoredPermissionTests {
         for (subject, json) in [
             consumer("c", #""max_deliver":5"#), consumer("c", #""filter_subject":"*.*""#),
             consumer("c", #""filter_subjects":["s.open","s.secret"]"#),
+            consumer("all", #""max_deliver":5,"filter_subject":"s.open""#),
             ("CONSUMER.MSG.NEXT.S.all", "1"), ("STREAM.MSG.GET.S", #"{"seq":1}"#),
             ("STREAM.MSG.GET.S", #"{"next_by_subj":"s.*"}"#), ("DIRECT.GET.S", #"{"seq":1}"#),
             ("DIRECT.GET.S.s.secret", ""), ("DIRECT.GET.S", #"{"multi_last":["s.open","s.>"]}"#),
@@ -123,6 +124,21 @@ struct StoredPermissionTests {
         harness.say(root, "PUB s.secret 6\r\nhidden")
         #expect(bob.deliveries.isEmpty)
         #expect(bob.replies.count { $0.hasPrefix("-ERR 'Permissions Violation") } == 3)
+    }
+
+    @Test func `a republished message can be neither captured nor disguised`() {
+        let bob = harness.logIn("bob")
+        harness.call(bob, "STREAM.CREATE.R", #"{"name":"R","subjects":["r.>"]}"#)
+        prepare(
+            (
+                "STREAM.UPDATE.S",
+                #"{"name":"S","subjects":["s.>"],"republish":{"src":">","dest":"r.>"}}"#
+            )
+        )
+        #expect(history("R").hasPrefix("ERR FORBIDDEN"))
+        harness.say(bob, "SUB r.> 1")
+        harness.begin(root, "s.secret", ["Nats-Subject: s.open"])
+        #expect(harness.say(bob, "PING").contains("Permissions Violation"))
     }
 
     @Test func `a subscription that waits for its topic is checked when the topic appears`() {

@@ -48,6 +48,14 @@ struct SubjectPermissionTests {
         #expect(harness.say(bob, "PUB two 0\r\n").contains("Violation"))
     }
 
+    @Test func `a user cannot grant itself a subject by a request to itself`() {
+        harness.restrict(Permissions(publish: .allowing(["ask"]), responses: .init()))
+        let bob = harness.logIn("bob")
+        harness.say(bob, "SUB ask 1")
+        harness.say(harness.logIn("bob", at: 1), "PUB ask closed 0\r\n")
+        #expect(harness.say(bob, "PUB closed 0\r\n").contains("Violation"))
+    }
+
     @Test func `another spelling of a subject or a topic does not avoid a rule`() {
         let rules = SubjectRules.allowing(
             denying: "$JS.API.STREAM.*.S",

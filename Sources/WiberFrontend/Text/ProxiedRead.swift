@@ -33,6 +33,8 @@ struct ProxiedRead {
     var nextAttempt = Instant.zero
 
     var inbox: [UInt8] = []
+    /// A `LATE` line that waits for its message, because the next replica would repeat it.
+    var lateLine: [UInt8] = []
     /// Whether the client has received the `OK` for its subscription.
     var isAnswered = false
     let since: Instant

@@ -179,6 +179,7 @@ package final class ReadProxy {
         reads[connection] = nil
         guard sessions[read.session] != nil else { return }
         read.inbox = []
+        read.lateLine = []
         read.replica += 1
         read.attempts += 1
         read.failures += 1
@@ -361,16 +362,17 @@ package final class ReadProxy {
                 read.purpose = .subscription(options)
                 sendRequest(read, connection)
             } else if line.starts(with: "MSG ".utf8) {
-                forwardLine(line, to: read.session)
+                forwardLine(read.lateLine.isEmpty ? line : read.lateLine + line, to: read.session)
+                read.lateLine = []
                 sessions.counters.delivered += 1
                 options.from = Self.sequence(inMessage: line)?.next ?? options.from
-                options.order?.cursor?.skip += 1
+                options.order?.cursor?.skip &+= 1
             } else if line.starts(with: "CURSOR ".utf8) {
                 let text = line.dropLast(2).split(separator: UInt8(ascii: " ")).last ?? []
                 options.order?.cursor = ReorderCursor(String(decoding: text, as: UTF8.self))
                 if options.order?.wantsCursors == true { forwardLine(line, to: read.session) }
             } else if line.starts(with: "LATE ".utf8) {
-                forwardLine(line, to: read.session)
+                read.lateLine = line
             } else if !read.isAnswered {
                 read.isAnswered = true
                 clients.complete(read.session, read.ticket, line)

@@ -67,7 +67,7 @@ struct TopicTotals {
             if copies > replicas.count / 2 { committed = replica.match }
         }
         for replica in replicas where replica.match < committed {
-            let nodeIndex = Int(replica.node.rawValue) - 1
+            let nodeIndex = Int(clamping: replica.node.rawValue) - 1
             // A leader does not know the position of a node that has been down since the election.
             let isKnown = replica.match > .zero || !downNodes.contains(replica.node)
             guard isKnown, lagEntries.indices.contains(nodeIndex) else { continue }

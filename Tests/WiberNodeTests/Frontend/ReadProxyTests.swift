@@ -101,6 +101,21 @@ struct ReadProxyTests {
         #expect(served(harness) == 0)
     }
 
+    @Test func `a LATE line is forwarded only together with its message`() throws {
+        let (harness, nodeIndex) = try harness()
+        let core = try #require(harness.machines[nodeIndex].core)
+        let client = harness.connect(to: nodeIndex)
+        harness.ask(client, "SUB news 2 ORDER 1s")
+        #expect(harness.answers(client) == ["OK subscribed to news"])
+        for text in ["LATE news 2\r\n", "LATE news 2\r\nMSG news 2 x\r\n"] {
+            let tunnel = try #require(core.frontend.proxy.reads.all.keys.first)
+            Array(text.utf8).withUnsafeBytes { core.tunnel(tunnel, received: $0) }
+            harness.resetLinks(between: nodeIndex, try asked(harness, nodeIndex))
+            harness.run(for: .seconds(1))
+        }
+        #expect(client.replies.dropFirst() == ["LATE news 2"] && client.messages.count == 1)
+    }
+
     @Test func `a slow client pauses only its own tunnel, and tunnels share one window`() throws {
         let (harness, nodeIndex) = try harness()
         let leader = try #require(harness.leader("news"))

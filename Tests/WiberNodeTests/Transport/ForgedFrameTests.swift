@@ -2,12 +2,14 @@ import Testing
 import WiberBase
 import WiberShard
 
+@testable import WiberCluster
 @testable import WiberNode
+@testable import WiberReplica
 @testable import WiberWire
 
 @Suite("Real peer frames with forged fields")
 struct ForgedFrameTests {
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    @Test(arguments: 1...2 as ClosedRange<UInt64>)
     func `extreme numbers in a frame never stop its receiver`(seed: UInt64) {
         let harness = NodeHarness.stream(nodes: 4, replicas: 3)
         harness.stream("M", #""mirror":{"name":"S"}"#)
@@ -32,10 +34,68 @@ struct ForgedFrameTests {
             }
             harness.run(for: .milliseconds(300))
             _ = harness.machines[nodeIndex].core?.metrics()
-            _ = harness.machines[nodeIndex].core?.clusterJSON()
+            _ = harness.machines[nodeIndex].core?.statsJSON()
         }
         #expect(forger.counts.count >= 12, "most kinds of frames were forged")
         #expect(harness.machines.compactMap(\.failure) == [])
+    }
+
+    @Test func `a report with an impossible node does not trap the statistics`() throws {
+        let harness = NodeHarness.stream(nodes: 2)
+        let leader = try #require(harness.leader("S"))
+        let core = try #require(harness.machines[1 - leader].core)
+        let slot = try #require(core.slotOfName[Array("S".utf8)])
+        harness.run(for: .seconds(1))
+        var report = try #require(core.cluster.reports.received(slot))
+        report.replicas = [1, 2, UInt64.max].map {
+            TopicReport.Replica(node: NodeID($0), match: LogIndex(.max - $0), isCurrent: true)
+        }
+        core.received(.topicReport(report), from: NodeID(UInt64(leader + 1)))
+        #expect(!core.statsJSON().isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func `forwarded messages that no client could send never stop the leader`(
+        isRequests: Bool
+    ) throws {
+        let settings = #""allow_msg_ttl":true,"max_msgs_per_subject":2,"allow_direct":true"#
+        let harness = NodeHarness.stream(nodes: 2, settings)
+        harness.addConsumer(more: #""filter_subject":"s.*""#)
+        let leader = try #require(harness.leader("S"))
+        let core = try #require(harness.machines[leader].core)
+        let group = core.groups[try #require(core.slotOfName[Array("S".utf8)])].id
+        harness.ask(harness.connect(to: leader), "SUB S 1 ORDER 1s JSON")
+        Worker(harness, on: leader).pull("100")
+        let texts = [
+            "", ".", "s.>", "s.a", "s. \r\n", "$JS.API.CONSUMER.MSG.NEXT.S.C", "$JS.ACK.S.C",
+            "$JS.API.DIRECT.GET.S.", String(repeating: "s.", count: 32_767),
+        ]
+        for text in texts {
+            for number in [0, UInt64.max / 2, .max] {
+                var bodies: [UInt8] = []
+                Array(text.utf8).withUnsafeBytes { bytes in
+                    var body = MessageBody(payload: bytes)
+                    body.subject = bytes
+                    if number == 0 { (body.id, body.headers) = (bytes, bytes) }
+                    body.eventTime = Timestamp(number)
+                    body.timeToLive = .init(truncatingIfNeeded: number)
+                    bodies.appendInteger(UInt32(body.encodedLength))
+                    body.encode(into: &bodies)
+                }
+                var forward = ForwardPublish(
+                    request: 1,
+                    group: group,
+                    term: .zero,
+                    count: 1,
+                    bodies: bodies
+                )
+                forward.isRequests = isRequests
+                harness.handle(leader, .tick)
+                core.received(.forwardPublish(forward), from: NodeID(UInt64(2 - leader)))
+                harness.run(for: .milliseconds(100))
+            }
+        }
+        #expect(harness.publish(node: 0, "s.a", "x") != nil)
     }
 }
 

@@ -200,7 +200,27 @@ struct HostileTests {
     }
     /// A random frame for commands, leadership transfer, repair or snapshots.
     private static func rareFrame(_ random: inout RandomSource, _ group: GroupID) -> Frame {
-        switch UInt8.random(in: 0..<6, using: &random) {
+        switch UInt8.random(in: 0..<8, using: &random) {
+        case 7:
+            let entry = LostEntriesRequest.Entry(
+                index: LogIndex(small(&random)),
+                term: Term(small(&random)),
+                checksum: 0
+            )
+            return .lostEntriesRequest(
+                LostEntriesRequest(request: 1, group: group, entries: [entry])
+            )
+        case 6:
+            let previous = EntryID(index: LogIndex(small(&random)), term: Term(1))
+            return .catchUpOffer(
+                CatchUpOffer(
+                    group: group,
+                    term: Term(1),
+                    previous: previous,
+                    through: LogIndex(small(&random)),
+                    bytes: small(&random)
+                )
+            )
         case 4:
             return .commandReply(
                 CommandReply(

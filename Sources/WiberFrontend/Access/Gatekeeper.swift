@@ -64,7 +64,8 @@ final class Gatekeeper {
         session.identity = ClientIdentity()
         guard sessions.policy.isEnabled else { return }
         let tls = shard.configuration.tls
-        let start = tls.clients == nil ? shard.now : shard.now + tls.timeout
+        var start = tls.clients == nil ? shard.now : shard.now + tls.timeout
+        if case .firstOrAfter(let delay) = tls.handshake { start = start + delay }
         candidates[session.connection] =
             Candidate(session, nonce: nonce, deadline: start + sessions.policy.timeout)
     }

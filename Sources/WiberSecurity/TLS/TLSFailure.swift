@@ -17,6 +17,8 @@ public enum TLSFailure {
         "NO_SHARED_CIPHER": "the other side offers no suite with ECDHE and AES-GCM or ChaCha20",
         "WRONG_VERSION_NUMBER": plainText,
         "HTTP_REQUEST": plainText,
+        "zeroReturn": "the other side has cancelled the handshake",
+        "readInInvalidTLSState": "the other side has sent data after the end of its TLS session",
     ]
 
     /// A reason for a log line, which quotes no text from the other side.

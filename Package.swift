@@ -327,8 +327,9 @@ let package = Package(
         .target(
             name: "WiberServer",
             dependencies: [
-                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberConfig",
-                "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode", "WiberShard", "WiberWire",
+                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
+                "WiberConfig", "WiberHTTP", "WiberLog", "WiberNIO", "WiberNode",
+                "WiberSecurity", "WiberShard", "WiberWire",
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
@@ -355,11 +356,11 @@ let package = Package(
         .target(
             name: "WiberCLI",
             dependencies: [
-                "CWiber", "WiberAdminClient", "WiberBackup", "WiberBase", "WiberBench",
-                "WiberClient", "WiberConfig", "WiberConsole", "WiberConsumer", "WiberDropIn",
-                "WiberHTTP", "WiberJetStream", "WiberLog", "WiberNIO", "WiberNode",
-                "WiberServer", "WiberShard", "WiberSim", "WiberSimRunner", "WiberTime",
-                "WiberWire",
+                "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
+                "WiberBench", "WiberClient", "WiberConfig", "WiberConsole", "WiberConsumer",
+                "WiberDropIn", "WiberHTTP", "WiberJetStream", "WiberLog", "WiberNIO",
+                "WiberNode", "WiberSecurity", "WiberServer", "WiberShard", "WiberSim",
+                "WiberSimRunner", "WiberTime", "WiberWire",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),

@@ -18,7 +18,6 @@ struct TypeSizeTests {
     static let recordedSizes: [String: Limit] = [
         "LogStore": (2_134, 47),
         "Machine": (165, 51),
-        "ShardHost": (657, 35),
         "World": (2_637, 23),
     ]
 

@@ -20,9 +20,8 @@ struct AccessControl: RouterMiddleware {
         context: BasicRequestContext,
         next: (Request, BasicRequestContext) async throws -> Response
     ) async throws -> Response {
-        let path = context.endpointPath ?? ""
         let method = request.method == .head ? .get : request.method
-        let route = path == RouteRule.notFound ? path : "\(method.rawValue) \(path)"
+        let route = context.endpointPath.map { "\(method.rawValue) \($0)" } ?? RouteRule.notFound
         let connection = HTTPConnection.current
         guard logins.authenticator.policy.isEnabled else {
             connection?.admit()

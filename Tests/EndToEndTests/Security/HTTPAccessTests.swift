@@ -265,6 +265,25 @@ extension EndToEnd {
             try eventually("the end of the session") { try status(sessions[0]) == 401 }
         }
 
+        @Test func `a reload aborts the backup of a user that has lost its access`() throws {
+            let guarded = try GuardedNode()
+            // The backup must be much larger than the buffers of the sockets.
+            let large = #"{"data":"\#(String(repeating: "x", count: 1_000_000))"}"#
+            for _ in 0..<24 {
+                try #require(
+                    try guarded.send("POST /api/topics/orders/messages", large).status == 200
+                )
+            }
+            let socket = try Socket(port: guarded.node.httpPort)
+            try socket.send(head("GET /api/topics/orders/backup"))
+            #expect(try read(socket, through: "\r\n").contains("200 OK"))
+            try guarded.reload(guarded.settings.replacing("SEEDED-admin", with: "SEEDED-new"))
+            try eventually("the reload") { try guarded.send("GET /varz").status == 401 }
+            var bytes: [UInt8] = []
+            while (try? socket.receive(into: &bytes, within: .seconds(30))) != nil {}
+            #expect(bytes.count < 22_000_000 && guarded.node.isRunning)
+        }
+
         @Test func `an NKey signature logs in once, and only if it was made for HTTP`() throws {
             let guarded = try GuardedNode()
             let nonce = try JSON.decode(

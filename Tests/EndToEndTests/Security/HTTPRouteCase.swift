@@ -63,7 +63,7 @@ struct HTTPRouteCase {
         Self("GET /api/topics/{name}/history", isDenied: true),
         Self("GET /api/topics/{name}/messages", query: "?last=orders.private", isDenied: true),
         Self("GET /api/topics/{name}/messages/{sequence}", isDenied: true),
-        Self("GET /api/topics/{name}/removed"),
+        Self("GET /api/topics/{name}/removed", isDenied: true),
         Self("GET /api/consumers"), Self("GET /api/topics/{name}/consumers"),
         Self("GET /api/topics/{name}/consumers/{consumer}"),
         Self("GET /api/buckets"),

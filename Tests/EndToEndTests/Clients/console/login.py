@@ -34,6 +34,7 @@ class SecuredCluster(Cluster):
         super().__init__(nodes, CONFIG.replace("VERIFY", verify))
 
     def _write_config(self, path, ports):
+        self._config = self._config.replace("certs/", f"{path.parent}/certs/")
         super()._write_config(path, ports)
         self.root = path.parent
         self.http = {node: url.replace("http:", "https:") for node, url in self.http.items()}
@@ -78,8 +79,12 @@ def test_certificates_identify_users(cluster):
     for node in cluster.nodes:
         until(lambda: cluster.status(node, "/api/nodes/n2/stats") == 200, "another node's stats")
         until(lambda: b"xxx" in cluster.send(node, "/api/topics/orders/history")[2], "the history")
-        status, headers, _ = cluster.send(node, "/api/topics/orders/backup")
-        assert status == 200 or headers["Location"].startswith("https://"), status
+        until(lambda: serves_backup(cluster, node), "a backup, or a redirect to HTTPS")
+
+
+def serves_backup(cluster, node):
+    status, headers, _ = cluster.send(node, "/api/topics/orders/backup")
+    return status == 200 or headers.get("Location", "").startswith("https://")
 
 
 def log_in(page, **fields):

@@ -58,6 +58,10 @@ extension LineClient {
         do {
             _ = try request(try loginRequest(nonce: demands.nonce))
         } catch let error as ClientError where error.code == "UNAUTHORIZED" {
+            // A login that arrived too late may succeed on the next attempt.
+            guard !"\(error)".hasPrefix("Authentication Timeout") else {
+                throw ClientError.unavailable("\(error)")
+            }
             throw servers.rejection.error
         }
     }

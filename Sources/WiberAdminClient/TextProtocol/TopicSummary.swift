@@ -1,4 +1,5 @@
 import Foundation
+import WiberClient
 
 /// The properties of a topic that clients need to publish and read.
 package struct TopicSummary: Decodable, Sendable {
@@ -61,10 +62,15 @@ extension LineClient {
     package func createImplicitTopic(_ name: String) async throws {
         struct Policy: Decodable {
             let autoCreateTopics: Bool
+            let nodes: [String]?
 
-            enum CodingKeys: String, CodingKey { case autoCreateTopics = "auto_create_topics" }
+            enum CodingKeys: String, CodingKey {
+                case autoCreateTopics = "auto_create_topics"
+                case nodes = "connect_urls"
+            }
         }
-        guard try decodeReply(Policy.self, info).autoCreateTopics else {
+        let policy = try decodeReply(Policy.self, info)
+        guard policy.autoCreateTopics else {
             throw ClientError.refused(
                 "ERR NO_TOPIC Topic '\(name)' does not exist, and auto_create_topics is off. "
                     + "Create it with `wiber topic add \(name)`."
@@ -73,11 +79,26 @@ extension LineClient {
         let body = try JSONSerialization.data(withJSONObject: ["name": name, "subjects": [name]])
         var failure: (any Error)?
         do {
-            try await post("/api/topics", json: String(decoding: body, as: UTF8.self))
+            do {
+                try await post("/api/topics", json: String(decoding: body, as: UTF8.self))
+            } catch let error as ClientError where error.isDenial {
+                try await createTopicWithoutRole(name, announcedNodes: policy.nodes?.count ?? 0)
+            }
         } catch {
             failure = error
         }
         // The lookup waits until this node knows the topic. Another publisher may have created it.
         if try findTopic(name) == nil, let failure { throw failure }
+    }
+
+    /// Uses the JetStream API, whose default of one replica is lower than that of a first `PUB`.
+    private func createTopicWithoutRole(_ name: String, announcedNodes: Int) async throws {
+        try await WiberClient.withCommandConnection(servers, name: "wiber pub") { client in
+            do {
+                _ = try await client.patientJetStream.createTopic(name, replicas: 3)
+            } catch let error as WiberError where announcedNodes < 3 && !error.mayBeStored {
+                _ = try await client.patientJetStream.createTopic(name, replicas: 1)
+            }
+        }
     }
 }

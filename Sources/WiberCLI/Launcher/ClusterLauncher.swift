@@ -393,7 +393,7 @@ final class ClusterLauncher: Sendable {
         )
         for node in configuration.nodes {
             let rpc = node.rpcPort.map { ", node-to-node port \($0)" } ?? ""
-            let url = "nats://\(node.host):\(node.port)"
+            let url = ConnectionHint(cluster: configuration).url(of: node)
             say(
                 "  \(node.name): clients \(url), HTTP port \(node.httpPort)\(rpc)"
             )
@@ -422,6 +422,10 @@ final class ClusterLauncher: Sendable {
         }
         let width = examples.map { $0.command.count }.max() ?? 0
         say("Try this in another terminal:")
+        let hint = ConnectionHint(cluster: configuration)
+        for line in hint.exports(environment: ProcessInfo.processInfo.environment) {
+            say("  " + line)
+        }
         for example in examples {
             let padding = String(repeating: " ", count: width - example.command.count)
             say("  \(example.command)\(padding)  # \(example.purpose)")

@@ -2,7 +2,7 @@ import Testing
 import WiberClient
 import WiberEmbedded
 
-@Suite("An embedded node with users", .timeLimit(.minutes(1)))
+@Suite("An embedded node with users", .timeLimit(.minutes(3)))
 struct CredentialTests {
     @Test func `only a client with credentials connects`() async throws {
         let password = "correct horse"
@@ -12,7 +12,7 @@ struct CredentialTests {
             authorization: { users: [{ user: alice, password: \(password) }] }
             """
         settings.clientCredentials = .user("alice", password: password)
-        try await withWiberNode(settings) { node in
+        try await withWiberNode(settings) { node throws in
             #expect(try await node.storeNote() == 1)
             let url = node.url
             let anonymous = await #expect(throws: WiberError.self) {

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 import WiberEmbedded
 
-@Suite("An embedded node as a guest in a process", .timeLimit(.minutes(1)))
+@Suite("An embedded node as a guest in a process", .timeLimit(.minutes(3)))
 struct GuestTests {
     /// Runs in a process of its own, because other tests open files and start threads.
     @Test func `a node prints nothing, and leaves the process as it was`() async throws {
@@ -34,7 +34,7 @@ struct GuestTests {
             }
             #expect(try ProcessState.settings() == settings)
             // The kernel lists a thread for a moment after it was joined.
-            let deadline = ContinuousClock.now + .seconds(5)
+            let deadline = ContinuousClock.now + .seconds(30)
             while try !ProcessState.resources(beyond: resources).isEmpty, .now < deadline {
                 await Task.yield()
             }

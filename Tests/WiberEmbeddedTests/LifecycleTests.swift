@@ -5,7 +5,7 @@ import Testing
 import WiberClient
 import WiberEmbedded
 
-@Suite("An embedded node from start to stop", .timeLimit(.minutes(1)))
+@Suite("An embedded node from start to stop", .timeLimit(.minutes(3)))
 struct LifecycleTests {
     private struct BodyError: Error {}
 

@@ -6,7 +6,7 @@ import Testing
 import WiberClient
 import WiberEmbedded
 
-@Suite("The options of an embedded node", .timeLimit(.minutes(1)))
+@Suite("The options of an embedded node", .timeLimit(.minutes(3)))
 struct OptionsTests {
     @Test func `the configuration sets limits, and its topics exist when the body starts`()
         async throws

@@ -41,13 +41,11 @@ struct LinkSecurity {
     /// Encrypts all later traffic of a channel.
     func startTLS(on channel: any Channel) throws(WiberError) {
         do {
-            let handler = try (context ?? Self.systemContext.get()).clientHandler(for: host)
+            // A server that requires TLS unexpectedly blocks an event loop, once per process.
+            let handler = try (context ?? TLSOptions().makeContext()).clientHandler(for: host)
             try channel.pipeline.syncOperations.addHandler(handler, position: .first)
         } catch {
             throw WiberError(.tlsFailed, "Cannot start TLS: \(error).", cause: error)
         }
     }
-
-    /// For a server that requires TLS unexpectedly, which blocks an event loop once per process.
-    private static let systemContext = Result { try TLSOptions().makeContext() }
 }

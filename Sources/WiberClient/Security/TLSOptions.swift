@@ -6,6 +6,11 @@ package import NIOSSL
 /// The client uses TLS 1.2 or later, and always verifies the server's certificate and its host name
 /// or IP address. It reads the files again when it reconnects, so they can be renewed in place.
 public struct TLSOptions: Sendable, Equatable {
+    /// Shared, because parsing all authorities of the operating system is slow.
+    private static let systemContext = Result {
+        try NIOSSLContext(configuration: TLSOptions().makeConfiguration())
+    }
+
     /// The PEM file with the authorities to trust; `nil` selects those of the operating system.
     public var caFile: String?
     /// The PEM file with the client's own certificate chain.
@@ -49,6 +54,9 @@ public struct TLSOptions: Sendable, Equatable {
 
     /// Reads the files, and checks that the key belongs to the certificate.
     package func makeContext() throws -> NIOSSLContext {
+        if caFile == nil, certificateFile == nil, keyFile == nil {
+            return try Self.systemContext.get()
+        }
         let configuration = try makeConfiguration()
         do {
             return try NIOSSLContext(configuration: configuration)

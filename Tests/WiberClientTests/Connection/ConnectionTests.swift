@@ -117,8 +117,11 @@ struct ConnectionTests {
             #expect(try await events.disconnection().message.contains("does not answer pings"))
             servers.nodes[0].resume()
             try await events.reconnection()
-            try await client.publish("news", "again")
-            #expect(try await news.texts(1) == ["again"])
+            // On a busy machine, the short ping interval can end this connection too.
+            try await obtain("A message after the reconnect") {
+                try await client.publish("news", "again")
+                return try await news.next(within: .seconds(1))
+            }
         }
     }
 

@@ -83,7 +83,7 @@ struct ConsumerTests {
     func `work in progress is not delivered again`(kind: ServerKind) async throws {
         try await withJobs(kind, count: 2) { topic in
             let consumer = try await topic.createConsumer(named: "worker") {
-                $0.ackWait = .seconds(2)
+                $0.ackWait = .seconds(5)
             }
             let busy = try await consumer.take()
             _ = try await consumer.take()

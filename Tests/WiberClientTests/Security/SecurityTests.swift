@@ -8,7 +8,8 @@ enum TestKey {
     static let publicKey = "UAB2CB576PHBBPQ5ODORRZ2LYCMWPZGWGCN2KDK7DXOIMZASKUY3RLKK"
 }
 
-@Suite("Client: TLS, credentials and permissions")
+/// Serialized, because many handshakes at once would delay the other suites.
+@Suite("Client: TLS, credentials and permissions", .serialized)
 struct SecurityTests {
     /// An authority, and certificates for three nodes and the client `billing`.
     private final class Certificates: Sendable {

@@ -30,9 +30,9 @@ private struct LoginCluster {
             authorization:
               users:
                 - { user: alice, password: password-of-alice, role: admin }
-                - { user: metrics, token: token-of-the-test, role: reader }
+                - { user: metrics, token: token-of-the-test, role: reader, permissions: { publish: ">" } }
                 - { user: worker, nkey: \(Self.publicKey), role: admin }
-                - { user: billing, certificate: "CN=billing", role: reader }
+                - { user: billing, certificate: "CN=billing", role: admin }
                 - { user: app, token: token-without-role, permissions: { publish: { deny: secret } } }
                 - user: sensor
                   token: token-of-a-sensor

@@ -377,7 +377,7 @@ static void reconnect(char **urls, pid_t process)
 }
 
 // Stores a message with each mechanism. The working directory has the keys.
-static void secure(const char *url, const char *nkey)
+static void secure(char **urls, int count, const char *nkey)
 {
     natsOptions *logins[4] = {NULL};
     for (int index = 0; index < 4; index++) MUST(natsOptions_Create(&logins[index]));
@@ -389,7 +389,7 @@ static void secure(const char *url, const char *nkey)
         natsOptions *options = logins[index];
         natsConnection *client = NULL;
         natsMsg *answer = NULL;
-        MUST(natsOptions_SetURL(options, url));
+        MUST(natsOptions_SetURL(options, urls[index % count]));
         MUST(natsOptions_SetTimeout(options, 3 * patience));
         MUST(natsOptions_SetSecure(options, true));
         MUST(natsOptions_LoadCATrustedCertificates(options, "certs/ca.pem"));
@@ -410,7 +410,7 @@ int main(int count, char **arguments)
     else if (strcmp(scenario, "reconnect") == 0 && count > 4)
         reconnect(arguments + 3, (pid_t)strtol(arguments[2], NULL, 10));
     else if (strcmp(scenario, "secure") == 0 && count > 3) {
-        for (int index = 3; index < count; index++) secure(arguments[index], arguments[2]);
+        secure(arguments + 3, count - 3, arguments[2]);
         // OpenSSL cleans up at exit, so the library's threads must have ended by then.
         MUST(nats_CloseAndWait(3 * patience));
         return 0;

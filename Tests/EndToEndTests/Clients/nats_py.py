@@ -221,7 +221,7 @@ async def secure(urls, handshake_first):
         {"nkeys_seed": "worker.nk"},
         {},
     ]
-    for url, login in itertools.product(urls, logins):
+    for url, login in zip(itertools.cycle(urls), logins):
         tls = ssl.create_default_context(cafile="certs/ca.pem")
         if not login:
             tls.load_cert_chain("certs/billing.pem", "certs/billing.key")

@@ -355,9 +355,7 @@ package final class Handshake {
         membership.learn(reply.cluster, reply.nodes)
         guard membership.joining == nil, peerIndex < peers.count,
             peers[peerIndex].linkConnection == connection
-        else {
-            return
-        }
+        else { return }
         guard !peers[peerIndex].isGuess else {
             return shard.emit(.close(connection, reason: "cluster discovery finished"))
         }

@@ -63,7 +63,7 @@ struct NATSConnectTests {
             "{\"verbose\":false,\"echo\":false,\"headers\":true,\"name\":\"a\",\"lang\":\"go\"}"
         var options = try connect(first)
         let second = Array("{\"pedantic\":false,\"no_responders\":true,\"name\":null}".utf8)
-        try second.withUnsafeBytes { try options.update($0) }
+        _ = try second.withUnsafeBytes { try options.update($0) }
         var expected = try connect(first)
         expected.isPedantic = false
         expected.wantsNoResponders = true

@@ -5,7 +5,7 @@ extension EndToEnd {
     /// Measures the figures in docs/benchmarks.md.
     ///
     /// `./dev check` makes a short run, which shows that the measurement works and that every
-    /// message is acknowledged. `./dev bench` makes the full run.
+    /// message is acknowledged. `./dev bench all` makes the full run.
     @Suite("Benchmarks")
     struct Benchmarks {
         @Test func `the publish rate through the leader and through a follower`() throws {

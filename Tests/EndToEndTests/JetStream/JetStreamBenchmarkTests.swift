@@ -5,8 +5,8 @@ import Testing
 extension EndToEnd {
     /// Runs the same JetStream load against Wiber and nats-server in turn.
     ///
-    /// `./dev check` makes one short round, which shows that the measurement works. `./dev bench`
-    /// enforces the limits.
+    /// `./dev check` makes one short round, which shows that the measurement works.
+    /// `./dev bench all` enforces the limits.
     @Suite("JetStream benchmarks against nats-server")
     struct JetStreamBenchmarks {
         private struct Report: Decodable {
@@ -38,28 +38,6 @@ extension EndToEnd {
 
             /// The client ports of nats-server's nodes, and those of Wiber's.
             var ports: [[Int]] { [theirs.map(\.port), ours.nodes.map(\.port)] }
-        }
-
-        @Test(arguments: [1, 3])
-        func `consumers are twice as fast as those of nats-server`(replicas: Int) throws {
-            let servers = try Contestants(nodes: replicas)
-            let count = Settings.isBench ? 1_000_000 : 2_000
-            let leaders = try servers.ports.map { try fillStream(count, $0) }
-            print(Self.heading)
-            for (name, command) in [("ordered push", "ordered"), ("pull 500 with acks", "pull")] {
-                var rates: [[Double]] = [[], []]
-                for _ in 0..<(Settings.isBench ? 5 : 1) {
-                    for (index, port) in leaders.enumerated() {
-                        let took = try seconds(count, [command, "S", "--messages"], port)
-                        rates[index].append(Double(count) / took)
-                    }
-                }
-                let (their, our) = (median(rates[0]), median(rates[1]))
-                let ratio = String(format: "%.1f", our / their)
-                print("| \(name), R\(replicas) | \(Int(their)) | \(Int(our)) | \(ratio) | 2 |")
-                if Settings.isBench { #expect(our >= 2 * their, "\(name)") }
-            }
-            withExtendedLifetime(servers) {}
         }
 
         /// Clients connect to any node, so both the leader and a follower are measured.
@@ -129,14 +107,6 @@ extension EndToEnd {
 
         private static let heading =
             "| what | nats-server | Wiber | ratio | must |\n|---|---|---|---|---|"
-
-        /// Creates the stream `S` on all nodes, fills it, and returns the port of its leader.
-        private func fillStream(_ count: Int, _ ports: [Int]) throws -> Int {
-            let client = try JetStreamClient(port: ports[0])
-            try client.createStream(#""num_replicas":\#(ports.count)"#)
-            _ = try seconds(count, ["topic", "s.a", "--messages"], ports[0])
-            return ports[ports.count > 1 ? try leader(of: "S", ports) : 0]
-        }
 
         /// Returns the position of a stream's leader among the ports.
         private func leader(of stream: String, _ ports: [Int]) throws -> Int {

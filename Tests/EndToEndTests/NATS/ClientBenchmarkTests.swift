@@ -4,8 +4,8 @@ import Testing
 extension EndToEnd {
     /// Runs the same load with the Swift client and the C client in turn.
     ///
-    /// `./dev check` makes one short round, which shows that the measurement works. `./dev bench`
-    /// enforces the limit.
+    /// `./dev check` makes one short round, which shows that the measurement works.
+    /// `./dev bench all` enforces the limit.
     @Suite("Benchmarks of the Swift client")
     struct ClientBenchmarks {
         private let inC = Settings.projectRoot.appending(path: ".build/clients/client_rate")

@@ -4,9 +4,14 @@ import Testing
 extension EndToEnd {
     /// Measures many clients and subscriptions.
     ///
-    /// `./dev check` uses a tenth of the load of `./dev bench`.
+    /// `./dev check` uses a tenth of the load of `./dev bench all`.
     @Suite("Benchmarks with many clients", .serialized)
     struct ManyClientsBenchmarks {
+        private struct Report: Decodable {
+            struct Result: Decodable { let perSecond: Double }
+            let results: [Result]
+        }
+
         private func megabytes(_ node: Node) throws -> Double {
             let response = try HTTP.get("/varz", port: node.httpPort)
             struct Varz: Decodable { let mem: Double }
@@ -20,7 +25,7 @@ extension EndToEnd {
                 within: .seconds(60)
             )
             let report = try JSON.decode(
-                NATSBenchmarks.Report.self,
+                Report.self,
                 from: Data(command.output.utf8)
             )
             return try #require(report.results.first).perSecond

@@ -1,0 +1,112 @@
+"""Compare Wiber with nats-server. A run of all rows at full load rewrites the tables in docs/.
+
+Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row failed to run.
+"""
+
+import argparse
+import json
+import os
+import re
+import resource
+import sys
+import time
+from pathlib import Path
+
+import report
+from servers import NATS, ROOT, WIBER, run
+from workloads import ROWS, Bench
+
+
+def parse_options():
+    names = ", ".join(row.name for row in ROWS)
+    parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__, epilog=f"Rows: {names}")
+    add = parser.add_argument
+    add("--rows", default="", metavar="REGEX", help="run only the rows whose name matches")
+    add("--nodes", type=int, choices=report.SIZES, help="run only clusters of this size")
+    add("--rounds", type=int, default=3, help="measure each server this often (default: 3)")
+    add("--scale", type=float, default=1, help="multiply durations and counts by this factor")
+    add("--directory", type=Path, default=ROOT / ".build/bench", help="keep data and raw results here")
+    add("--docs", type=Path, help="rewrite the pages in this directory, even after a partial run")
+    add("--render", type=Path, nargs="+", metavar="FILE", help="report saved results; later files replace rows")
+    options = parser.parse_args()
+    options.directory = options.directory.resolve()
+    options.rows = [row for row in ROWS if re.search(options.rows, row.name)]
+    if not options.rows:
+        parser.error(f"--rows matches none of {names}")
+    if options.rounds < 1 or options.scale <= 0:
+        parser.error("--rounds and --scale must be positive")
+    if not options.render and not os.access(WIBER, os.X_OK):
+        parser.error(f"there is no binary at {WIBER}. Run ./dev build, or set WIBER_BINARY")
+    return options
+
+
+def describe_setup(options):
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    file_system = run("df", "--output=fstype", options.directory).split()[-1]
+    return (
+        f"Measured on {len(os.sched_getaffinity(0))} cores ({model[1] if model else os.uname().machine})"
+        f" and {file_system}, beside nats-server {run(NATS, '--version').split()[-1]}."
+        f" Rounds: {options.rounds}."
+    )
+
+
+def measure_row(row, bench):
+    result = {}
+    try:
+        for server, sample in row.workload(bench):
+            result.setdefault(server, []).append(sample)
+    except Exception as error:
+        result["error"] = f"{type(error).__name__}: {error}"
+        # The next row starts new clusters.
+        bench.stop()
+    return result
+
+
+def measure(options):
+    options.directory.mkdir(parents=True, exist_ok=True)
+    (options.directory / "servers.log").write_text("")
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    note = "" if options.scale == 1 else f"This run had {options.scale:g} times the usual load. "
+    results = {"setup": note + describe_setup(options), "scale": options.scale, "rows": {}}
+    saved = options.directory / time.strftime("%Y%m%d-%H%M%S.json")
+    start = time.monotonic()
+    for nodes in [options.nodes] if options.nodes else report.SIZES:
+        bench = Bench(nodes, options)
+        try:
+            for row in options.rows:
+                result = results["rows"][f"{row.name}/{nodes}"] = measure_row(row, bench)
+                saved.write_text(json.dumps(results, indent=1))
+                line = report.Line(row, row.figures[0], nodes, result)
+                outcome = result.get("error") or report.number(line.ours, line.unit)
+                if line.ratio:
+                    outcome += f", ratio {line.ratio:.2f}"
+                print(f"{time.monotonic() - start:4.0f} s  {row.name}/{nodes}: {outcome}", file=sys.stderr)
+        finally:
+            bench.stop()
+    print(f"The raw results are in {saved}, next to servers.log.", file=sys.stderr)
+    return results
+
+
+def load(files):
+    results, *later = [json.loads(file.read_text()) for file in files]
+    for other in later:
+        if other["scale"] != results["scale"]:
+            sys.exit("Cannot combine these results, because their --scale differs.")
+        results["rows"] |= other["rows"]
+    return results
+
+
+def main():
+    options = parse_options()
+    results = load(options.render) if options.render else measure(options)
+    print(report.comparison(results))
+    is_complete = results["scale"] == 1 and len(results["rows"]) == len(ROWS) * len(report.SIZES)
+    if options.docs or is_complete:
+        report.write(results, options.docs or ROOT / "docs")
+    if failed := [name for name, result in results["rows"].items() if "error" in result]:
+        sys.exit(f"These rows failed to run: {', '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()

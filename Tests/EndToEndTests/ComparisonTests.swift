@@ -1,0 +1,37 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+    /// Shows that `./dev bench` works, with a tiny load on copies of its pages.
+    @Suite("The comparison with nats-server")
+    struct ComparisonTests {
+        @Test func `every row is measured and reaches the documentation`() throws {
+            let files = FileManager.default
+            let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
+            try files.createDirectory(at: folder, withIntermediateDirectories: true)
+            defer { try? files.removeItem(at: folder) }
+            let root = Settings.projectRoot
+            let pages = ["benchmarks.md", "scaling.md"]
+            for page in pages {
+                try Data(contentsOf: root.appending(path: "docs/\(page)"))
+                    .write(to: folder.appending(path: page))
+            }
+            let command = try Command.run(
+                [
+                    root.appending(path: ".venv/bin/python").path, "-B",
+                    root.appending(path: "Tests/EndToEndTests/Clients/comparison/compare.py").path,
+                    "--nodes", "1", "--rounds", "1", "--scale", "0.002",
+                    "--directory", folder.path, "--docs", folder.path,
+                ],
+                environment: ["WIBER_BINARY": try Settings.binary()],
+                within: .seconds(180)
+            )
+            try #require(command.isSuccess, "\(command.errors)")
+            for page in pages {
+                let text = try String(contentsOf: folder.appending(path: page), encoding: .utf8)
+                #expect(text.contains("0.002 times the usual load"), "\(page)")
+            }
+            #expect(files.fileExists(atPath: folder.appending(path: "images/benchmarks.svg").path))
+        }
+    }
+}

@@ -93,6 +93,17 @@ public struct SubjectTable: Sendable {
         return matches
     }
 
+    /// Returns the one plain subscription that matches, without allocating and without the cache.
+    ///
+    /// It suits subjects that occur once, such as inboxes. `nil` means that ``match(_:)`` must decide.
+    public func onlyMatch(_ subject: UnsafeRawBufferPointer) -> SubscriptionID? {
+        var only = OnlyMatch()
+        if literals.count > 0, let number = literals.find(subject, hash(subject)) {
+            only.add(literals[number])
+        }
+        return wildcards.matchOnePath(subject, into: &only) ? only.id : nil
+    }
+
     private func gather(_ subject: UnsafeRawBufferPointer, _ hashed: UInt64) -> SubjectMatches {
         var collector = MatchCollector()
         if let number = literals.find(subject, hashed) { collector.add(literals[number]) }

@@ -54,22 +54,26 @@ package final class CommitQueue {
 
     // MARK: - Waiting for a commit
 
-    /// Queues the acknowledgement of a publish in the open chunk.
+    /// Queues the acknowledgements of `count` publishes in the open chunk, from `sequence` on.
     ///
     /// Consecutive publishes of one connection share a waiter and a reply ticket.
     func waitForOpenChunk(
         _ slot: Int,
         _ sequence: Sequence,
         from connection: ConnectionID,
+        count: Int = 1,
         byteCount: Int
     ) {
         if let last = states[slot].waiters.last, last.fence == CommitWaiter.open,
             case .run(connection, let ticket, _) = last.answer,
             let channel = clients[connection], channel.replies.isNewest(ticket)
         {
-            channel.replies.extend(ticket, byteCount: byteCount)
+            channel.replies.extend(ticket, count: count, byteCount: byteCount)
         } else {
             let ticket = clients.reservePublishReply(to: connection, byteCount: byteCount)
+            if count > 1 {
+                clients[connection]?.replies.extend(ticket, count: count - 1, byteCount: 0)
+            }
             states[slot].waiters.append(
                 CommitWaiter(
                     fence: CommitWaiter.open,

@@ -149,6 +149,47 @@ final class PublishAdmission {
         groups.markDirty(slot)
     }
 
+    /// Admits the first publishes of a run without headers, and returns their number.
+    ///
+    /// It stops at a refusal or a full chunk. The caller has checked ``mayAdmit(_:)``.
+    func admit(_ slot: Int, _ run: [NATSPublish], from connection: ConnectionID) -> Int {
+        let group = groups[slot]
+        guard let head = run.first, group.configuration.admitsRuns,
+            !awaitsIndex(slot, MessageBody(payload: head.payload)),
+            !shard.clock.refusesPublishes(as: shard.selfID)
+        else { return 0 }
+        let now = clocks.messageTime(slot)
+        let ownSubject = group.configuration.stream.storesSubjects ? nil : group.ownSubject
+        let (timeToLive, conditions) = (group.configuration.timeToLiveDefault, PublishConditions())
+        var (first, lastTime, count, byteCount) = (Sequence.zero, now, 0, 0)
+        groups.withTopic(slot) { topic in
+            for message in run {
+                var body = MessageBody(payload: message.payload)
+                if ownSubject?.elementsEqual(message.subject) != true {
+                    body.subject = message.subject
+                }
+                let length = body.encodedLength
+                body.timeToLive = timeToLive
+                guard topic.fits(length: length + MessageBody.growthMax, wall: now),
+                    case .accepted(let sequence, let time) = topic.admit(
+                        body,
+                        digest: nil,
+                        wall: now,
+                        conditions: conditions
+                    )
+                else { return }
+                if count == 0 { first = sequence }
+                (lastTime, count, byteCount) = (time, count + 1, byteCount + length)
+            }
+        }
+        guard count > 0 else { return 0 }
+        shard.clock.merge(LogicalTime(hlc: lastTime, lamport: 0))
+        clocks.updatedClock(slot)
+        commits.waitForOpenChunk(slot, first, from: connection, count: count, byteCount: byteCount)
+        groups.markDirty(slot)
+        return count
+    }
+
     /// Admits a batch, which is answered as a whole once its last message is committed.
     func admit(_ slot: Int, _ batch: PublishBatch) {
         var state = BatchState(target: batch.target)
@@ -398,6 +439,15 @@ final class PublishAdmission {
                 counters.refusedQuota
             ),
         ]
+    }
+}
+
+extension TopicConfiguration {
+    /// Whether the topic's state alone decides on a publish without headers.
+    fileprivate var admitsRuns: Bool {
+        !importsMessages && !stream.isSealed && stream.messageSizeMax == 0 && dedupKey != .content
+            && stream.retentionPolicy != .interest && stream.copying.transform == nil
+            && stream.copying.republish == nil
     }
 }
 

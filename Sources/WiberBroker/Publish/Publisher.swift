@@ -7,7 +7,7 @@ package import WiberShard
 import WiberStorage
 import WiberTopic
 import WiberTransport
-import WiberWire
+package import WiberWire
 
 /// Routes publishes to the leader of their topic, on this node or on another.
 ///
@@ -107,6 +107,23 @@ package final class Publisher {
             return admission.admit(slot, body, from: connection)
         }
         queue(slot, body, from: connection)
+    }
+
+    /// Accepts a client's consecutive publishes without headers, as if one by one.
+    package func publish(_ slot: Int, _ run: [NATSPublish], from connection: ConnectionID) {
+        var rest = run[...]
+        if states[slot].outbox.isEmpty, states[slot].outstandingForwards == 0,
+            admission.mayAdmit(slot)
+        {
+            let count = admission.admit(slot, run, from: connection)
+            counters.publishes += UInt64(count)
+            rest.removeFirst(count)
+        }
+        for message in rest {
+            var body = MessageBody(payload: message.payload)
+            if groups[slot].stores(message.subject) { body.subject = message.subject }
+            publish(slot, body, from: connection)
+        }
     }
 
     /// Adds a publish to the topic's outbox, or refuses it.

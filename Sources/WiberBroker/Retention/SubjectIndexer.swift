@@ -59,7 +59,9 @@ package final class SubjectIndexer {
         var remaining = Self.subjectsPerSweep.total
         for step in groups.indices {
             let slot = (firstSweptSlot + step) % groups.count
-            guard groups[slot].topic.readsMessages, groups[slot].raft != nil else { continue }
+            guard groups.withTopic(slot, { $0.readsMessages }), groups[slot].raft != nil else {
+                continue
+            }
             if groups[slot].topic.lacksMessages { buildIndex(slot) } else { summarize(slot) }
             guard remaining > 0 else { continue }
             let isLeader = groups[slot].isLeader

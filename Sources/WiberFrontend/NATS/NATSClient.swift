@@ -27,14 +27,7 @@ final class NATSClient {
     /// An estimate of the memory that the subscriptions use, in bytes.
     var subscriptionBytes = 0
 
-    /// The stored publishes in flight, oldest first.
-    ///
-    /// An entry is `nil` if its publish was answered before an older one.
-    var acknowledgements = RingBuffer<NATSAcknowledgement?>()
-    /// The number of entries that have left the front of ``acknowledgements``.
-    var acknowledged: UInt64 = 0
-    /// The total length of the reply subjects in ``acknowledgements``, in bytes.
-    var replyBytes = 0
+    var acknowledgements = PendingAcknowledgements()
 
     /// When the socket's buffer became full; `nil` while the socket is writable.
     var unwritableSince: Instant?
@@ -90,7 +83,7 @@ final class NATSClient {
         usage.output = output.ownBytes
         usage.shared = output.sharedBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)
-        usage.publishes = session.channel.replies.memoryBytes + replyBytes
+        usage.publishes = session.channel.replies.memoryBytes + acknowledgements.byteCount
         memory.charge(session.account) {
             $0.update(usage, requestCount: messagesIn, isPaused: isHeld || isStalled, at: now)
         }
@@ -105,11 +98,4 @@ final class NATSClient {
         NATSWriter.error("Client Memory Exceeded: \(session.account.cause)", into: &output.tail)
         return true
     }
-}
-
-/// The topic and reply subject of a stored publish that awaits its acknowledgement.
-struct NATSAcknowledgement {
-    let group: GroupID
-    /// The reply subject; `nil` if the publisher did not ask for an acknowledgement.
-    let reply: [UInt8]?
 }

@@ -12,10 +12,7 @@ extension NATSFrontend {
     func store(_ publish: NATSPublish, in group: GroupID, from client: NATSClient) {
         guard let slot = groups.slotOfGroup[group] else { return }
         let reply = groups[slot].configuration.stream.sendsNoAcks ? nil : publish.reply
-        client.acknowledgements.append(
-            NATSAcknowledgement(group: group, reply: reply.map { Array($0) })
-        )
-        client.replyBytes += reply?.count ?? 0
+        client.acknowledgements.append(group, reply: reply)
         var body = MessageBody(payload: publish.payload)
         if groups[slot].stores(publish.subject) { body.subject = publish.subject }
         body.headers = publish.headers
@@ -54,7 +51,7 @@ extension NATSFrontend {
         publisher.countRefusalWithoutLeader()
         var json: [UInt8] = []
         NATSWriter.refusal(name, .noLeader, UnconfirmedTopics.refusal, into: &json)
-        if send(json, to: Array(reply)) { router.stall(client) }
+        if send(json, to: reply) { router.stall(client) }
         return true
     }
 
@@ -63,88 +60,95 @@ extension NATSFrontend {
     /// Publishes to one topic do not wait for those to another.
     func acknowledgeStored(_ client: NATSClient) {
         while let (before, replies) = clients[client.connection]?.replies.nextPublishes() {
-            var index = Int(before - client.acknowledged)
-            for reply in replies {
-                acknowledge(reply, from: index, client)
-                index += Int(reply.count)
-            }
-            while case .some(nil) = client.acknowledgements.first {
-                client.acknowledgements.popFirst()
-                client.acknowledged += 1
+            var next = before
+            for reply in replies where reply.count > 0 {
+                let numbers = next..<(next + UInt64(reply.count))
+                acknowledge(numbers, with: reply, client)
+                client.acknowledgements.remove(numbers)
+                next = numbers.upperBound
             }
         }
         if !hasMuchPending(client) { release(client) }
         router.hub.touch(client)
     }
 
-    private func acknowledge(_ reply: PublishReply, from first: Int, _ client: NATSClient) {
-        let domain = shard.configuration.jetStream.domain
-        for offset in 0..<UInt64(reply.count) {
-            let index = first + Int(offset)
-            guard index < client.acknowledgements.count,
-                let acknowledgement = client.acknowledgements[index]
-            else { return invariant(false, "reply to an unknown publish") }
-            client.acknowledgements[index] = nil
-            guard let target = acknowledgement.reply else { continue }
-            client.replyBytes -= target.count
-            var json: [UInt8] = []
-            json.reserveCapacity(96)
-            // The topic may have been deleted just now.
-            let slot = groups.slotOfGroup[acknowledgement.group]
-            let stream = slot.map { groups[$0].configuration.name } ?? ""
-            switch reply {
-            case .stored(let first, _):
-                let sequence = Sequence(first.rawValue &+ offset)
-                NATSWriter.acknowledgement(
-                    stream,
-                    sequence,
-                    isDuplicate: false,
-                    domain: domain,
-                    into: &json
-                )
-            case .duplicate(let first, _):
-                let sequence = Sequence(first.rawValue &+ offset)
-                NATSWriter.acknowledgement(
-                    stream,
-                    sequence,
-                    isDuplicate: true,
-                    domain: domain,
-                    into: &json
-                )
-            case .stamped(let sequence, let isDuplicate, let stamp):
-                NATSWriter.acknowledgement(
-                    stream,
-                    sequence,
-                    isDuplicate: isDuplicate,
-                    domain: domain,
-                    stamp: stamp,
-                    into: &json
-                )
-            case .failed(let code, let text, _):
-                NATSWriter.refusal(stream, code, text, into: &json)
-            }
+    /// Answers consecutive publishes to one topic that have the same outcome.
+    private func acknowledge(
+        _ numbers: Range<UInt64>,
+        with reply: PublishReply,
+        _ client: NATSClient
+    ) {
+        let pending = client.acknowledgements
+        let group = pending.group(of: numbers.lowerBound)
+        var next = numbers.lowerBound
+        if case .stored(let first, _) = reply {
+            next = router.acknowledge(
+                numbers,
+                of: pending,
+                from: first,
+                start: acknowledgementStart(group)
+            )
+        }
+        _ = pending.visitReplies(next..<numbers.upperBound) { number, target in
+            let json = json(of: reply, at: number - numbers.lowerBound, group)
             // An unknown outcome gets no reply.
             if !json.isEmpty, send(json, to: target) { router.stall(client) }
+            return true
         }
     }
 
-    private func hasMuchPending(_ client: NATSClient) -> Bool {
-        client.replyBytes >= shard.limits.clients.publishBytesPerConnection
+    private func acknowledgementStart(_ group: GroupID) -> [UInt8] {
+        if let last = lastAcknowledged, last.group == group { return last.start }
+        let start = NATSWriter.acknowledgementStart(
+            name(of: group),
+            domain: shard.configuration.jetStream.domain
+        )
+        lastAcknowledged = (group, start)
+        return start
+    }
+
+    /// The name of a topic, which is empty if it has just been deleted.
+    private func name(of group: GroupID) -> String {
+        groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? ""
+    }
+
+    private func json(of reply: PublishReply, at offset: UInt64, _ group: GroupID) -> [UInt8] {
+        var json: [UInt8] = []
+        func write(_ sequence: UInt64, isDuplicate: Bool, stamp: LogicalTime? = nil) {
+            NATSWriter.acknowledgement(
+                name(of: group),
+                Sequence(sequence),
+                isDuplicate: isDuplicate,
+                domain: shard.configuration.jetStream.domain,
+                stamp: stamp,
+                into: &json
+            )
+        }
+        switch reply {
+        case .stored(let first, _): write(first.rawValue &+ offset, isDuplicate: false)
+        case .duplicate(let first, _): write(first.rawValue &+ offset, isDuplicate: true)
+        case .stamped(let sequence, let isDuplicate, let stamp):
+            write(sequence.rawValue, isDuplicate: isDuplicate, stamp: stamp)
+        case .failed(let code, let text, _):
+            NATSWriter.refusal(name(of: group), code, text, into: &json)
+        }
+        return json
+    }
+
+    func hasMuchPending(_ client: NATSClient) -> Bool {
+        let replyBytes = client.acknowledgements.byteCount
+        return replyBytes >= shard.limits.clients.publishBytesPerConnection
             || client.acknowledgements.count >= shard.limits.clients.requestsPerConnection
-            || client.replyBytes >= ClientMemory.allowance
-                && sessions.clientMemory.throttlesPublishes
+            || replyBytes >= ClientMemory.allowance && sessions.clientMemory.throttlesPublishes
             || sessions.isCongested(client.session)
     }
 
     /// Publishes a message that originates on this node.
     ///
     /// - Returns: Whether the message was routed to a congested peer link.
-    private func send(_ payload: [UInt8], to subject: [UInt8]) -> Bool {
-        payload.withUnsafeBytes { payload in
-            subject.withUnsafeBytes { subject in
-                router.route(NATSPublish(subject: subject, payload: payload), from: nil)
-                    .hitCongestedLink
-            }
+    private func send(_ payload: [UInt8], to subject: UnsafeRawBufferPointer) -> Bool {
+        payload.withUnsafeBytes {
+            router.route(NATSPublish(subject: subject, payload: $0), from: nil).hitCongestedLink
         }
     }
 }

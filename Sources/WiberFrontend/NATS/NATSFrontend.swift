@@ -22,6 +22,11 @@ final class NATSFrontend {
     /// The router of JetStream requests; `nil` if the API is disabled.
     private let jetStream: RequestRouter?
 
+    /// The publishes of the current run, which borrow the input that is being performed.
+    var run: [NATSPublish] = []
+    /// The start of the acknowledgements of the topic that last sent one.
+    var lastAcknowledged: (group: GroupID, start: [UInt8])?
+
     /// The bytes that are copied to complete an operation; most operations are shorter.
     private static let joinedBytesMax = 4 << 10
 
@@ -162,6 +167,7 @@ final class NATSFrontend {
     /// Performs the complete operations in `bytes`, and returns the number of bytes consumed.
     private func perform(_ bytes: UnsafeRawBufferPointer, _ client: NATSClient) -> Int {
         var offset = 0
+        var nextRun = 0
         let payloadMax = shard.limits.clients.payloadBytes
         while offset < bytes.count, !client.isClosing, !client.isHeld {
             let rest = UnsafeRawBufferPointer(rebasing: bytes[offset...])
@@ -176,6 +182,18 @@ final class NATSFrontend {
                 }
                 offset += consumed
                 perform(operation, client)
+                if case .publish(let publish) = operation, nextRun <= offset, offset < bytes.count,
+                    !client.isHeld, !client.isClosing, topicSync.unconfirmedTopics == nil
+                {
+                    let used = performRun(
+                        after: publish,
+                        in: .init(rebasing: bytes[offset...]),
+                        client
+                    )
+                    offset += used
+                    // Input that has no runs should not pay for an attempt after each message.
+                    if used == 0 { nextRun = offset + 4 << 10 }
+                }
                 if router.hub.pendingBytes >= router.hub.turnBytes {
                     hold(client)
                     clients.touch(client.connection)
@@ -229,12 +247,16 @@ final class NATSFrontend {
         }
     }
 
+    /// Counts a client's publishes; `bytes` is the size of their headers and payloads.
+    func didReceive(_ count: Int, bytes: Int, from client: NATSClient) {
+        client.messagesIn &+= UInt64(count)
+        sessions.counters.natsMessagesIn &+= UInt64(count)
+        client.bytesIn &+= UInt64(bytes)
+        sessions.counters.natsBytesIn &+= UInt64(bytes)
+    }
+
     private func publish(_ publish: NATSPublish, _ client: NATSClient) {
-        client.messagesIn &+= 1
-        sessions.counters.natsMessagesIn &+= 1
-        let length = UInt64(publish.payload.count + (publish.headers?.count ?? 0))
-        client.bytesIn &+= length
-        sessions.counters.natsBytesIn &+= length
+        didReceive(1, bytes: publish.payload.count + (publish.headers?.count ?? 0), from: client)
         if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
             // This is only a warning: the message is still published and acknowledged.
             NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)

@@ -189,14 +189,8 @@ package final class NATSRouter {
             return false
         }
         write(message, sid, to: client)
-        client.messagesOut &+= 1
-        sessions.counters.natsMessagesOut &+= 1
-        let length = message.payload.count + (message.headers?.count ?? 0)
-        client.bytesOut &+= UInt64(length)
-        sessions.counters.natsBytesOut &+= UInt64(length)
-        hub.pendingBytes += length + 64
+        didWrite(1, bytes: message.payload.count + (message.headers?.count ?? 0), to: client)
         hub.delivered(subscription, id)
-        hub.touch(client)
         if client.unwritableSince != nil, let sender,
             sessions.clientMemory.beginsPause(for: client.session.account, at: shard.now)
         {
@@ -212,6 +206,16 @@ package final class NATSRouter {
             shard.requestSweep(by: shard.now + .milliseconds(10))
         }
         return true
+    }
+
+    /// Counts messages in a client's output; `bytes` is the size of their headers and payloads.
+    func didWrite(_ count: Int, bytes: Int, to client: NATSClient) {
+        client.messagesOut &+= UInt64(count)
+        sessions.counters.natsMessagesOut &+= UInt64(count)
+        client.bytesOut &+= UInt64(bytes)
+        sessions.counters.natsBytesOut &+= UInt64(bytes)
+        hub.pendingBytes += bytes + 64 * count
+        if !client.isTouched { hub.touch(client) }
     }
 
     private func write(_ message: NATSPublish, _ sid: [UInt8], to client: NATSClient) {

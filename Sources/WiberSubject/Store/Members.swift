@@ -100,3 +100,18 @@ struct MatchCollector {
         matches.queues = joined
     }
 }
+
+/// Finds out whether exactly one plain subscription matches a subject.
+struct OnlyMatch {
+    private(set) var id: SubscriptionID?
+    private var isEmpty = true
+
+    mutating func add(_ members: Members) {
+        switch members {
+        case .none: return
+        case .one(let found): id = isEmpty ? found : nil
+        case .many: id = nil
+        }
+        isEmpty = false
+    }
+}

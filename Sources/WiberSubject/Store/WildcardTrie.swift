@@ -93,6 +93,23 @@ struct WildcardTrie: Sendable {
         for node in level { collector.add(nodes[node].members) }
     }
 
+    /// Adds the matching patterns, or returns `false` at an empty token or where the walk would fork.
+    func matchOnePath(_ subject: UnsafeRawBufferPointer, into only: inout OnlyMatch) -> Bool {
+        var tokens = SubjectTokens(subject)
+        var current: Int? = 0
+        while let token = tokens.next() {
+            guard !token.isEmpty else { return false }
+            guard let node = current else { continue }
+            only.add(nodes[node].restMembers)
+            current = literalChild(of: node, token)
+            guard nodes[node].any != 0 else { continue }
+            guard current == nil else { return false }
+            current = nodes[node].any
+        }
+        if let current { only.add(nodes[current].members) }
+        return true
+    }
+
     // MARK: Nodes
 
     private func child(of node: Int, _ token: UnsafeRawBufferPointer) -> Int? {

@@ -67,14 +67,14 @@ package struct ReplyQueue {
         firstTicket + UInt64(entries.count) == ticket + 1
     }
 
-    /// Adds one publish to a run, which must be the newest entry.
-    package mutating func extend(_ ticket: UInt64, byteCount: Int) {
+    /// Adds publishes to a run, which must be the newest entry.
+    package mutating func extend(_ ticket: UInt64, count: Int = 1, byteCount: Int) {
         let index = Int(ticket - firstTicket)
         invariant(index == entries.count - 1, "only the newest run grows")
-        entries[index].count += 1
+        entries[index].count += UInt32(count)
         entries[index].byteCount += byteCount
-        requestCount += 1
-        totalRequests += 1
+        requestCount += count
+        totalRequests += UInt64(count)
         self.byteCount += byteCount
     }
 

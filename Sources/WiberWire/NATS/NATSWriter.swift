@@ -64,44 +64,98 @@ public enum NATSWriter {
         hasHeaders: Bool,
         into bytes: inout [UInt8]
     ) {
-        let room = message.payload.count
-        head(message, sid: sid, hasHeaders: hasHeaders, room: room, into: &bytes)
-        bytes.append(contentsOf: message.payload)
-        bytes.appendLiteral("\r\n")
+        bytes.append(atMost: headLengthMax(message, sid) + message.payload.count + 2) { out in
+            head(message, sid, hasHeaders: hasHeaders, into: &out)
+            out.write(message.payload)
+            out.write("\r\n")
+        }
     }
 
-    /// Writes a message's control line and headers, and reserves `room` more bytes.
+    /// Writes a message's control line and headers.
     ///
     /// The caller must then write the payload and `\r\n`.
-    @inline(__always)
     public static func head(
         _ message: NATSPublish,
         sid: [UInt8],
         hasHeaders: Bool,
-        room: Int = 0,
         into bytes: inout [UInt8]
     ) {
+        bytes.append(atMost: headLengthMax(message, sid)) {
+            head(message, sid, hasHeaders: hasHeaders, into: &$0)
+        }
+    }
+
+    /// The room for a message's verb, spaces, sizes and line ends, in bytes.
+    private static var framingLengthMax: Int { 16 + 2 * ByteCursor.decimalLengthMax }
+
+    @inline(__always)
+    private static func headLengthMax(_ message: NATSPublish, _ sid: [UInt8]) -> Int {
+        message.subject.count + (message.reply?.count ?? 0) + sid.count
+            + (message.headers?.count ?? 0) + framingLengthMax
+    }
+
+    @inline(__always)
+    private static func head(
+        _ message: NATSPublish,
+        _ sid: [UInt8],
+        hasHeaders: Bool,
+        into out: inout ByteCursor
+    ) {
         let headers = hasHeaders ? message.headers : nil
-        let length =
-            message.subject.count + (message.reply?.count ?? 0) + sid.count
-            + (headers?.count ?? 0) + room + 40
-        bytes.reserveRoom(for: length)
-        if headers == nil { bytes.appendLiteral("MSG ") } else { bytes.appendLiteral("HMSG ") }
-        bytes.append(contentsOf: message.subject)
-        bytes.append(UInt8(ascii: " "))
-        bytes.append(contentsOf: sid)
-        bytes.append(UInt8(ascii: " "))
+        if headers != nil { out.write("H") }
+        address(message.subject, sid, into: &out)
         if let reply = message.reply {
-            bytes.append(contentsOf: reply)
-            bytes.append(UInt8(ascii: " "))
+            out.write(reply)
+            out.write(" ")
         }
         if let headers {
-            bytes.appendDecimal(UInt64(headers.count))
-            bytes.append(UInt8(ascii: " "))
+            out.write(decimal: UInt64(headers.count))
+            out.write(" ")
         }
-        bytes.appendDecimal(UInt64((headers?.count ?? 0) + message.payload.count))
-        bytes.appendLiteral("\r\n")
-        if let headers { bytes.append(contentsOf: headers) }
+        out.write(decimal: UInt64((headers?.count ?? 0) + message.payload.count))
+        out.write("\r\n")
+        if let headers { out.write(headers) }
+    }
+
+    @inline(__always)
+    private static func address(
+        _ subject: UnsafeRawBufferPointer,
+        _ sid: [UInt8],
+        into out: inout ByteCursor
+    ) {
+        out.write("MSG ")
+        out.write(subject)
+        out.write(" ")
+        sid.withUnsafeBytes { out.write($0) }
+        out.write(" ")
+    }
+
+    /// Returns the JSON of a stream's plain acknowledgements, up to the sequence.
+    public static func acknowledgementStart(_ stream: String, domain: String) -> [UInt8] {
+        var json: [UInt8] = []
+        acknowledgement(stream, .zero, isDuplicate: false, domain: domain, into: &json)
+        json.removeLast("0}".utf8.count)
+        return json
+    }
+
+    /// Writes a whole `MSG` with a plain acknowledgement, and returns the length of its payload.
+    public static func acknowledgement(
+        _ start: [UInt8],
+        _ sequence: Sequence,
+        to reply: UnsafeRawBufferPointer,
+        sid: [UInt8],
+        into bytes: inout [UInt8]
+    ) -> Int {
+        let length = start.count + ByteCursor.length(ofDecimal: sequence.rawValue) + 1
+        bytes.append(atMost: reply.count + sid.count + length + framingLengthMax) { out in
+            address(reply, sid, into: &out)
+            out.write(decimal: UInt64(length))
+            out.write("\r\n")
+            start.withUnsafeBytes { out.write($0) }
+            out.write(decimal: sequence.rawValue)
+            out.write("}\r\n")
+        }
+        return length
     }
 
     /// Writes the acknowledgement of a stored message: `{"stream":"…","seq":1}`.
@@ -220,12 +274,5 @@ public enum NATSWriter {
             )
             message(answer, sid: sid, hasHeaders: true, into: &bytes)
         }
-    }
-}
-
-extension [UInt8] {
-    /// Grows the buffer geometrically, once per message instead of once per part.
-    fileprivate mutating func reserveRoom(for length: Int) {
-        if capacity < count + length { reserveCapacity(Swift.max(2 * capacity, count + length)) }
     }
 }

@@ -171,18 +171,19 @@ let package = Package(
         pure(
             "WiberStreams",
             [
-                "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberDelivery",
-                "WiberJetStream", "WiberMeta", "WiberRaft", "WiberReplica", "WiberShard",
-                "WiberStorage", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
+                "WiberDelivery", "WiberJetStream", "WiberMeta", "WiberRaft", "WiberReplica",
+                "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
+                "WiberWire",
             ]
         ),
         pure(
             "WiberFrontend",
             [
-                "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer", "WiberDelivery",
-                "WiberJetStream", "WiberLog", "WiberMeta", "WiberRaft", "WiberRepair",
-                "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams", "WiberSubject",
-                "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
+                "WiberAuth", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
+                "WiberDelivery", "WiberJetStream", "WiberLog", "WiberMeta", "WiberRaft",
+                "WiberRepair", "WiberReplica", "WiberShard", "WiberStorage", "WiberStreams",
+                "WiberSubject", "WiberTime", "WiberTopic", "WiberTransport", "WiberWire",
             ]
         ),
         pure(
@@ -308,10 +309,9 @@ let package = Package(
             name: "WiberHTTP",
             dependencies: [
                 "CWiber", "WiberAdminClient", "WiberAuth", "WiberBackup", "WiberBase",
-                "WiberClient",
-                "WiberConfig", "WiberConsole", "WiberConsumer", "WiberFrontend",
-                "WiberJetStream", "WiberNIO", "WiberNode", "WiberSecurity", "WiberShard",
-                "WiberWire",
+                "WiberClient", "WiberConfig", "WiberConsole", "WiberConsumer",
+                "WiberFrontend", "WiberJetStream", "WiberNIO", "WiberNode", "WiberSecurity",
+                "WiberShard", "WiberSubject", "WiberWire",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),

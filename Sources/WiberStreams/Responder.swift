@@ -75,7 +75,11 @@ final class Responder {
             return fail(endpoint, reply: reply, reason.apiError)
         }
         guard let reply else { return }
-        output.send(headers: Array("NATS/1.0 403 \(reason.text)\r\n\r\n".utf8), to: reply)
+        // The description of a status has no final period.
+        output.send(
+            headers: Array("NATS/1.0 403 \(reason.text.dropLast())\r\n\r\n".utf8),
+            to: reply
+        )
     }
 
     /// Publishes an advisory, at most once.

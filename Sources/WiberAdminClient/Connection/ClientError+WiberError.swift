@@ -44,7 +44,8 @@ extension ClientError {
         case .cannotConnect:
             "Start a cluster with `wiber cluster up`, or choose another server with --server."
         case .disconnected, .timeout, .unavailable: "Check the nodes with `wiber cluster status`."
-        case .permissionDenied: "Check the user's `permissions` in the server's configuration."
+        case .permissionDenied:
+            "Check the user's `permissions` and `role` in the server's configuration."
         case .topicNotFound: "List the topics with `wiber topic ls`."
         case .unsupported where error.message.hasPrefix("JetStream is turned off"):
             "Set `jetstream.enabled` to true in its configuration."

@@ -18,6 +18,7 @@ package struct ConnectionSettings {
         case certificate = "WIBER_CERT"
         case key = "WIBER_KEY"
         case handshakeFirst = "WIBER_TLS_FIRST"
+        case inboxPrefix = "WIBER_INBOX"
         case context = "WIBER_CONTEXT"
     }
 
@@ -73,7 +74,7 @@ package struct ConnectionSettings {
             try given ?? credentials(in: variables) ?? servers.credentials ?? saved
         servers.tls = tls ?? servers.tls
         servers.httpCAFile = self[.httpAuthority]
-        servers.inboxPrefix = context?.options.inboxPrefix
+        servers.inboxPrefix = value(.inboxPrefix, saved: context?.options.inboxPrefix)
         return servers
     }
 

@@ -49,6 +49,7 @@ struct SecurityOptions: ParsableArguments {
           --tlskey <file>      WIBER_KEY        Use this key for the certificate.
           --tlsfirst           WIBER_TLS_FIRST  Start TLS before the server's INFO.
           --httpca <file>      WIBER_HTTP_CA    Trust this authority for HTTPS.
+          --inbox-prefix <p>   WIBER_INBOX      Receive replies below this subject.
           --context <name>     WIBER_CONTEXT    Use a context of the `nats` command.
 
         The default server is NATS_URL, the selected `nats` context, 127.0.0.1:4222 or the cluster \
@@ -64,13 +65,14 @@ struct SecurityOptions: ParsableArguments {
     @Option private var tlskey: String?
     @Flag private var tlsfirst = false
     @Option private var httpca: String?
+    @Option private var inboxPrefix: String?
     @Option private var context: String?
 
     var values: [ConnectionSettings.Key: String?] {
         [
             .user: user, .password: password, .token: token, .nkey: nkey, .authority: tlsca,
             .certificate: tlscert, .key: tlskey, .handshakeFirst: tlsfirst ? "1" : nil,
-            .httpAuthority: httpca, .context: context,
+            .httpAuthority: httpca, .inboxPrefix: inboxPrefix, .context: context,
         ]
     }
 }

@@ -24,6 +24,7 @@ final class AccessLog {
             ("failures_so_far", "\(failureCount)"),
         ]
         shard.trace(.warning, "authentication failed", facts)
+        record(user ?? "", session, "login", outcome: "unauthorized")
     }
 
     func denied(_ session: Session, _ action: @autoclosure () -> String, isAudited: Bool = false) {
@@ -43,11 +44,15 @@ final class AccessLog {
         guard let user = session.identity?.user, session.identity?.origin != .inProcess else {
             return
         }
+        record(user.name, session, action(), outcome: outcome)
+    }
+
+    private func record(_ user: String, _ session: Session, _ action: String, outcome: String) {
         let facts = [
-            ("user", user.name), ("address", session.address), ("action", action()),
+            ("user", user), ("address", session.address), ("action", action),
             ("outcome", outcome),
         ]
-        shard.trace(.audit, "JetStream request", facts)
+        shard.trace(.audit, "client request", facts)
     }
 
     private func admitLine() -> Bool {

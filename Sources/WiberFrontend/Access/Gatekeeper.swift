@@ -40,6 +40,7 @@ final class Gatekeeper {
 
     private enum Failure: String {
         case missing = "the node requires credentials. Send AUTH <user> <password> first"
+        case unknownCertificate = "no user has a name of the client certificate. Add such a user"
         case wrong = "the credentials are wrong. Check them, and connect again"
         case tooLong = "too much input before authentication. Wait for the reply to the credentials"
         case late = "no credentials arrived within auth_timeout. Send them sooner, or raise it"
@@ -119,6 +120,8 @@ final class Gatekeeper {
             reject(candidate, .busy)
         } else if login.isAnonymous, let user = sessions.policy.anonymousUser {
             accept(candidate, as: user, .anonymous)
+        } else if login.isAnonymous, !candidate.certificateNames.isEmpty {
+            reject(candidate, .unknownCertificate)
         } else {
             reject(candidate, login.isAnonymous ? .missing : .wrong)
         }

@@ -68,6 +68,8 @@ final class Session {
     var lastTopicSlot = -1
     /// The cache is valid while this equals the group table's `topicsVersion`.
     var lastTopicVersion: UInt64 = 0
+    /// The missing topic that was last published to, so that its creation is audited once.
+    var lastCreatedTopic: [UInt8] = []
 
     /// When the socket's buffer became full; `nil` while the socket is writable.
     var unwritableSince: Instant?

@@ -122,6 +122,16 @@ final class LineRequests {
             return sessions.reply(connection, error: .noTopic, noTopicText(Array(publish.topic)))
         }
         router.routeTextPublish(publish, connection)
+        if let session = sessions[connection], shard.configuration.autoCreateTopics,
+            !session.lastCreatedTopic.elementsEqual(publish.topic)
+        {
+            session.lastCreatedTopic = Array(publish.topic)
+            sessions.accessLog.audit(
+                session,
+                "create topic \(text(publish.topic))",
+                outcome: "requested"
+            )
+        }
         let ticket = clients.reservePublishReply(to: connection, byteCount: publish.payload.count)
         autoCreation.waitForTopic(Array(publish.topic), connection, body, at: ticket)
     }

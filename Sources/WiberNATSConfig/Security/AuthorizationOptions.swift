@@ -81,9 +81,11 @@ struct AuthorizationOptions: Equatable, Sendable {
     }
 
     /// The file has no roles, so the HTTP port admits the users that may do everything anyway.
+    ///
+    /// nats-server accepts a user without a password, which gets no role.
     private func user(_ name: String, _ proof: User.Proof, _ own: Permissions?) -> User {
         let permissions = own ?? defaultPermissions
-        let role: Role? = permissions == nil ? .admin : nil
+        let role: Role? = permissions == nil && proof != .password(Secret("")) ? .admin : nil
         return User(name: name, proof: proof, role: role, permissions: permissions)
     }
 

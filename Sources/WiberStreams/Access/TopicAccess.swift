@@ -22,7 +22,7 @@ package struct Forbidden: Error {
     init(reading denied: [UInt8], in topic: String) {
         self.init(
             "the request could read \(String(decoding: denied, as: UTF8.self)) in \(topic), which"
-                + " this user is denied. Use a subject filter that excludes it, or another user."
+                + " this user is denied. Use a consumer whose filter excludes it, or another user."
         )
     }
 
@@ -103,8 +103,8 @@ package struct TopicAccess {
         for pattern in patterns.isEmpty ? [Array(topic.utf8)] : patterns
         where !pattern.withUnsafeBytes({ permissions.maySubscribe(to: $0, queue: nil) }) {
             throw Forbidden(
-                "this user may not subscribe to \(String(decoding: pattern, as: UTF8.self)), which"
-                    + " \(topic) stores. Ask an administrator to allow it."
+                "reading topic \(topic) needs the permission to subscribe to"
+                    + " \(String(decoding: pattern, as: UTF8.self)). Ask an administrator to allow it."
             )
         }
     }

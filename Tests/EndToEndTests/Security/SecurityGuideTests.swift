@@ -43,6 +43,14 @@ extension EndToEnd {
             }
             #expect(try run("wiber history orders", on: cluster).output.contains("order 1"))
             try cluster.succeed("grep -q alice wiber-data/n*/logs/audit.log")
+            let login = "--nkey shop.nk --inbox-prefix _INBOX_shop"
+            #expect(try run("wiber req orders x \(login)", on: cluster).output.contains("seq"))
+            _ = try run("wiber pub fresh x; wiber topic ls --password wrong", on: cluster)
+            for record in ["create topic fresh", "alice.*login.*unauthorized"] {
+                try eventually(record) {
+                    try cluster.shell("grep -q '\(record)' wiber-data/n*/logs/audit.log").isSuccess
+                }
+            }
             let secrets = #"-e "$WIBER_PASSWORD" -e "$METRICS_TOKEN" -e '$2a$' -f shop.nk"#
             let leaks = try run("grep -rF \(secrets) up.log wiber-data/n*/logs", on: cluster)
             #expect(leaks.exit == .code(1), "\(leaks.output)")

@@ -61,15 +61,13 @@ extension LineClient {
             var tls = servers.tls ?? TLSOptions()
             tls.caFile = servers.httpCAFile ?? tls.caFile
             client.tls = try tls.makeConfiguration()
-        } else if servers.tls != nil, !httpAddress.isLoopback {
-            // INFO may have arrived in plain text, so an attacker could have removed `https`.
-            throw ClientError.refused(
-                "ERR TLS The HTTP port \(httpAddress) does not use TLS, so the request and the"
-                    + " credentials were not sent. Configure `tls.http`, or run the command on the"
-                    + " node against 127.0.0.1."
-            )
         }
-        if ServerDemands(info: info).requiresLogin { client.login = HTTPLogin(servers: servers) }
+        var servers = servers
+        if !ServerDemands(info: info).requiresLogin {
+            guard servers.tls != nil else { return client }
+            servers.credentials = nil
+        }
+        client.login = HTTPLogin(servers: servers)
         return client
     }
 

@@ -17,6 +17,13 @@ struct HTTPLogin: Sendable {
         _ request: (NodeHTTPClient) async throws -> NodeResponse
     ) async throws -> NodeResponse {
         let address = "\(client.address)"
+        // INFO may have arrived in plain text, so an attacker could have removed `https`.
+        guard servers.tls == nil || client.tls != nil || client.address.isLoopback else {
+            throw ClientError.refused(
+                "ERR TLS The HTTP port \(address) does not use TLS, so the request was not"
+                    + " sent. Configure `tls.http`, or run the command on the node against 127.0.0.1."
+            )
+        }
         let hadSession = servers.sessions.tokens.withLock { $0[address] != nil }
         var authorized = client
         authorized.headers["Authorization"] = try await authorization(for: client)

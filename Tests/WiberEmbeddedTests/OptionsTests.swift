@@ -78,7 +78,7 @@ struct OptionsTests {
     {
         try await withDirectory { path throws in
             var options = EmbeddedNode.Options(directory: path)
-            options.configuration = "{disk_reserve: 1000TiB, topics: [{name: notes}]}"
+            options.configuration = "{disk_reserve: 1000TiB, topics: [{name: other}]}"
             options.readyTimeout = .zero
             #expect(try await startError(options).code == .notReady)
             #expect(

@@ -42,7 +42,8 @@ struct PublishRunTests {
         ]
         let history = harness.ask(node: 0, "HISTORY S 1 1000").joined().split(separator: ",")
         return [
-            sender.deliveries.sorted(), sender.replies.filter { $0 != "PING" }.sorted(),
+            sender.deliveries.sorted(),
+            sender.replies.filter { $0 != "PING" && !$0.hasPrefix("Nats-Time-Stamp") }.sorted(),
             reader.deliveries, reader.replies.filter { $0 != "PING" },
             history.filter { $0.hasPrefix(#""subject""#) || $0.hasPrefix(#""data""#) }.map {
                 String($0)

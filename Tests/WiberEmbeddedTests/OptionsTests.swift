@@ -78,7 +78,9 @@ struct OptionsTests {
     {
         try await withDirectory { path throws in
             var options = EmbeddedNode.Options(directory: path)
-            options.configuration = "{disk_reserve: 1000TiB, topics: [{name: other}]}"
+            // Creating the topics keeps the node from being ready before it notices the full disk.
+            let topics = (1...100).map { "{name: t\($0)}" }.joined(separator: ", ")
+            options.configuration = "{disk_reserve: 1000TiB, topics: [\(topics)]}"
             options.readyTimeout = .zero
             #expect(try await startError(options).code == .notReady)
             #expect(

@@ -82,7 +82,8 @@ struct LineWriterTests {
         let names = commands.compactMap { $0["command"]?.split(separator: " ").first }
         #expect(
             Set(names) == [
-                "PING", "PUB", "PUBID", "SUB", "UNSUB", "HISTORY", "TOPICS", "STATS", "HELP",
+                "AUTH", "AUTHKEY", "PING", "PUB", "PUBID", "SUB", "UNSUB", "HISTORY", "TOPICS",
+                "STATS", "HELP",
                 "QUIT", "PUBAT",
             ]
         )

@@ -77,7 +77,7 @@ struct PosixDiskTests {
         let open = try PosixDisk(root: "/proc/self").list("fd").count { descriptor in
             var path = [UInt8](repeating: 0, count: 256)
             return readlink("/proc/self/fd/\(descriptor)", &path, 256) > 0
-                && path.starts(with: root.utf8)
+                && path.starts(with: "\(root)/f".utf8)
         }
         #expect(1...PosixDisk.openFilesMax ~= open)
         for number in 0..<PosixDisk.openFilesMax * 3 {

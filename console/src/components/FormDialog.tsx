@@ -23,6 +23,13 @@ export function FormDialog(props: Props) {
   const [error, setError] = useState<string>();
   useEffect(() => dialog.current?.showModal(), []);
 
+  // The browser's close event comes later, and until then the dialog could not be opened again.
+  function close() {
+    if (!dialog.current) return;
+    dialog.current.close();
+    onClose();
+  }
+
   async function submit(event: FormEvent) {
     event.preventDefault();
     if (isBusy) return;
@@ -30,7 +37,7 @@ export function FormDialog(props: Props) {
     setError(undefined);
     try {
       showToast(await onSubmit());
-      dialog.current?.close();
+      close();
     } catch (failure) {
       const { message } = failure as Error;
       if (dialog.current) setError(message);
@@ -41,13 +48,13 @@ export function FormDialog(props: Props) {
 
   const submitClass = isDestructive ? "button primary danger" : "button primary";
   return (
-    <dialog ref={dialog} className="form-dialog" aria-labelledby={titleId} onClose={onClose}>
+    <dialog ref={dialog} className="form-dialog" aria-labelledby={titleId} onCancel={close} onClose={onClose}>
       <form onSubmit={submit}>
         <h2 id={titleId}>{title}</h2>
         <div className="form-body">{children}</div>
         {error && <Notice tone="bad">{error}</Notice>}
         <div className="actions">
-          <button type="button" className="button" onClick={() => dialog.current?.close()}>Cancel</button>
+          <button type="button" className="button" onClick={close}>Cancel</button>
           <button className={submitClass} disabled={!canSubmit} aria-busy={isBusy}>
             {isBusy && <span className="spinner" />}{submitLabel}
           </button>

@@ -58,7 +58,12 @@ def fill_dialog(page, opener, fields):
 
 def submit(dialog, label):
     button(dialog, label).click()
-    expect(dialog).to_be_hidden()
+    expect(dialog.page.locator("dialog")).to_have_count(0)
+
+
+def cancel(dialog):
+    script = "async button => { await button.click(); return button.isConnected; }"
+    assert not button(dialog, "Cancel").evaluate(script), "the closed dialog is still in the page"
 
 
 class Steps:
@@ -275,7 +280,7 @@ class Steps:
         wiber(self.cluster, "kv", "put", "config", "a/b", "theirs")
         button(dialog, "Save").click()
         expect(dialog.get_by_role("alert")).to_contain_text("nothing was changed")
-        button(dialog, "Cancel").click()
+        cancel(dialog)
         expect(value).to_have_text("theirs")
         submit(fill_dialog(page, "Edit value", {"Value": "mine"}), "Save")
         assert wiber(self.cluster, "kv", "get", "config", "a/b", "--raw") == b"mine"

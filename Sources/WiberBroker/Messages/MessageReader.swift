@@ -264,7 +264,7 @@ package final class MessageReader {
                 + " sequence instead."
             return .ended(.refused(text))
         }
-        groups.askForIndex(slot)
+        groups[slot].topic.askForIndex()
         return .pending
     }
 

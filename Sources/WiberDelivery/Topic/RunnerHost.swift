@@ -45,7 +45,6 @@ final class RunnerHost: DispatchHost {
     func endRun() {
         cursor = nil
         guard sent.messages > 0 else { return }
-        context.output.outlet?.endDeliveries()
         context.counters.deliveries += sent.messages
         context.counters.redeliveries += sent.again
         context.scheduler.charge(bytes: sent.bytes)
@@ -125,7 +124,7 @@ final class RunnerHost: DispatchHost {
         to subject: [UInt8]
     ) -> Int {
         let size = withOutgoing(message, delivery, notes: notes) { outgoing in
-            context.output.outlet?.deliver(outgoing, to: subject)
+            subject.withUnsafeBytes { context.output.outlet?.send(outgoing, to: $0) }
         }
         sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
         return size

@@ -191,8 +191,6 @@ package final class Group {
         _ effects: inout [Effect]
     ) -> Instant {
         raft?.step(input, now: now, liveness: liveness, effects: &effects)
-        // Reading through `inout` avoids a copy of the whole state.
-        func deadline(_ raft: inout Raft?) -> Instant { raft?.nextDeadline ?? .distantFuture }
-        return deadline(&raft)
+        return raft?.nextDeadline ?? .distantFuture
     }
 }

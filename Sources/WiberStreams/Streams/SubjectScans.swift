@@ -67,7 +67,6 @@ final class SubjectScans {
             return completion(.success(slot))
         }
         groups[slot].topic.askForIndexIfSmall()
-        groups.markActive(slot)
         begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), most: 0)
     }
 
@@ -111,7 +110,7 @@ final class SubjectScans {
         }
         guard !group.configuration.isRestoring else { return .failure(.streamOffline) }
         guard !group.topic.isIndexTooLarge else { return .failure(.insufficientResources) }
-        groups.askForIndex(slot)
+        group.topic.askForIndex()
         if most > 0 {
             scan.position.advance(in: group.topic, scan.range, most: most, visit: scan.visit)
         }

@@ -30,8 +30,6 @@ struct WildcardTrie: Sendable {
     private var nodes = [Node()]
     private var free: [Int] = []
     private var index = SlotIndex()
-    /// A result that holds for any one token after `prefix`, as it does for a client's inboxes.
-    private var lastWalk: (prefix: [UInt8], match: OnlyMatch?) = ([], nil)
 
     init(hash: KeyedHash) { self.hash = hash }
 
@@ -45,7 +43,6 @@ struct WildcardTrie: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
-        lastWalk.match = nil
         var tokens = SubjectTokens(pattern)
         var node = 0
         while let token = tokens.next() {
@@ -63,7 +60,6 @@ struct WildcardTrie: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
-        lastWalk.match = nil
         var tokens = SubjectTokens(pattern)
         var node = 0
         while let token = tokens.next() {
@@ -97,33 +93,21 @@ struct WildcardTrie: Sendable {
         for node in level { collector.add(nodes[node].members) }
     }
 
-    /// Returns the matching patterns, or `nil` at an empty token or where the walk would fork.
-    mutating func matchOnePath(_ subject: UnsafeRawBufferPointer) -> OnlyMatch? {
-        let lastStart = subject.lastIndex(of: UInt8(ascii: ".")).map { $0 + 1 } ?? 0
-        guard lastStart < subject.count else { return nil }
-        let prefix = UnsafeRawBufferPointer(rebasing: subject[..<lastStart])
-        if let match = lastWalk.match, prefix.isEqual(to: lastWalk.prefix) { return match }
+    /// Adds the matching patterns, or returns `false` at an empty token or where the walk would fork.
+    func matchOnePath(_ subject: UnsafeRawBufferPointer, into only: inout OnlyMatch) -> Bool {
         var tokens = SubjectTokens(subject)
-        var only = OnlyMatch()
         var current: Int? = 0
-        var dependsOnLastToken = false
         while let token = tokens.next() {
-            guard !token.isEmpty else { return nil }
-            dependsOnLastToken = current.map { nodes[$0].literalCount > 0 } ?? false
+            guard !token.isEmpty else { return false }
             guard let node = current else { continue }
             only.add(nodes[node].restMembers)
             current = literalChild(of: node, token)
             guard nodes[node].any != 0 else { continue }
-            guard current == nil else { return nil }
+            guard current == nil else { return false }
             current = nodes[node].any
         }
         if let current { only.add(nodes[current].members) }
-        if !dependsOnLastToken {
-            lastWalk.prefix.removeAll(keepingCapacity: true)
-            lastWalk.prefix.append(contentsOf: prefix)
-            lastWalk.match = only
-        }
-        return only
+        return true
     }
 
     // MARK: Nodes

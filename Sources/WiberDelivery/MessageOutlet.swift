@@ -10,6 +10,12 @@ package protocol MessageOutlet: AnyObject {
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach
     /// Sends a message to the subscribers of `target`. They see the message's own subject.
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer)
+    /// Sends a consumer's message, and may reuse the lookup of `target` until ``endDeliveries()``.
+    func deliver(_ message: NATSPublish, to target: [UInt8])
+
+    /// Ends a run of deliveries. Call it before any more input from clients is handled.
+    func endDeliveries()
+
     /// Publishes a message of this node, which a topic may capture.
     func publish(_ message: NATSPublish)
     /// Returns the subjects that gained or lost a subscriber since the last call.

@@ -96,12 +96,12 @@ public struct SubjectTable: Sendable {
     /// Returns the one plain subscription that matches, without allocating and without the cache.
     ///
     /// It suits subjects that occur once, such as inboxes. `nil` means that ``match(_:)`` must decide.
-    public func onlyMatch(_ subject: UnsafeRawBufferPointer) -> SubscriptionID? {
-        var only = OnlyMatch()
+    public mutating func onlyMatch(_ subject: UnsafeRawBufferPointer) -> SubscriptionID? {
+        guard var only = wildcards.matchOnePath(subject) else { return nil }
         if literals.count > 0, let number = literals.find(subject, hash(subject)) {
             only.add(literals[number])
         }
-        return wildcards.matchOnePath(subject, into: &only) ? only.id : nil
+        return only.id
     }
 
     private func gather(_ subject: UnsafeRawBufferPointer, _ hashed: UInt64) -> SubjectMatches {

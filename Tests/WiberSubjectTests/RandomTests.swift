@@ -31,6 +31,30 @@ struct RandomTests {
         #expect(table.count == 0)
     }
 
+    @Test(arguments: UInt64(1)...5)
+    func `the only match agrees with the full match while subscriptions change`(seed: UInt64) {
+        var random = RandomSource(seed: seed)
+        let table = TextTable(seed: random.next())
+        var list: [Subscription] = []
+        var found = 0
+        for step in 0..<4_000 {
+            if list.count < 4 {
+                insert(table, &list, UInt64(step), &random)
+            } else {
+                removeAny(table, &list, &random)
+            }
+            let prefix = ["", "a.", "a.b.", "b.", "a.."][step / 20 % 5]
+            for subject in ["x", "a", "b", "", "y"].map({ prefix + $0 }) {
+                let only = Array(subject.utf8).withUnsafeBytes { table.table.onlyMatch($0) }
+                guard let only else { continue }
+                found += 1
+                #expect(table.plain(subject) == [only.rawValue], "\(subject)")
+                #expect(table.queues(subject).isEmpty, "\(subject)")
+            }
+        }
+        #expect(found > 200)
+    }
+
     private func insert(
         _ table: TextTable,
         _ list: inout [Subscription],

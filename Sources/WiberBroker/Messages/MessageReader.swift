@@ -264,7 +264,7 @@ package final class MessageReader {
                 + " sequence instead."
             return .ended(.refused(text))
         }
-        groups[slot].topic.askForIndex()
+        groups.askForIndex(slot)
         return .pending
     }
 

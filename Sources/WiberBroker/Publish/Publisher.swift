@@ -215,7 +215,7 @@ package final class Publisher {
 
     /// Retries queued publishes like ``retryQueued()``, but skips quiescent groups.
     package func retryActive() {
-        for slot in groups.indices where groups.isActive(slot) && hasQueued(slot) {
+        for slot in groups.activeSlots where hasQueued(slot) {
             groups.markDirty(slot)
         }
     }

@@ -152,7 +152,7 @@ package final class Purger {
         case .purgeSubject(var purge):
             // Exclude the messages that are published after this command.
             purge.before = min(purge.before, groups[slot].topic.tail.nextSequence)
-            groups[slot].topic.askForIndex()
+            groups.askForIndex(slot)
             return .subject(purge, SubjectPurge.Progress())
         }
     }

@@ -30,8 +30,8 @@ package final class SubjectIndexer {
 
     /// The state of each group, indexed by slot.
     private var states: ContiguousArray<State> = []
-    /// The slot at which the next sweep starts.
-    private var firstSweptSlot = 0
+    /// Rotates the start of a sweep, so that one large topic cannot starve the others.
+    private var sweepCount = 0
 
     private final class State {
         /// The disk read in progress for the index, and the sequence at which it starts.
@@ -57,8 +57,9 @@ package final class SubjectIndexer {
     /// Continues to build the incomplete indexes, and enforces the per-subject limits.
     package func sweep() {
         var remaining = Self.subjectsPerSweep.total
-        for step in groups.indices {
-            let slot = (firstSweptSlot + step) % groups.count
+        let slots = groups.dueSlots
+        for step in slots.indices {
+            let slot = slots[(sweepCount + step) % slots.count]
             guard groups.withTopic(slot, { $0.readsMessages }), groups[slot].raft != nil else {
                 continue
             }
@@ -66,13 +67,15 @@ package final class SubjectIndexer {
             guard remaining > 0 else { continue }
             let isLeader = groups[slot].isLeader
             let limit = min(remaining, Self.subjectsPerSweep.perTopic)
-            remaining -= groups[slot].topic.sweepSubjects(most: limit, isLeader: isLeader)
+            let visited = groups[slot].topic.sweepSubjects(most: limit, isLeader: isLeader)
+            remaining -= visited
+            if visited > 0 { groups.markActive(slot) }
         }
-        // Rotate the start so that one large topic cannot starve the others.
-        firstSweptSlot = (firstSweptSlot + 1) % max(1, groups.count)
+        sweepCount += 1
     }
 
     private func buildIndex(_ slot: Int) {
+        groups.markActive(slot)
         loadChunks(slot)
         if groups[slot].topic.isIndexComplete {
             groups[slot].topic.sweepSubjectsAgain()
@@ -154,6 +157,7 @@ package final class SubjectIndexer {
             let segment = log.withStore({ $0.closedSegment(id, after: after) }), !log.isBusy,
             disk.fullDisk == nil
         else { return }
+        groups.markActive(slot)
         states[slot].summarized = segment.indices.lowerBound
         if groups[slot].topic.liveCount(from: segment.baseSequence, to: segment.nextSequence) > 0
             || groups[slot].topic.relocations.hasEntry(in: segment.indices)

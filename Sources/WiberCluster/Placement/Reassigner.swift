@@ -120,17 +120,19 @@ package final class Reassigner {
     package func sweepMove(_ slot: Int) {
         let id = groups[slot].id
         guard groups[slot].isLeader, id != .meta, !shard.isStopping, topicSync.areTopicsKnown,
-            states[slot].nextStep <= shard.now, let record = meta.state.topic(id)
+            states[slot].nextStep <= shard.now
         else { return }
         states[slot].nextStep = shard.now + Self.stepInterval
         leadership.sampleCommit(slot)
+        let isDrained = meta.state.node(shard.selfID)?.isDrained == true
+        guard isDrained || meta.state.movingCount > 0, let record = meta.state.topic(id) else {
+            return
+        }
         if let move = record.move {
             groups.markActive(slot)
             reportMembers(slot, record, move)
         }
-        if meta.state.node(shard.selfID)?.isDrained == true,
-            let transferee = leadership.transferee(slot, among: record.replicas)
-        {
+        if isDrained, let transferee = leadership.transferee(slot, among: record.replicas) {
             // The next leader continues the move, if there is one.
             states[slot].nextStep = shard.now + .seconds(1)
             return consensus.step(slot, .transfer(to: transferee))

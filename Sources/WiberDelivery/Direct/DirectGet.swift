@@ -204,7 +204,7 @@ final class DirectGet: Job {
 
     private func awaitIndex(_ slot: Int) {
         guard !groups[slot].topic.isIndexTooLarge else { return finish(.indexTooLarge) }
-        groups[slot].topic.askForIndex()
+        groups.askForIndex(slot)
         context.shard.requestSweep()
         context.scheduler.wake(self, by: context.shard.now + .milliseconds(20))
     }

@@ -45,6 +45,7 @@ final class RunnerHost: DispatchHost {
     func endRun() {
         cursor = nil
         guard sent.messages > 0 else { return }
+        context.output.outlet?.endDeliveries()
         context.counters.deliveries += sent.messages
         context.counters.redeliveries += sent.again
         context.scheduler.charge(bytes: sent.bytes)
@@ -124,7 +125,7 @@ final class RunnerHost: DispatchHost {
         to subject: [UInt8]
     ) -> Int {
         let size = withOutgoing(message, delivery, notes: notes) { outgoing in
-            subject.withUnsafeBytes { context.output.outlet?.send(outgoing, to: $0) }
+            context.output.outlet?.deliver(outgoing, to: subject)
         }
         sent = (sent.messages + 1, sent.again + (delivery.count > 1 ? 1 : 0), sent.bytes + size)
         return size

@@ -15,6 +15,7 @@ final class NATSOutlet: MessageOutlet {
     private let publisher: Publisher
     private let sessions: SessionTable
     private let router: NATSRouter
+    private var run = DeliveryRun()
 
     /// The output of a turn at which a client counts as congested, in bytes.
     private static let clientBytesMax = 1 << 20
@@ -52,6 +53,13 @@ final class NATSOutlet: MessageOutlet {
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
         router.route(message, by: target, from: nil)
     }
+
+    func deliver(_ message: NATSPublish, to target: [UInt8]) {
+        guard !run.append(message, to: target, router) else { return }
+        target.withUnsafeBytes { send(message, to: $0) }
+    }
+
+    func endDeliveries() { run.end(router) }
 
     func publish(_ message: NATSPublish) {
         let routing = router.route(message, from: nil)

@@ -74,10 +74,19 @@ extension NATSRouter {
         to receiver: RunReceiver,
         _ body: (inout [UInt8]) -> (count: Int, bytes: Int)
     ) {
+        beginRun(to: receiver)
+        let (count, bytes) = body(&receiver.client.output.tail)
+        endRun(of: count, bytes: bytes, to: receiver)
+    }
+
+    func beginRun(to receiver: RunReceiver) {
         let client = receiver.client
         if client.output.isEmpty { client.output.tail.reserveCapacity(client.outputCapacity) }
-        let (count, bytes) = body(&client.output.tail)
+    }
+
+    /// Counts the messages of a run; `bytes` is the size of their headers and payloads.
+    func endRun(of count: Int, bytes: Int, to receiver: RunReceiver) {
         receiver.subscription.delivered &+= UInt64(count)
-        didWrite(count, bytes: bytes, to: client)
+        didWrite(count, bytes: bytes, to: receiver.client)
     }
 }

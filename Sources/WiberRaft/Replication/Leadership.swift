@@ -98,6 +98,10 @@ extension Raft {
     /// Steps down if a quorum's heartbeats are missing, or if replication stalls although a quorum
     /// has healthy disks (docs/invariants.md, "Heartbeats").
     private mutating func checkQuorum(_ liveness: Liveness, _ effects: inout [Effect]) {
+        guard !configuration.isSoleVoter(id) else {
+            leadership.quorumDeadline = .distantFuture  // Until the configuration changes.
+            return
+        }
         let limit = options.electionTimeoutMax
         let oldest = configuration.quorumValue { node in
             node == id ? .max : liveness[node]?.nanoseconds ?? 0
@@ -106,7 +110,7 @@ extension Raft {
         if Mutant.quorumNotChecked.isOn { expiry = now + limit }
         guard expiry > now else { return stepDown(&effects) }
         leadership.quorumDeadline = expiry
-        guard lastIndex > commitIndex, !configuration.isSoleVoter(id) else {
+        guard lastIndex > commitIndex else {
             leadership.quorumDeadline = min(expiry, now + limit)
             return
         }

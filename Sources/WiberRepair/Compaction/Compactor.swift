@@ -113,7 +113,7 @@ final class Compactor {
 
     /// The next segment that contains messages to erase and may be compacted now.
     private func nextUnerasedSegment() -> (group: GroupID, segment: SegmentSummary)? {
-        for slot in groups.indices where eraser.isErasing(slot) && mayCompact(slot) {
+        for slot in groups.activeSlots where eraser.isErasing(slot) && mayCompact(slot) {
             let group = groups[slot].id
             for pending in eraser.erasures(slot).prefix(PendingErasure.scanMax)
             where pending.pass != nil {

@@ -97,7 +97,7 @@ package final class Eraser {
         allowOverwriting()
         finishPass()
         overwrite.isPending = false
-        for slot in groups.indices where groups.isActive(slot) {
+        for slot in groups.activeSlots {
             takeErasures(slot)
             guard !states[slot].erasures.isEmpty else { continue }
             overwrite.isPending = true

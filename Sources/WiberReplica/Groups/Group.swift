@@ -191,6 +191,8 @@ package final class Group {
         _ effects: inout [Effect]
     ) -> Instant {
         raft?.step(input, now: now, liveness: liveness, effects: &effects)
-        return raft?.nextDeadline ?? .distantFuture
+        // Reading through `inout` avoids a copy of the whole state.
+        func deadline(_ raft: inout Raft?) -> Instant { raft?.nextDeadline ?? .distantFuture }
+        return deadline(&raft)
     }
 }

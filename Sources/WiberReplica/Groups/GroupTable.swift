@@ -174,12 +174,28 @@ package final class GroupTable {
     /// Whether a group was marked as active within the last second.
     package func isActive(_ slot: Int) -> Bool { activeUntil[slot] >= shard.now }
 
-    /// Calls `body` for each active group, and for a tenth of the quiescent ones in rotation.
+    /// The slots of the groups that are active.
+    package var activeSlots: [Int] {
+        let (now, until) = (shard.now, activeUntil)
+        return until.indices.filter { until[$0] >= now }
+    }
+
+    /// The slots of the active groups, and of a tenth of the quiescent ones in rotation.
+    package var dueSlots: [Int] {
+        let (now, until, turn) = (shard.now, activeUntil, sweepCount)
+        return until.indices.filter { until[$0] >= now || ($0 &+ turn).isMultiple(of: 10) }
+    }
+
+    /// Advances the rotation, and calls `body` for each of the ``dueSlots``.
     package func forEachDue(_ body: (_ slot: Int) -> Void) {
         sweepCount &+= 1
-        for slot in groups.indices where isActive(slot) || (slot &+ sweepCount).isMultiple(of: 10) {
-            body(slot)
-        }
+        for slot in dueSlots { body(slot) }
+    }
+
+    /// Requests a topic's subject index, which the next sweep starts to build.
+    package func askForIndex(_ slot: Int) {
+        groups[slot].topic.askForIndex()
+        markActive(slot)
     }
 
     // MARK: Pending work

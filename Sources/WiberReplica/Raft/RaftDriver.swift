@@ -119,8 +119,8 @@ package final class RaftDriver {
     /// A follower that needs the deleted entries then gets a snapshot.
     package func compact(_ slot: Int) {
         let id = groups[slot].id
-        guard let first = log.withStore({ $0.firstIndex(id) }), let raft = groups[slot].raft,
-            first.previous > raft.log.base.index
+        guard let first = log.withStore({ $0.firstIndex(id) }), first.previous > .zero,
+            let base = groups[slot].raft?.log.base.index, first.previous > base
         else { return }
         step(slot, .compacted(through: first.previous))
     }
@@ -156,7 +156,8 @@ package final class RaftDriver {
 
     /// Steps the groups whose deadlines have passed, and recomputes ``nextDeadline``.
     ///
-    /// Campaigns that may not start yet are postponed by 10 ms.
+    /// Campaigns that may not start yet are postponed by 10 ms. While all peers are heard, the timers
+    /// of idle groups only renew themselves, so they wait for the next sweep (decision 19).
     package func runDeadlines() {
         nextDeadline = .distantFuture
         var campaigns = 0
@@ -167,12 +168,18 @@ package final class RaftDriver {
             groups.count
         )
         nextCampaignSlot = nil
+        let (now, soon) = (shard.now, shard.now + .milliseconds(10))
+        let idleBound = hearsAllPeers ? max(soon, shard.nextSweep) : soon
         for slots in [first..<groups.count, 0..<first] {
-            for slot in slots where deadlines[slot] != .distantFuture {
+            for slot in slots {
                 let deadline = deadlines[slot]
-                let mayStart =
-                    deadline <= shard.now && delegate?.mayCampaign == true && !abstains(slot)
-                if deadline <= shard.now, groups[slot].isLeader {
+                guard deadline <= now else {
+                    let bound = deadline < idleBound && groups.isActive(slot) ? soon : idleBound
+                    nextDeadline = min(nextDeadline, max(deadline, bound))
+                    continue
+                }
+                let mayStart = delegate?.mayCampaign == true && !abstains(slot)
+                if groups[slot].isLeader {
                     step(slot, .deadline)
                 } else if mayStart, campaigns < Self.campaignsMax {
                     step(slot, .deadline)
@@ -185,12 +192,17 @@ package final class RaftDriver {
                     step(slot, .deadline)
                     awaited += 1
                 } else {
-                    nextDeadline = min(
-                        nextDeadline,
-                        max(deadline, shard.now + .milliseconds(10))
-                    )
+                    nextDeadline = min(nextDeadline, soon)
                 }
             }
+        }
+    }
+
+    /// Whether every peer was heard so recently that no timeout for it can end before the next sweep.
+    private var hearsAllPeers: Bool {
+        peers.present.allSatisfy { peer in
+            peer.id == shard.selfID
+                || peers.liveness[peer.id].map { shard.now.since($0) < .milliseconds(150) } == true
         }
     }
 

@@ -67,6 +67,7 @@ final class SubjectScans {
             return completion(.success(slot))
         }
         groups[slot].topic.askForIndexIfSmall()
+        groups.markActive(slot)
         begin(Walk(groups[slot].id, shard.now + Self.optionalTimeout, completion), most: 0)
     }
 
@@ -110,7 +111,7 @@ final class SubjectScans {
         }
         guard !group.configuration.isRestoring else { return .failure(.streamOffline) }
         guard !group.topic.isIndexTooLarge else { return .failure(.insufficientResources) }
-        group.topic.askForIndex()
+        groups.askForIndex(slot)
         if most > 0 {
             scan.position.advance(in: group.topic, scan.range, most: most, visit: scan.visit)
         }

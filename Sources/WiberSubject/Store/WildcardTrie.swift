@@ -30,6 +30,8 @@ struct WildcardTrie: Sendable {
     private var nodes = [Node()]
     private var free: [Int] = []
     private var index = SlotIndex()
+    /// A result that holds for any one token after `prefix`, as it does for a client's inboxes.
+    private var lastWalk: (prefix: [UInt8], match: OnlyMatch?) = ([], nil)
 
     init(hash: KeyedHash) { self.hash = hash }
 
@@ -43,6 +45,7 @@ struct WildcardTrie: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
+        lastWalk.match = nil
         var tokens = SubjectTokens(pattern)
         var node = 0
         while let token = tokens.next() {
@@ -60,6 +63,7 @@ struct WildcardTrie: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
+        lastWalk.match = nil
         var tokens = SubjectTokens(pattern)
         var node = 0
         while let token = tokens.next() {
@@ -93,21 +97,33 @@ struct WildcardTrie: Sendable {
         for node in level { collector.add(nodes[node].members) }
     }
 
-    /// Adds the matching patterns, or returns `false` at an empty token or where the walk would fork.
-    func matchOnePath(_ subject: UnsafeRawBufferPointer, into only: inout OnlyMatch) -> Bool {
+    /// Returns the matching patterns, or `nil` at an empty token or where the walk would fork.
+    mutating func matchOnePath(_ subject: UnsafeRawBufferPointer) -> OnlyMatch? {
+        let lastStart = subject.lastIndex(of: UInt8(ascii: ".")).map { $0 + 1 } ?? 0
+        guard lastStart < subject.count else { return nil }
+        let prefix = UnsafeRawBufferPointer(rebasing: subject[..<lastStart])
+        if let match = lastWalk.match, prefix.isEqual(to: lastWalk.prefix) { return match }
         var tokens = SubjectTokens(subject)
+        var only = OnlyMatch()
         var current: Int? = 0
+        var dependsOnLastToken = false
         while let token = tokens.next() {
-            guard !token.isEmpty else { return false }
+            guard !token.isEmpty else { return nil }
+            dependsOnLastToken = current.map { nodes[$0].literalCount > 0 } ?? false
             guard let node = current else { continue }
             only.add(nodes[node].restMembers)
             current = literalChild(of: node, token)
             guard nodes[node].any != 0 else { continue }
-            guard current == nil else { return false }
+            guard current == nil else { return nil }
             current = nodes[node].any
         }
         if let current { only.add(nodes[current].members) }
-        return true
+        if !dependsOnLastToken {
+            lastWalk.prefix.removeAll(keepingCapacity: true)
+            lastWalk.prefix.append(contentsOf: prefix)
+            lastWalk.match = only
+        }
+        return only
     }
 
     // MARK: Nodes

@@ -40,6 +40,25 @@ struct DeliveryTests {
         #expect(worker.waitForMessages(1, within: .milliseconds(20)))
     }
 
+    @Test func `runs of deliveries are counted, and follow changes of the subscribers`() {
+        let harness = NodeHarness.stream()
+        harness.fill("s.a", rounds: 60)
+        harness.addConsumer()
+        let (worker, watcher) = (Worker(harness, on: 0), Worker(harness, on: 0))
+        let sent = harness.counter("nats_messages_sent", 0)
+        worker.pull("400")
+        #expect(worker.waitForMessages(400))
+        #expect(harness.counter("nats_messages_sent", 0) == sent + 400)
+
+        watcher.send("SUB \(worker.inbox) 7\r\nUNSUB 7 50\r\n")
+        harness.run(for: .milliseconds(10))
+        worker.pull("200")
+        #expect(worker.waitForMessages(600))
+        harness.run(for: .milliseconds(10))
+        #expect(worker.sequences == Array(1...600))
+        #expect(watcher.sequences == Array(401...450))
+    }
+
     @Test func `a volatile consumer writes nothing, and a new leader announces a gap`() throws {
         let harness = NodeHarness.stream(nodes: 3, replicas: 3)
         harness.store(letters: "ab")

@@ -106,6 +106,32 @@ struct PureTargetTests {
         }
     }
 
+    /// The uses of `capacity` that cannot change a result.
+    ///
+    /// The first two are dictionaries, whose capacity is exact. The others only free memory.
+    static let harmlessCapacities: Set = [
+        "KeyOrder: links", "KeyOrder: tails", "FrameReader: rest",
+        "PendingAcknowledgements: subjects",
+    ]
+
+    @Test(arguments: targets)
+    func `a pure target ignores array capacities, which depend on malloc`(target: PureTarget) throws
+    {
+        for file in try Project.swiftFiles(under: "Sources/\(target.name)")
+        where file.text.contains(".capacity") {
+            let code = SwiftCode(file.text)
+            let words = code.words
+            let name = "\(file)".split(separator: "/").last?.dropLast(".swift".count) ?? ""
+            for (owner, word) in zip(words, words.dropFirst()) where word.text == "capacity" {
+                guard code.bytes[word.offset - 1] == UInt8(ascii: "."),
+                    code.bytes[word.offset + word.text.count] != UInt8(ascii: "("),
+                    !Self.harmlessCapacities.contains("\(name): \(owner.text)")
+                else { continue }
+                Issue.record("\(file):\(word.line): capacity differs between runs; use the count")
+            }
+        }
+    }
+
     @Test func `an import is found after its access level and attributes`() {
         let text = """
             import A

@@ -20,6 +20,7 @@ struct ProgressTracker {
     private var logged: ProgressMarks
     /// The changed messages before the logged cursor; later ones are all new.
     private var changed: [Sequence] = []
+    private var changedRoom = CapacityEstimate()
     /// The messages after the logged cursor that are already exhausted.
     private var newlyExhausted: [Sequence] = []
     /// The messages that stopped being open since ``takeClosed()``; `nil` without order by key.
@@ -39,7 +40,8 @@ struct ProgressTracker {
     }
 
     var memoryBytes: Int {
-        progress.open.memoryBytes + progress.exhausted.memoryBytes + changed.capacity * 8
+        progress.open.memoryBytes + progress.exhausted.memoryBytes
+            + changedRoom.slots(for: changed.count) * 8
     }
 
     // MARK: Changes
@@ -251,7 +253,9 @@ struct ProgressTracker {
                 runs.append(ProgressRun(.done, first: sequence, end: end))
             }
         }
-        changed.removeAll(keepingCapacity: changed.capacity <= 4_096)
+        changedRoom.willShrink(from: changed.count)
+        if changed.count > 4_096 { (changed, changedRoom) = ([], CapacityEstimate()) }
+        changed.removeAll(keepingCapacity: true)
         return runs
     }
 }

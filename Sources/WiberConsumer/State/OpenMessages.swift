@@ -40,6 +40,7 @@ struct OpenMessage: Sendable {
 /// tombstones. A position is valid until the next removal.
 struct OpenMessages: Sendable {
     private var entries: [OpenMessage] = []
+    private var room = CapacityEstimate()
     /// The position of the first entry that is not a tombstone.
     private var head = 0
     private(set) var count = 0
@@ -55,7 +56,9 @@ struct OpenMessages: Sendable {
     var isEmpty: Bool { count == 0 }
     /// The number of messages that wait for an acknowledgement.
     var deliveredCount: Int { count - heldCount }
-    var memoryBytes: Int { entries.capacity * MemoryLayout<OpenMessage>.stride + deathBytes }
+    var memoryBytes: Int {
+        room.slots(for: entries.count) * MemoryLayout<OpenMessage>.stride + deathBytes
+    }
     var first: OpenMessage? { head < entries.count ? entries[head] : nil }
 
     var deadCount: Int { deaths.count }
@@ -155,8 +158,11 @@ struct OpenMessages: Sendable {
     }
 
     private mutating func compact() {
+        room.willShrink(from: entries.count)
         entries.removeAll { $0.stage == .done }
-        if entries.capacity > 8 * count + 2_048 { entries = entries.map { $0 } }
+        if room.slots(for: count) > 8 * count + 2_048 {
+            (entries, room) = (entries.map { $0 }, CapacityEstimate())
+        }
         head = 0
     }
 

@@ -12,12 +12,13 @@ struct SequenceBitmap: Sendable {
 
     /// Sorted by key; the word at ``head`` is never empty, but later ones may be.
     private var words: [Word] = []
+    private var room = CapacityEstimate()
     private var head = 0
     private var emptyCount = 0
     private(set) var count: UInt64 = 0
 
     var isEmpty: Bool { count == 0 }
-    var memoryBytes: Int { words.capacity * MemoryLayout<Word>.stride }
+    var memoryBytes: Int { room.slots(for: words.count) * MemoryLayout<Word>.stride }
 
     var first: Sequence? {
         guard head < words.count else { return nil }
@@ -101,10 +102,11 @@ struct SequenceBitmap: Sendable {
     }
 
     private mutating func compact() {
-        if words.capacity <= 16 {
+        if words.count <= 16 {
+            room.willShrink(from: words.count)
             words.removeAll { $0.bits == 0 }
         } else {
-            words = words.filter { $0.bits != 0 }
+            (words, room) = (words.filter { $0.bits != 0 }, CapacityEstimate())
         }
         (head, emptyCount) = (0, 0)
     }

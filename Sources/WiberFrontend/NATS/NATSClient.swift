@@ -79,7 +79,7 @@ final class NATSClient {
     /// Measures the memory that the client uses.
     func charge(_ memory: ClientMemory, at now: Instant) {
         var usage = ClientUsage()
-        usage.input = inbox.capacity
+        usage.input = inbox.inputMemoryBytes
         usage.output = output.ownBytes
         usage.shared = output.sharedBytes
         usage.subscriptions = isClosing ? 0 : subscriptionBytes + (session.permit?.byteCount ?? 0)

@@ -107,7 +107,7 @@ final class NATSFrontend {
         client.lastHeard = shard.now
         router.hub.touch(client)
         if client.isHeld {
-            client.inbox.append(contentsOf: bytes)
+            client.inbox.appendInput(bytes)
         } else if client.inbox.isEmpty {
             let used = perform(bytes, client)
             if used < bytes.count { client.inbox.append(contentsOf: bytes[used...]) }

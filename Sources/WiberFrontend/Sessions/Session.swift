@@ -121,7 +121,7 @@ final class Session {
         at now: Instant
     ) {
         var usage = ClientUsage()
-        usage.input = inbox.isEmpty ? 0 : inbox.capacity
+        usage.input = inbox.inputMemoryBytes
         usage.output = out.count + proxyBytes
         usage.subscriptions = subscriptions.count * 128 + waitingSubscriptions * 768
         for index in subscriptions.indices {
@@ -156,11 +156,21 @@ final class Session {
 }
 
 extension [UInt8] {
+    /// The most memory that ``appendInput(_:)`` reserves for this much input, in bytes.
+    ///
+    /// Unlike the array's real capacity, it does not depend on `malloc`, so simulations repeat.
+    var inputMemoryBytes: Int { Self.inputRoom(for: count) }
+
     /// Appends to an incomplete request, without doubling the capacity beyond the longest request.
     mutating func appendInput(_ bytes: UnsafeRawBufferPointer) {
-        let longest = LineLimits.lineLengthMax + (68 << 10)
-        let needed = count + bytes.count
-        if needed > capacity, needed <= longest, capacity * 2 > longest { reserveCapacity(longest) }
+        reserveCapacity(Self.inputRoom(for: count + bytes.count))
         append(contentsOf: bytes)
+    }
+
+    private static func inputRoom(for count: Int) -> Int {
+        guard count > 0 else { return 0 }
+        let longest = LineLimits.lineLengthMax + (68 << 10)
+        let powerOfTwo = 1 << (Int.bitWidth - (count - 1).leadingZeroBitCount)
+        return count <= longest ? Swift.min(powerOfTwo, longest) : powerOfTwo
     }
 }

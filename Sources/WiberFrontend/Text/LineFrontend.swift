@@ -76,11 +76,7 @@ final class LineFrontend {
         else { return }
         sessions[connection]?.inbox = []
         let used = inbox.withUnsafeBytes { parse(connection, $0) }
-        if used == inbox.count {
-            inbox.removeAll(keepingCapacity: inbox.capacity <= 64 << 10)
-        } else {
-            inbox.removeFirst(used)
-        }
+        if used > 0 { inbox = Array(inbox[used...]) }
         sessions[connection]?.inbox = inbox
         // Bound the input that accumulates behind a waiting request.
         if inbox.count > Self.inboxMax { setReading(connection, false) }
@@ -209,7 +205,6 @@ final class LineFrontend {
     func sweep() {
         for connection in sessions.connections {
             guard let session = sessions[connection] else { continue }
-            if session.inbox.isEmpty { session.inbox = [] }  // Frees the spare capacity.
             if let since = session.unwritableSince,
                 shard.now.since(since) > shard.limits.clients.slowReader
             {

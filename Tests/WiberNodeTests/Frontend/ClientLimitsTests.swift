@@ -57,7 +57,7 @@ struct ClientLimitsTests {
 
     @Test func `stalled partial messages are evicted before an active larger one`() {
         let harness = harness { $0.memoryBytes = 300_000 }
-        let stuck = (0..<5).map { _ in nats(harness, "PUB a 30000\r\n" + filler(20_000)) }
+        let stuck = (0..<5).map { _ in nats(harness, "PUB a 30000\r\n" + filler(16_000)) }
         let text = (0..<5).map { _ in harness.connect(to: 0) }
         for client in text { harness.send(client, Array(("PUB news " + filler(25_000)).utf8)) }
         harness.run(for: .seconds(1))

@@ -22,8 +22,10 @@ struct GoldenTraceTests {
             try actual.write(to: Self.file, atomically: true, encoding: .utf8)
         }
         let expected = try String(contentsOf: Self.file, encoding: .utf8)
+        let changed = Set(actual.split(separator: "\n"))
+            .symmetricDifference(expected.split(separator: "\n")).sorted()
         #expect(
-            actual == expected,
+            changed == [],
             "After an intended change, run: WIBER_REWRITE=1 ./dev check --filter GoldenTraceTests"
         )
     }

@@ -111,7 +111,9 @@ package struct NodeRunner: Sendable {
         ready: @escaping @Sendable (NodePorts) -> Void = { _ in }
     ) async throws {
         let data = try DataDirectory(path: directory)
-        defer { data.removeProcessID() }
+        // A hung disk call may still write, so it keeps the directory locked.
+        var isDiskHung = false
+        defer { if isDiskHung { data.removeProcessID() } else { data.release() } }
         try DirectoryRecovery(path: directory).requireFinished()
         let sink = try LogSink(directory: directory + "/logs", format: logFormat, only: logFile)
         defer { sink.flush() }
@@ -147,6 +149,7 @@ package struct NodeRunner: Sendable {
             ready(ports)
             try await node.serve(until: stops)
         } catch {
+            isDiskHung = error is StopError
             // The command prints the error to standard error.
             sink.writeToFile(format.fatalLine("\(error)"))
             throw error

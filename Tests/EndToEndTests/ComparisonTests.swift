@@ -16,22 +16,43 @@ extension EndToEnd {
                 try Data(contentsOf: root.appending(path: "docs/\(page)"))
                     .write(to: folder.appending(path: page))
             }
-            let command = try Command.run(
-                [
-                    root.appending(path: ".venv/bin/python").path, "-B",
-                    root.appending(path: "Tests/EndToEndTests/Clients/comparison/compare.py").path,
-                    "--nodes", "1", "--rounds", "1", "--scale", "0.002",
-                    "--directory", folder.path, "--docs", folder.path,
-                ],
-                environment: ["WIBER_BINARY": try Settings.binary()],
-                within: .seconds(180)
-            )
+            let command = try compare(["--docs", folder.path], in: folder)
             try #require(command.isSuccess, "\(command.errors)")
             for page in pages {
                 let text = try String(contentsOf: folder.appending(path: page), encoding: .utf8)
                 #expect(text.contains("0.002 times the usual load"), "\(page)")
             }
             #expect(files.fileExists(atPath: folder.appending(path: "images/benchmarks.svg").path))
+        }
+
+        @Test(arguments: [
+            (["--rows", "("], "not a regular expression"),
+            (["--directory", "/dev/null"], "Cannot use /dev/null"),
+            (["--rows", "stored-5000"], "/bin/false exited with status 1"),
+        ])
+        func `a mistake is explained`(options: [String], message: String) throws {
+            let files = FileManager.default
+            let folder = files.temporaryDirectory.appending(path: "wiber-comparison-\(UUID())")
+            defer { try? files.removeItem(at: folder) }
+            let command = try compare(options, in: folder, binary: "/bin/false")
+            #expect(!command.isSuccess && command.errors.contains(message), "\(command.errors)")
+        }
+
+        private func compare(
+            _ options: [String],
+            in folder: URL,
+            binary: String? = nil
+        ) throws -> Command {
+            let root = Settings.projectRoot
+            return try Command.run(
+                [
+                    root.appending(path: ".venv/bin/python").path, "-B",
+                    root.appending(path: "Tests/EndToEndTests/Clients/comparison/compare.py").path,
+                    "--nodes", "1", "--rounds", "1", "--scale", "0.002", "--directory", folder.path,
+                ] + options,
+                environment: ["WIBER_BINARY": try binary ?? Settings.binary()],
+                within: .seconds(180)
+            )
         }
     }
 }

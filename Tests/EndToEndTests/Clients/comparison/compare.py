@@ -1,6 +1,7 @@
 """Compare Wiber with nats-server. A run of all rows at full load rewrites the tables in docs/.
 
 Set WIBER_BINARY to measure an existing binary. The exit status is 1 if a row failed to run.
+`./dev bench all` adds the other benchmarks of docs/benchmarks.md.
 """
 
 import argparse
@@ -8,6 +9,7 @@ import json
 import os
 import re
 import resource
+import signal
 import sys
 import time
 from pathlib import Path
@@ -30,7 +32,10 @@ def parse_options():
     add("--render", type=Path, nargs="+", metavar="FILE", help="report saved results; later files replace rows")
     options = parser.parse_args()
     options.directory = options.directory.resolve()
-    options.rows = [row for row in ROWS if re.search(options.rows, row.name)]
+    try:
+        options.rows = [row for row in ROWS if re.search(options.rows, row.name)]
+    except re.error as error:
+        parser.error(f"--rows is not a regular expression: {error}")
     if not options.rows:
         parser.error(f"--rows matches none of {names}")
     if options.rounds < 1 or options.scale <= 0:
@@ -70,6 +75,7 @@ def measure(options):
     note = "" if options.scale == 1 else f"This run had {options.scale:g} times the usual load. "
     results = {"setup": note + describe_setup(options), "scale": options.scale, "rows": {}}
     saved = options.directory / time.strftime("%Y%m%d-%H%M%S.json")
+    print(f"The raw results go to {saved}, next to servers.log.", file=sys.stderr)
     start = time.monotonic()
     for nodes in [options.nodes] if options.nodes else report.SIZES:
         bench = Bench(nodes, options)
@@ -84,7 +90,6 @@ def measure(options):
                 print(f"{time.monotonic() - start:4.0f} s  {row.name}/{nodes}: {outcome}", file=sys.stderr)
         finally:
             bench.stop()
-    print(f"The raw results are in {saved}, next to servers.log.", file=sys.stderr)
     return results
 
 
@@ -109,4 +114,13 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    # Like Ctrl-C, these signals unwind the stack, which deletes the servers' data.
+    for number in signal.SIGTERM, signal.SIGHUP:
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit("Interrupted. The finished rows are saved.")
+    except OSError as error:
+        sys.exit(f"Cannot use {error.filename or 'a file'}: {error.strerror}.")

@@ -99,9 +99,7 @@ class Cluster(contextlib.AbstractContextManager):
                 self.start_wiber(ports)
             else:
                 self.start_nats(ports, syncs=server == "nats-sync")
-            # nats-server ignores requests until it has a meta leader, so the timeout is short.
-            probe = ("$JS.API.STREAM.CREATE.ready", {"name": "ready", "num_replicas": nodes})
-            retry(lambda: self.ask([probe], timeout=0.5))
+            retry(self.probe)
         except BaseException:
             self.__exit__()
             raise
@@ -111,6 +109,13 @@ class Cluster(contextlib.AbstractContextManager):
             process.kill()
             process.wait()
         shutil.rmtree(self.folder)
+
+    def probe(self):
+        for process in self.processes:
+            if process.poll() is not None:
+                raise RuntimeError(f"{process.args[0]} exited with status {process.returncode}. See servers.log")
+        # nats-server ignores requests until it has a meta leader, so the timeout is short.
+        self.ask([("$JS.API.STREAM.CREATE.ready", {"name": "ready", "num_replicas": self.nodes})], timeout=0.5)
 
     def start_wiber(self, ports):
         nodes = [

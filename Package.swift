@@ -9,7 +9,9 @@ let librarySettings: [SwiftSetting] = [
     .treatWarning("DeprecatedDeclaration", as: .warning),
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
+    // Debug builds compile files in batches, and the batch decides which module seems to own a C
+    // struct such as `stat`. The check then rejects correct code.
+    .enableUpcomingFeature("MemberImportVisibility", .when(configuration: .release)),
 ]
 
 // Only this package needs `@testable`. Dependencies compile faster without it.

@@ -109,7 +109,8 @@ public struct Dispatcher {
         restartScan(host)
         inheritDeliveries(mayHaveLostAcks: origin == .failover, host)
         releaseDeadLetters()
-        guard origin == .copy || origin == .failover && configuration.isVolatile else { return }
+        // Even after a handover, a leader may have delivered more than it has logged.
+        guard origin != .created, configuration.isVolatile else { return }
         push?.announcesItself = true
         if Mutant.copyWithoutJump.isOn { return }
         tracker.updateMarks(.soon) { $0.delivered.consumer &+= Self.copyJump }

@@ -63,12 +63,13 @@ struct PushTests {
         #expect(rig.wait(milliseconds: 100).count == 2)
     }
 
-    @Test func `a copy announces a jump in the consumer sequence`() throws {
+    @Test(arguments: [Dispatcher.Origin.copy, .failover, .handover])
+    func `an inherited ordered consumer announces a jump`(origin: Dispatcher.Origin) throws {
         rig.publish("a")
-        create { $0.push.heartbeat = 5 * FakeHost.second }
+        create { ($0.push.heartbeat, $0.isDurable) = (5 * FakeHost.second, false) }
         rig.run()
         try rig.flush()
-        try rig.failOver(.copy)
+        try rig.failOver(origin)
         rig.run()
         let last = ConsumerPosition(consumer: 1 << 32 + 1, stream: Sequence(1))
         #expect(rig.host.statuses == [.heartbeat(last: last, stalledOn: nil)])

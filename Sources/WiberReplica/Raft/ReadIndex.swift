@@ -24,6 +24,9 @@ package final class ReadIndex {
     private let groups: GroupTable
     private let consensus: RaftDriver
 
+    /// The time without a reply after which a request is first sent again.
+    private static let resendDelay = Instant.Span.milliseconds(500)
+
     /// The reads that found no leader, and wait for ``retry()``.
     private var retries: [(group: GroupID, context: UInt64)] = []
     /// The reads of each group, by slot.
@@ -47,6 +50,9 @@ package final class ReadIndex {
         /// `nil` until the leader has confirmed it.
         var index: LogIndex?
         let deadline: Instant
+        /// When to ask the leader again, because a link reset may lose a request or its reply.
+        var resendAt = Instant.distantFuture
+        var resendDelay = ReadIndex.resendDelay
     }
 
     init(_ lower: ReplicaDependencies, _ groups: GroupTable, _ consensus: RaftDriver) {
@@ -171,11 +177,16 @@ package final class ReadIndex {
         }
     }
 
-    /// Fails the reads whose deadline has passed.
+    /// Fails the reads whose deadline has passed, and repeats the requests that got no reply.
     package func expire(_ slot: Int) {
         guard !states[slot].reads.isEmpty else { return }
         for context in states[slot].reads.keys.sorted() {
-            guard let read = states[slot].reads[context], read.deadline < shard.now else {
+            guard let read = states[slot].reads[context] else { continue }
+            guard read.deadline < shard.now else {
+                guard read.index == nil, read.resendAt <= shard.now else { continue }
+                states[slot].reads[context]?.resendAt = .distantFuture
+                states[slot].reads[context]?.resendDelay = read.resendDelay.scaled(by: 2)
+                askLeader(slot, context)
                 continue
             }
             states[slot].reads[context] = nil
@@ -208,8 +219,9 @@ package final class ReadIndex {
         if groups[slot].isLeader {
             consensus.step(slot, .readIndex(context: context))
         } else if let leader = groups[slot].leader, let peerIndex = peers.index(of: leader),
-            peers[peerIndex].openLink != nil
+            peers[peerIndex].openLink != nil, let delay = states[slot].reads[context]?.resendDelay
         {
+            states[slot].reads[context]?.resendAt = shard.now + delay
             links.send(
                 .readIndexRequest(ReadIndexRequest(request: context, group: groups[slot].id)),
                 to: peerIndex

@@ -30,22 +30,22 @@ extension World {
             }
             guard ends.count <= 1 else { return false }
         }
-        return areLimitsKept && restoresInProgress == 0
+        return unkeptLimit == nil && restoresInProgress == 0
             && healthyMachines.allSatisfy { $0.core?.inspector.erasures ?? 0 == 0 }
     }
 
-    /// Whether the topic `keys` has deleted every message that its limits, TTLs and rollups
-    /// require.
-    private var areLimitsKept: Bool {
+    /// The rule for which the topic `keys` has yet to delete a message, or `nil` if there is none.
+    var unkeptLimit: String? {
         guard let machineIndex = leader(of: "keys"), let core = machines[machineIndex].core else {
-            return true
+            return nil
         }
         let hold = core.inspector.keepFrom("keys")
         let isOverdue = history.topics["keys"]?.live.keys.contains { sequence in
             sequence < hold ?? .max && checker.expiry.isOverdue(sequence, of: "keys", at: now)
         }
-        return isOverdue != true && history.isWithin(settings.keysMax, "keys", hold: hold)
-            && history.isRolledUp("keys")
+        if isOverdue == true { return "a TTL" }
+        if !history.isWithin(settings.keysMax, "keys", hold: hold) { return "the subject limit" }
+        return history.isRolledUp("keys") ? nil : "a rollup"
     }
 
     private func view(_ core: ShardCore, _ id: GroupID) -> GroupView? {

@@ -254,10 +254,16 @@ extension World {
 
     private var unsettled: String {
         var parts: [String] = []
+        if let unkeptLimit { parts.append("keys has not applied \(unkeptLimit)") }
+        if restoresInProgress > 0 { parts.append("a restore has not ended") }
         for machine in machines {
             guard let core = machine.core else {
                 parts.append("\(machine.name) is down: \(machine.refusal ?? "")")
                 continue
+            }
+            if core.inspector.erasures > 0 { parts.append("\(machine.name) is still erasing") }
+            if let topic = core.inspector.needlesslyMisplaced {
+                parts.append("\(machine.name) sees \(topic) misplaced")
             }
             for slot in 0..<core.inspector.groupCount {
                 guard let view = core.inspector.view(slot) else { continue }
@@ -268,7 +274,9 @@ extension World {
                 )
             }
         }
-        for client in clients where client.link != nil && !client.pending.isEmpty {
+        for client in clients
+        where client.link != nil && !client.pending.isEmpty && !client.hasOnlyUnknownOutcomes(self)
+        {
             parts.append("\(client.name) waits for \(client.pending.count) replies")
         }
         for client in clients where client.link != nil {

@@ -15,6 +15,22 @@ struct MessageReadTests {
         }
     }
 
+    /// The reset happens this many microseconds after the client has sent its request.
+    @Test(arguments: [0, 100, 200, 400, 800, 1_600] as [UInt64], [false, true])
+    func `a read survives a reset of a link to the leader`(delay: UInt64, isReply: Bool) throws {
+        let harness = NodeHarness.news()
+        #expect(harness.publish(node: 0, "news", "one") == 1)
+        let leader = try #require(harness.leader("news"))
+        let follower = (leader + 1) % 3
+        let client = harness.connect(to: follower)
+        harness.run(for: .seconds(2))
+        harness.ask(client, "HISTORY news")
+        harness.run(for: .init(nanoseconds: delay * 1_000))
+        harness.resetLinks(from: isReply ? leader : follower, to: isReply ? follower : leader)
+        let reply = try #require(harness.answers(client).last)
+        #expect(reply.hasPrefix("OK {"))
+    }
+
     @Test(arguments: 0..<3)
     func `a message has the format of HISTORY, from memory and from disk`(nodeIndex: Int) {
         let harness = NodeHarness.news()

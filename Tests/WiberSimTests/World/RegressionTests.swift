@@ -15,6 +15,16 @@ struct RegressionTests {
 
     static let all = [
         Regression(
+            seed: 1_798_397_936_144,
+            scenario: .consumers,
+            name: "a request for a read index was lost with its link"
+        ),
+        Regression(
+            seed: 1_798_398_048_030,
+            scenario: .queues,
+            name: "an ordered consumer used its sequences again after a handover"
+        ),
+        Regression(
             seed: 500_014_316,
             scenario: .nodes,
             name: "an undiagnosed violation in an earlier version"

@@ -51,7 +51,9 @@ package final class ReadIndex {
         var index: LogIndex?
         let deadline: Instant
         /// When to ask the leader again, because a link reset may lose a request or its reply.
-        var resendAt = Instant.distantFuture
+        ///
+        /// It is `nil` unless the read waits for another node, so that Raft never gets it twice.
+        var resendAt: Instant?
         var resendDelay = ReadIndex.resendDelay
     }
 
@@ -109,7 +111,8 @@ package final class ReadIndex {
         guard let slot = groups.slotOfGroup[reply.group] else { return }
         if let index = reply.index {
             confirmed(slot, reply.request, index)
-        } else if states[slot].reads[reply.request] != nil {
+        } else if states[slot].reads[reply.request]?.resendAt != nil {
+            states[slot].reads[reply.request]?.resendAt = nil
             retries.append((reply.group, reply.request))
         }
     }
@@ -158,6 +161,7 @@ package final class ReadIndex {
             let newContext = shard.token()
             states[slot].reads[context] = nil
             states[slot].reads[newContext] = read
+            states[slot].reads[newContext]?.resendAt = nil
             retries.append((groups[slot].id, newContext))
             shard.requestSweep()
         }
@@ -183,8 +187,8 @@ package final class ReadIndex {
         for context in states[slot].reads.keys.sorted() {
             guard let read = states[slot].reads[context] else { continue }
             guard read.deadline < shard.now else {
-                guard read.index == nil, read.resendAt <= shard.now else { continue }
-                states[slot].reads[context]?.resendAt = .distantFuture
+                guard read.index == nil, let due = read.resendAt, due <= shard.now else { continue }
+                states[slot].reads[context]?.resendAt = nil
                 states[slot].reads[context]?.resendDelay = read.resendDelay.scaled(by: 2)
                 askLeader(slot, context)
                 continue

@@ -35,6 +35,11 @@ extension EndToEnd {
                 return segments(leader).allSatisfy { !$0.hasSuffix("-00000000000000000001.seg") }
             }
             try away.startAndWait(within: .seconds(60))
+            // Until then, the node relays reads, and only seems to have the messages.
+            try eventually("the snapshot is installed", within: .seconds(60)) {
+                let metrics = try HTTP.get("/metrics", port: away.httpPort, at: away.site).text
+                return (1...9).contains { metrics.contains("snapshots_installed_total \($0)") }
+            }
             let expected = try leader.topic("moving")
             try eventually("\(away.id) has what the others have", within: .seconds(60)) {
                 let own = try away.topic("moving")
@@ -54,11 +59,11 @@ extension EndToEnd {
                 try away.topic("moving").firstSequence == expected.firstSequence
             }
             // Each snapshot gets a subdirectory. Retention may have made a second one necessary.
-            let files = segments(away)
-            #expect(
-                ["/1/", "/2/"].contains { snapshot in files.allSatisfy { $0.contains(snapshot) } },
-                "\(files)\n\(away.logTail)"
-            )
+            #expect(segments(away).allSatisfy { $0.contains("/1/") || $0.contains("/2/") })
+            try eventually("only one snapshot is left") {
+                let files = segments(away)
+                return ["/1/", "/2/"].contains { name in files.allSatisfy { $0.contains(name) } }
+            }
         }
     }
 }

@@ -11,6 +11,7 @@ package final class ShardContext {
     /// Computes the digests for deduplication.
     package let digester: Digester
     package let clock: NodeClock
+    package let work: WorkMeter
     /// The monotonic time at which the shard was created.
     package let startedAt: Instant
     /// The `server_id` that clients see, which is the fingerprint of the store ID.
@@ -57,6 +58,7 @@ package final class ShardContext {
         self.time = time
         now = time.now
         clock = NodeClock(settings: configuration.clock, time: time)
+        work = WorkMeter(budget: limits.turnWork)
         startedAt = time.now
         random = RandomSource(seed: seed)
         selfID = superblock.clusterID == .zero ? configuration.nodeID : superblock.nodeID

@@ -173,7 +173,7 @@ public final class ShardCore {
         at time: ShardTime
     ) {
         shard.setTime(time)
-        if frontend.receive(bytes, on: connection) {
+        if shard.work.perform(.clients, { frontend.receive(bytes, on: connection) }) {
             shard.markPendingWork()
         } else {
             transport.links.receive(bytes, on: connection)
@@ -194,16 +194,18 @@ public final class ShardCore {
     public func endTurn(at time: ShardTime, effects: inout [ShardEffect]) {
         shard.setTime(time)
         shard.clearPendingWork()
-        sweeper.runTimers()
+        shard.work.perform(.sweep) { sweeper.runTimers() }
         frontend.resumeLeftovers()
         consumers.beginTurn()
         var rounds = 0
         while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
             rounds += 1
-            for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
-            consumers.run()
+            shard.work.perform(.topics) {
+                for slot in replicas.groups.takeDirty() { endTurn(of: slot) }
+            }
+            shard.work.perform(.deliveries) { consumers.run() }
             broker.internalPublisher.flush()
-            frontend.flushSessions()
+            shard.work.perform(.clients) { frontend.flushSessions() }
         }
         consumers.endTurn()
         transport.clients.rotateTouched()
@@ -213,6 +215,7 @@ public final class ShardCore {
         transport.links.flush()
         storage.log.updateSealDeadline()
         turnCount += 1
+        shard.work.renew()
         shard.takeEffects(into: &effects)
     }
 
@@ -246,7 +249,7 @@ public final class ShardCore {
         consumers.endTurn(of: slot)
         copies.endTurn(of: slot)
         broker.endTurn(of: slot)
-        jetStream.leader.endTurn(of: slot)
+        shard.work.perform(.requests) { jetStream.leader.endTurn(of: slot) }
         frontend.subscriptions.deliver(slot)
     }
 

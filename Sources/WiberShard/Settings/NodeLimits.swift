@@ -7,6 +7,10 @@ public struct NodeLimits: Sendable {
     /// When ``clients`` was last reloaded; `nil` if it never was.
     package var reloadedAt: Instant?
 
+    /// The work after which an activity yields until the next turn, in bytes copied or their
+    /// equivalent.
+    public var turnWork = 8 << 20
+
     // MARK: Publishing and reading
 
     /// Bytes of one topic's publishes that may wait for its leader.

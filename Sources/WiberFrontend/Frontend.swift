@@ -19,6 +19,7 @@ package final class Frontend {
     private let shard: ShardContext
     private let clients: ClientTable
     private let groups: GroupTable
+    private let consumers: ConsumerService
 
     package let sessions: SessionTable
     package let router: NATSRouter
@@ -65,6 +66,7 @@ package final class Frontend {
         self.shard = shard
         clients = transport.clients
         groups = replicas.groups
+        self.consumers = consumers
         sessions = SessionTable(lower)
         router = NATSRouter(lower, sessions, seed: seed)
         outlet = NATSOutlet(lower, sessions, router)
@@ -77,7 +79,7 @@ package final class Frontend {
         history = HistoryReader(lower, sessions, proxy, meter)
         listing = TopicListing(lower, subscriptions)
         requests = LineRequests(lower, sessions, router, subscriptions, proxy, history, listing)
-        lines = LineFrontend(lower, sessions, router, nats, meter, requests)
+        lines = LineFrontend(lower, sessions, nats, meter, requests)
         jetStreamMonitor = JetStreamMonitor(lower)
         monitor = NATSMonitor(lower, sessions, router, announcer, jetStreamMonitor)
         gate = Gatekeeper(lower, sessions)
@@ -215,14 +217,23 @@ package final class Frontend {
 
     // MARK: Turns
 
-    /// Continues with routed messages and stale subscriptions that the last turn left over.
+    /// Continues with the messages, subscriptions and input that the last turn left over.
     package func resumeLeftovers() {
+        if outlet.sendPostponed() { consumers.connectionBecameWritable() }
         router.deliverWaiting()
-        router.hub.removeStale()
+        if router.hub.hasStale { shard.work.perform(.cleanup) { router.hub.removeStale() } }
+        history.resumeYielded()
+        sessions.input.resumeWaiting { session in
+            if sessions[session.connection] != nil { flush(session) }
+        }
     }
 
-    /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
-    package var hasLeftovers: Bool { router.hub.hasWaiting || router.hub.hasStale }
+    /// Whether ``resumeLeftovers()`` or ``endTurn()`` has work, so that the next turn should start
+    /// at once.
+    package var hasLeftovers: Bool {
+        router.hub.hasWaiting || router.hub.hasStale || router.hub.hasPostponedOutput
+            || !router.postponed.isEmpty || sessions.input.hasWaiting || history.hasYielded
+    }
 
     /// Whether so much output is waiting that the turn should end before more input is taken.
     package var hasMuchToSend: Bool {
@@ -237,11 +248,15 @@ package final class Frontend {
         for connection in clients.takeTouched() {
             guard let session = sessions[connection] else { continue }
             session.channel.isTouched = false
-            if let client = router.hub.clients[connection] {
-                nats.acknowledgeStored(client)
-            } else {
-                lines.flush(session)
-            }
+            flush(session)
+        }
+    }
+
+    private func flush(_ session: Session) {
+        if let client = router.hub.clients[session.connection] {
+            nats.acknowledgeStored(client)
+        } else {
+            lines.flush(session)
         }
     }
 
@@ -297,9 +312,7 @@ package final class Frontend {
     private func shedClients() {
         guard sessions.clientMemory.isExceeded else { return }
         let victims = sessions.victims()
-        let events = sessions.clientMemory.report(victims) {
-            router.hub.clients[$0.connection]?.label ?? $0.address
-        }
+        let events = sessions.clientMemory.report(victims) { label(of: $0.connection) ?? "" }
         for event in events { shard.emit(.trace(event)) }
         for session in victims {
             if let client = router.hub.clients[session.connection] {
@@ -358,6 +371,11 @@ package final class Frontend {
     }
 
     // MARK: Status
+
+    /// A client's address and name, for the log; `nil` if the connection is not a client's.
+    package func label(of connection: ConnectionID) -> String? {
+        router.hub.clients[connection]?.label ?? sessions[connection]?.address
+    }
 
     /// Whether a NATS client has a publish that is not answered yet.
     package var owesNATSReplies: Bool { router.hub.owesReplies }

@@ -19,6 +19,9 @@ struct APIRequest {
     /// Messages from this sequence on were published after the request.
     var horizon = Sequence.zero
 
+    /// An estimate of the memory that the request uses while it waits, in bytes.
+    var byteCount: Int { 512 + 2 * (reply?.count ?? 0) + filter.utf8.count + payload.count }
+
     init(_ subject: JetStreamSubject, _ message: NATSPublish) {
         endpoint = subject.endpoint
         stream = String(decoding: subject.stream, as: UTF8.self)

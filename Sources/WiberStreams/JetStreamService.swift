@@ -38,7 +38,7 @@ package final class JetStreamService {
             output: consumers.output
         )
         gateway = APIGateway(lower)
-        responder = Responder(lower.output, gateway)
+        responder = Responder(shard, lower.output, gateway)
         streams = StreamAPI(lower, responder)
         pulls = RememberedPulls(lower)
         leader = LeaderRequests(lower, responder, streams, ConsumerAPI(lower, responder))
@@ -51,6 +51,15 @@ package final class JetStreamService {
     package var requestCounts: (total: UInt64, errors: UInt64) {
         (responder.requestCount, responder.errorCount)
     }
+
+    /// Continues with the requests and responses that the last turn left over.
+    package func resumeLeftovers() {
+        responder.scheduler.resume()
+        leader.resumeYielded()
+    }
+
+    /// Whether ``resumeLeftovers()`` has work, so that the next turn should start at once.
+    package var hasLeftovers: Bool { responder.scheduler.hasWork || leader.hasYielded }
 
     /// Whether a request waits for the next sweep.
     package var isBusy: Bool { streams.isBusy }
@@ -65,7 +74,7 @@ package final class JetStreamService {
 
     /// The current length and the limit of each bounded queue.
     package var queueLimits: [QueueLimit] {
-        streams.queueLimits + leader.queueLimits + router.queueLimits
+        streams.queueLimits + leader.queueLimits + router.queueLimits + responder.scheduler.queueLimits
     }
 
     package var metrics: [Metric] {

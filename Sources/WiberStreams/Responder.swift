@@ -1,30 +1,47 @@
 import WiberConsumer
 import WiberDelivery
 import WiberJetStream
+import WiberShard
 import WiberWire
 
 /// Sends the responses of the JetStream API, and counts them.
 final class Responder {
     private let output: ClientOutput
     private let gateway: APIGateway
+    private let work: WorkMeter
+    /// Gives the large responses their turn.
+    let scheduler: ResponseScheduler
 
     /// The number of requests that this node has answered.
     private(set) var requestCount: UInt64 = 0
     /// The number of those that ended with an error.
     private(set) var errorCount: UInt64 = 0
 
-    init(_ output: ClientOutput, _ gateway: APIGateway) {
+    init(_ shard: ShardContext, _ output: ClientOutput, _ gateway: APIGateway) {
+        work = shard.work
+        scheduler = ResponseScheduler(shard)
         self.output = output
         self.gateway = gateway
     }
 
     /// Answers a request with the fields that `body` writes.
     func respond(to request: APIRequest, _ body: (inout JSONWriter) -> Void) {
-        respond(to: request, json: APIResponse.success(request.endpoint, body))
+        respond(to: request, json: encode(request, body))
+    }
+
+    /// Returns a complete response with the fields that `body` writes, and charges it to the turn.
+    func encode(_ request: APIRequest, _ body: (inout JSONWriter) -> Void) -> [UInt8] {
+        let json = APIResponse.success(request.endpoint, body)
+        work.charge(formatted: json.count)
+        return json
     }
 
     /// Answers a request with a complete response.
     func respond(to request: APIRequest, json: [UInt8]) {
+        // The limit also applies to local clients, so that all nodes answer alike.
+        guard json.count <= RoutedMessage.bodyBytesMax else {
+            return fail(request, .responseTooLarge(json.count))
+        }
         requestCount += 1
         send(json, to: request.reply)
     }
@@ -38,7 +55,9 @@ final class Responder {
     func fail(_ endpoint: Endpoint?, reply: [UInt8]?, _ error: APIError) {
         requestCount += 1
         errorCount += 1
-        send(APIResponse.failure(endpoint, error), to: reply)
+        let json = APIResponse.failure(endpoint, error)
+        work.charge(formatted: json.count)
+        send(json, to: reply)
     }
 
     /// Refuses a request with `error`, or a pull or a direct get with `status`.
@@ -90,5 +109,16 @@ final class Responder {
     private func send(_ json: [UInt8], to reply: [UInt8]?) {
         guard let reply, !gateway.takeResponse(json, to: reply) else { return }
         output.send(payload: json, to: reply)
+    }
+}
+
+extension APIError {
+    fileprivate static func responseTooLarge(_ size: Int) -> APIError {
+        APIError(
+            500,
+            10_023,
+            "insufficient resources: the response has \(size) bytes, and the limit is"
+                + " \(RoutedMessage.bodyBytesMax). Shorten the metadata, or ask for fewer details."
+        )
     }
 }

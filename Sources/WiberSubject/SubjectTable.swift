@@ -17,6 +17,9 @@ public struct SubjectTable: Sendable {
     private var wildcards: WildcardTrie
     private var cache: MatchCache
 
+    /// The steps of all operations since the last call of ``takeSteps()``.
+    private var steps = 0
+
     /// The number of subscriptions.
     public private(set) var count = 0
     /// The number of matches that the cache answered.
@@ -104,12 +107,42 @@ public struct SubjectTable: Sendable {
         return only.id
     }
 
-    private func gather(_ subject: UnsafeRawBufferPointer, _ hashed: UInt64) -> SubjectMatches {
+    /// Returns whether finding the matches of `subject` and serving them takes at most `most` steps.
+    ///
+    /// The answer costs no more than that, and does not depend on the cache.
+    public func isNarrow(_ subject: UnsafeRawBufferPointer, most: Int) -> Bool {
+        var left = most
+        if let number = literals.find(subject, hash(subject)) {
+            left -= literals[number].weight(most: left)
+        }
+        wildcards.walk(subject) { members in
+            left -= 1 + members.weight(most: left)
+            return left >= 0
+        }
+        return left >= 0
+    }
+
+    /// Returns the work that the table has done since the last call, in lookups or their equivalent.
+    ///
+    /// Operations that take constant time are not counted.
+    public mutating func takeSteps() -> Int {
+        defer { steps = 0 }
+        return steps
+    }
+
+    private mutating func gather(
+        _ subject: UnsafeRawBufferPointer,
+        _ hashed: UInt64
+    ) -> SubjectMatches {
         var collector = MatchCollector()
         if let number = literals.find(subject, hashed) { collector.add(literals[number]) }
         if !wildcards.isEmpty, !Subject.hasEmptyToken(subject) {
-            wildcards.match(subject, into: &collector)
+            wildcards.walk(subject) { members in
+                collector.add(members)
+                return true
+            }
         }
+        steps &+= collector.steps
         return collector.finish()
     }
 
@@ -125,6 +158,7 @@ public struct SubjectTable: Sendable {
         let hashed = hash(subject)
         cache.drop(subject, hashed)
         if let number = literals.find(subject, hashed) {
+            steps &+= literals[number].stepsOfChange(queue: queue)
             return literals[number].insert(id, queue: queue)
         }
         var members = Members.none
@@ -141,6 +175,7 @@ public struct SubjectTable: Sendable {
         let hashed = hash(subject)
         guard let number = literals.find(subject, hashed) else { return false }
         cache.drop(subject, hashed)
+        steps &+= literals[number].stepsOfChange(queue: queue)
         let isRemoved = literals[number].remove(id, queue: queue)
         if literals[number].isEmpty { literals.remove(number) }
         return isRemoved
@@ -151,7 +186,7 @@ public struct SubjectTable: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
-        cache.drop(matching: pattern)
+        steps &+= cache.drop(matching: pattern) + wildcards.stepsOfChange(pattern, queue: queue)
         return wildcards.insert(id, pattern, queue: queue)
     }
 
@@ -160,7 +195,7 @@ public struct SubjectTable: Sendable {
         _ pattern: UnsafeRawBufferPointer,
         queue: [UInt8]?
     ) -> Bool {
-        cache.drop(matching: pattern)
+        steps &+= cache.drop(matching: pattern) + wildcards.stepsOfChange(pattern, queue: queue)
         return wildcards.remove(id, pattern, queue: queue)
     }
 }

@@ -35,9 +35,7 @@ extension Publisher {
 
     /// Adds a request to the topic's outbox, even if this node could perform it now.
     package func enqueue(request: NATSPublish, _ slot: Int) {
-        var body = MessageBody(payload: request.payload)
-        (body.subject, body.id, body.headers) = (request.subject, request.reply, request.headers)
-        guard !groups[slot].isLost, enqueueUntracked(body, isRequest: true, slot) else {
+        guard !groups[slot].isLost, enqueueUntracked(request.body, isRequest: true, slot) else {
             requestHandler?.refuse(request, isTopicDeleted: false)
             return
         }
@@ -55,11 +53,30 @@ extension Publisher {
     }
 
     /// Performs a batch of requests on the leader.
+    ///
+    /// The requests that do not fit into the turn return to the front of the outbox.
     func perform(requests batch: PublishBatch, _ slot: Int) {
         if case .peer(let node, let request) = batch.target {
             commits.sendForwardReply(to: node, request, .stored, "", [])
         }
-        batch.visitRequests { requestHandler?.perform($0, slot) }
+        var rest = PublishBatch(order: batch.order, since: shard.now)
+        (rest.isRequests, rest.wasSent) = (true, true)
+        var isFirst = true
+        batch.visitRequests { request in
+            guard isFirst || rest.count == 0 && !shard.work.isExhausted else {
+                return rest.append(request.body, connection: Self.noConnection, ticket: 0)
+            }
+            isFirst = false
+            shard.work.charge(bytes: request.payload.count + 4 * WorkMeter.step)
+            requestHandler?.perform(request, slot)
+        }
+        guard rest.count > 0 else { return }
+        let state = states[slot]
+        var batches = [rest]
+        while let later = state.outbox.popFirst() { batches.append(later) }
+        for waiting in batches { state.outbox.append(waiting) }
+        state.outboxBytes += rest.byteCount
+        shard.work.charge(bytes: rest.byteCount + (rest.count + batches.count) * WorkMeter.step)
     }
 
     /// Refuses a batch of requests that no leader has performed.
@@ -76,6 +93,15 @@ extension Publisher {
         state.outboxBytes += length
         groups.markDirty(slot)
         return true
+    }
+}
+
+extension NATSPublish {
+    /// The request in the form in which it waits in an outbox.
+    fileprivate var body: MessageBody {
+        var body = MessageBody(payload: payload)
+        (body.subject, body.id, body.headers) = (subject, reply, headers)
+        return body
     }
 }
 

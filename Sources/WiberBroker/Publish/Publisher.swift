@@ -232,7 +232,10 @@ package final class Publisher {
 
     /// Admits, refuses or forwards batches in order, until one has to wait.
     private func drainOutbox(_ slot: Int) {
+        let before = shard.work.used
         while let batch = states[slot].outbox.first {
+            // Each topic makes some progress in every turn.
+            if shard.work.isExhausted, shard.work.used > before { return groups.markDirty(slot) }
             let outstanding = states[slot].outstandingForwards
             if batch.isRequests, mayPerformRequests(slot), outstanding == 0 {
                 popOutbox(slot)
@@ -240,6 +243,7 @@ package final class Publisher {
             } else if !batch.isRequests, admission.mayAdmit(slot), outstanding == 0 {
                 if admission.awaitsIndex(slot, batch) { return }
                 popOutbox(slot)
+                shard.work.charge(bytes: 2 * batch.byteCount + batch.count * WorkMeter.step)
                 admission.admit(slot, batch)
             } else if !batch.isRequests, refusesForFullDisk(slot) {
                 popOutbox(slot)

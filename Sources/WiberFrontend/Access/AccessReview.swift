@@ -48,7 +48,7 @@ final class AccessReview {
             if let client = router.hub.clients[connection] {
                 router.removeForbiddenSubscriptions(of: client)
             } else {
-                reviewSubscriptions(of: session)
+                review(session.subscribedTopics, of: session)
             }
         }
     }
@@ -57,15 +57,24 @@ final class AccessReview {
     func topicsChanged() {
         guard sessions.policy.isEnabled else { return }
         let readers = sessions.values.filter { $0.permit != nil && !$0.subscribedTopics.isEmpty }
+        // Connections with the same permissions share their verdicts, so that each topic is checked
+        // once for each user.
+        var allowed: [(permissions: Permissions, topics: Set<GroupID>)] = []
         for session in readers.sorted(by: { $0.connection.rawValue < $1.connection.rawValue }) {
-            reviewSubscriptions(of: session)
+            guard let permissions = session.permit?.permissions else { continue }
+            let index = allowed.firstIndex { $0.permissions == permissions } ?? allowed.count
+            if index == allowed.count { allowed.append((permissions, [])) }
+            let topics = session.subscribedTopics.subtracting(allowed[index].topics)
+            if review(topics, of: session) { allowed[index].topics.formUnion(topics) }
         }
     }
 
-    private func reviewSubscriptions(of session: Session) {
-        guard let permissions = session.permit?.permissions else { return }
+    /// Disconnects a client unless it may read these topics, and returns whether it may.
+    @discardableResult
+    private func review(_ topics: Set<GroupID>, of session: Session) -> Bool {
+        guard let permissions = session.permit?.permissions else { return true }
         do {
-            for group in session.subscribedTopics.sorted() {
+            for group in topics.sorted() {
                 guard let slot = groups.slotOfGroup[group] else { continue }
                 try TopicAccess(permissions, groups)
                     .checkSubscription(to: groups[slot].configuration.name)
@@ -73,7 +82,9 @@ final class AccessReview {
         } catch {
             sessions.accessLog.denied(session, error.text)
             close(session, .forbidden, error.text)
+            return false
         }
+        return true
     }
 
     private func revoke(_ session: Session) {

@@ -57,6 +57,8 @@ package final class TopicListing {
         json.array(matches.dropFirst(max(0, offset)).prefix(max(0, limit))) { json, match in
             status(match.slot).write(into: &json)
         }
+        shard.work.charge(steps: 8 * groups.count)
+        shard.work.charge(formatted: json.bytes.count)
         return (json.bytes, matches.count)
     }
 
@@ -84,6 +86,7 @@ package final class TopicListing {
         guard let slot = groups.slotOfName[Array(name.utf8)] else { return nil }
         var json = JSONWriter()
         status(slot).write(into: &json)
+        shard.work.charge(formatted: json.bytes.count)
         return json.bytes
     }
 

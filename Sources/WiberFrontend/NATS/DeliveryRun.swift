@@ -41,7 +41,8 @@ struct DeliveryRun {
 
     private mutating func begin(_ target: [UInt8], _ router: NATSRouter) {
         self.target = target
-        let matches = target.withUnsafeBytes { router.hub.table.match($0) }
+        guard !target.withUnsafeBytes(router.mustPostpone) else { return }
+        let matches = target.withUnsafeBytes { router.hub.match($0) }
         guard matches.queues.isEmpty, matches.plain.count == 1,
             let found = router.runReceiver(matches.plain[0], of: nil)
         else { return }

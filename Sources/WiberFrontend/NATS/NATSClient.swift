@@ -36,6 +36,8 @@ final class NATSClient {
     /// Whether reading is paused because a peer link is full or a subscriber is falling behind.
     var isStalled = false
     var isTouched = false
+    /// Whether the output waits for a later turn, because too many clients have some.
+    var isOutputPostponed = false
     var hasInputEnded = false
     /// Whether the connection is closing, so that nothing more is read or delivered.
     var isClosing = false

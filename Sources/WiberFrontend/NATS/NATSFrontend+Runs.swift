@@ -22,7 +22,7 @@ extension NATSFrontend {
         guard previous.headers == nil, !client.options.isVerbose, client.session.permit == nil,
             isOrdinary(previous.subject, client)
         else { return 0 }
-        let matches = router.hub.table.match(previous.subject)
+        let matches = router.hub.match(previous.subject)
         guard matches.queues.isEmpty, matches.plain.count <= Self.runMax.receivers else { return 0 }
         if matches.plain.count == 1, case .topic(let group)? = router.hub[matches.plain[0]]?.target
         {

@@ -148,7 +148,7 @@ extension NATSFrontend {
     /// - Returns: Whether the message was routed to a congested peer link.
     private func send(_ payload: [UInt8], to subject: UnsafeRawBufferPointer) -> Bool {
         payload.withUnsafeBytes {
-            router.route(NATSPublish(subject: subject, payload: $0), from: nil).hitCongestedLink
+            router.routeOwn(NATSPublish(subject: subject, payload: $0)).hitCongestedLink
         }
     }
 }

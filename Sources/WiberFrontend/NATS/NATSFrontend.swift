@@ -29,6 +29,13 @@ final class NATSFrontend {
 
     /// The bytes that are copied to complete an operation; most operations are shorter.
     private static let joinedBytesMax = 4 << 10
+    /// The turn's output is limited to this many budgets, because the kernel's copies are fast.
+    private static let outputBudgets = 4
+    /// The cost of one write to a socket, in bytes of output.
+    private static let writeCost = 8 << 10
+
+    /// When the output was last sent.
+    private var flushedAt = Instant.zero
 
     init(
         _ lower: FrontendDependencies,
@@ -82,8 +89,7 @@ final class NATSFrontend {
     /// requests.
     func inputEnded(_ client: NATSClient) {
         client.hasInputEnded = true
-        let ids = client.subscriptions.values.filter { router.hub[$0]?.interest.queue != nil }
-        for id in ids.sorted(by: >) { router.hub.remove(id) }
+        router.hub.end(client.subscriptions.values.filter { router.hub[$0]?.interest.queue != nil })
         router.hub.touch(client)
     }
 
@@ -126,14 +132,12 @@ final class NATSFrontend {
 
     /// Resumes processing the input of a held client, unless it must still wait.
     func release(_ client: NATSClient) {
-        guard client.isHeld, !client.isClosing, !topicSync.holdsRequests else { return }
-        // Wait until the output of this turn has been sent.
-        guard router.hub.pendingBytes < router.hub.turnBytes else {
-            return clients.touch(client.connection)
-        }
+        guard client.isHeld, !client.isClosing, !client.session.hasYielded, !topicSync.holdsRequests
+        else { return }
         client.isHeld = false
-        if !client.isStalled { shard.emit(.setReading(client.connection, true)) }
         performInbox(client)
+        guard !client.isHeld, !client.isStalled, !client.isClosing else { return }
+        shard.emit(.setReading(client.connection, true))
     }
 
     /// Handles bytes that continue an incomplete operation.
@@ -180,7 +184,13 @@ final class NATSFrontend {
                     hold(client)
                     return offset
                 }
+                if sessions.input.mustYield, !operation.isKeepAlive {
+                    sessions.input.yield(client.session)
+                    hold(client)
+                    return offset
+                }
                 offset += consumed
+                shard.work.charge(bytes: consumed + WorkMeter.step)
                 perform(operation, client)
                 if case .publish(let publish) = operation, nextRun <= offset, offset < bytes.count,
                     !client.isHeld, !client.isClosing, topicSync.unconfirmedTopics == nil
@@ -191,12 +201,9 @@ final class NATSFrontend {
                         client
                     )
                     offset += used
+                    shard.work.charge(bytes: 2 * used)
                     // Input that has no runs should not pay for an attempt after each message.
                     if used == 0 { nextRun = offset + 4 << 10 }
-                }
-                if router.hub.pendingBytes >= router.hub.turnBytes {
-                    hold(client)
-                    clients.touch(client.connection)
                 }
             case .failed(let failure): fail(client, failure)
             }
@@ -227,6 +234,7 @@ final class NATSFrontend {
             announcer.update(client)
         case .pong: client.ping.didReceivePong(at: shard.now)
         case .connect(let json):
+            shard.work.charge(formatted: json.count)
             do throws(NATSFailure) {
                 // Update a copy. An update in place would add an exclusivity check to each publish.
                 var options = client.options
@@ -257,6 +265,8 @@ final class NATSFrontend {
 
     private func publish(_ publish: NATSPublish, _ client: NATSClient) {
         didReceive(1, bytes: publish.payload.count + (publish.headers?.count ?? 0), from: client)
+        // Headers are searched several times.
+        shard.work.charge(bytes: 8 * (publish.headers?.count ?? 0))
         if client.options.isPedantic, !Subject.isLiteral(publish.subject) {
             // This is only a warning: the message is still published and acknowledged.
             NATSWriter.error("Invalid Publish Subject", into: &client.output.tail)
@@ -335,18 +345,33 @@ final class NATSFrontend {
 
     /// Sends the output of this turn.
     ///
-    /// An unwritable client keeps its output until it is writable.
+    /// An unwritable client keeps its output until it is writable. If there is too much for one
+    /// turn, the remaining clients come first in the next one.
     func flush() {
         router.hub.pendingBytes = 0
-        router.hub.turnBytes = NATSHub.turnBytesMax
         announcer.announce()
         guard !router.hub.touched.isEmpty else { return }
         let touched = router.hub.touched
         router.hub.touched.removeAll(keepingCapacity: true)
+        var budget = Self.outputBudgets * shard.work.budget
         for client in touched {
+            // A short reply, such as PONG, does not wait for the messages of other clients.
+            let isReply = client.lastHeard >= flushedAt && client.output.count < Self.writeCost
+            let size = client.unwritableSince == nil ? client.output.count : 0
+            client.isOutputPostponed = budget <= 0 && size > 0 && !isReply
+            guard !client.isOutputPostponed else {
+                router.hub.touched.append(client)
+                client.charge(sessions.clientMemory, at: shard.now)
+                continue
+            }
+            if size > 0 { budget -= size + Self.writeCost }
             client.isTouched = false
             flush(client)
         }
+        flushedAt = shard.now
+        let hadPostponedOutput = router.hub.hasPostponedOutput
+        router.hub.hasPostponedOutput = router.hub.touched.contains(where: \.isOutputPostponed)
+        if hadPostponedOutput { router.resumeStalled() }
     }
 
     private func flush(_ client: NATSClient) {
@@ -395,5 +420,15 @@ final class NATSFrontend {
         client.output.tail.appendLiteral("PING\r\n")
         client.ping.didSendPing(at: shard.now)
         router.hub.touch(client)
+    }
+}
+
+extension NATSOperation {
+    /// Whether the operation only shows that the connection is alive, and costs almost nothing.
+    fileprivate var isKeepAlive: Bool {
+        switch self {
+        case .ping, .pong: true
+        case .publish, .subscribe, .unsubscribe, .connect, .ignored: false
+        }
     }
 }

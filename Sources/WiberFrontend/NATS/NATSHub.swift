@@ -7,13 +7,6 @@ import WiberWire
 
 /// The NATS clients of this node, and the subscriptions of clients, other nodes and topics.
 struct NATSHub {
-    /// The output at which a turn stops taking input, in bytes.
-    ///
-    /// Without this limit, fan-out to thousands of clients could fill the memory within one turn.
-    static let turnBytesMax = 8 << 20
-    /// The maximum number of subscriptions that are removed at once.
-    static let removalBatchSize = 4_096
-
     var clients: [ConnectionID: NATSClient] = [:]
     /// The clients to flush at the end of the turn.
     var touched: [NATSClient] = []
@@ -22,6 +15,7 @@ struct NATSHub {
     /// Text-protocol clients that are paused because a peer link is full.
     var stalledSessions: [ConnectionID] = []
 
+    private let work: WorkMeter
     var table: SubjectTable
     /// Indexed by `SubscriptionID`; unused entries are `nil`.
     private var subscriptions: ContiguousArray<NATSSubscription?> = []
@@ -53,13 +47,8 @@ struct NATSHub {
 
     /// An estimate of the output that this turn has produced for clients, in bytes.
     var pendingBytes = 0
-    /// The limit on ``pendingBytes`` for input from clients in this turn.
-    ///
-    /// It is raised by the output for waiting routed messages, so that other nodes cannot starve
-    /// local publishers.
-    var turnBytes = NATSHub.turnBytesMax
-    /// The payload of the message being delivered, if it is large and has several receivers.
-    var sharedPayload: SharedPayload?
+    /// Whether the last turn could not write the output of all clients.
+    var hasPostponedOutput = false
 
     /// The core messages on their way to and from one other node.
     struct Route {
@@ -68,6 +57,10 @@ struct NATSHub {
         /// The offset of the first undelivered message in the oldest waiting frame.
         var waitingOffset = 0
         var waitingBytes = 0
+        /// Whether this node has asked the other one to pause its publishers.
+        var hasAskedForPause = false
+        /// Whether the other node has asked this one to pause its publishers.
+        var isBehind = false
         /// Encoded messages that are sent at the end of the turn.
         var out: [UInt8] = []
         /// Whether the message being routed matches a plain subscription of the node.
@@ -82,7 +75,8 @@ struct NATSHub {
     /// Creates an empty hub.
     ///
     /// If `isAlone`, the node can have no peers and tracks no interest changes.
-    init(seed: UInt64, isAlone: Bool) {
+    init(seed: UInt64, isAlone: Bool, work: WorkMeter) {
+        self.work = work
         table = SubjectTable(seed: seed)
         self.isAlone = isAlone
     }
@@ -105,9 +99,17 @@ struct NATSHub {
 
     subscript(_ id: SubscriptionID) -> NATSSubscription? {
         let index = Int(clamping: id.rawValue)
-        guard index < subscriptions.count, let found = subscriptions[index] else { return nil }
+        guard index < subscriptions.count, let found = subscriptions[index], !found.hasEnded
+        else { return nil }
         if case .node(let peer) = found.target, found.epoch != epochs[peer] { return nil }
         return found
+    }
+
+    /// Returns the subscriptions that match a subject, and charges the search to the turn.
+    mutating func match(_ subject: UnsafeRawBufferPointer) -> SubjectMatches {
+        let matches = table.match(subject)
+        work.charge(steps: table.takeSteps() + matches.plain.count + matches.queues.count)
+        return matches
     }
 
     /// The number of subscriptions of clients and other nodes, without those of topics.
@@ -133,6 +135,7 @@ struct NATSHub {
         let isValid = interest.subject.withUnsafeBytes {
             table.insert(id, $0, queue: interest.queue)
         }
+        chargeChange(interest)
         guard isValid else { return nil }
         var epoch: UInt32 = 0
         if case .node(let peer) = target { epoch = epochs[peer] }
@@ -162,18 +165,44 @@ struct NATSHub {
             table.remove(id, $0, queue: interest.queue)
         }
         invariant(wasPresent, "subscription \(id.rawValue) is in the table")
+        chargeChange(interest)
         removed &+= 1
         watch.record(interest.subject, step: -1)
         subscriptions[Int(id.rawValue)] = nil
         freeIndices.append(Int(id.rawValue))
         switch subscription.target {
         case .client(let client, let sid):
-            client.subscriptions[sid] = nil
+            // The sid of a subscription that has ended may be in use again.
+            if client.subscriptions[sid] == id { client.subscriptions[sid] = nil }
             client.subscriptionBytes -= interest.memoryBytes(sid: sid)
             recordChange(interest, isWanted: false)
         case .node: break
         case .topic: topicCount -= 1
         }
+    }
+
+    /// Ends subscriptions of a client at once, and removes them over several turns if necessary.
+    mutating func end(_ ids: [SubscriptionID]) {
+        var left = ids
+        if left.count <= work.budget / Self.changeCost {
+            // Remove the highest IDs first, so that the table's lists need not shift their elements.
+            left.sort()
+            let limit = 2 * work.budget
+            while work.used < limit, let id = left.popLast() { remove(id) }
+        }
+        guard !left.isEmpty else { return }
+        work.charge(steps: left.count)
+        for id in left { subscriptions[Int(id.rawValue)]?.hasEnded = true }
+        removeStaleLater()
+    }
+
+    /// The least work of adding or removing a subscription.
+    private static let changeCost = 16 * WorkMeter.step
+
+    private mutating func chargeChange(_ interest: Interest) {
+        let length = interest.subject.count + (interest.queue?.count ?? 0)
+        work.charge(bytes: Self.changeCost + 32 * length)
+        work.charge(steps: table.takeSteps())
     }
 
     /// Counts a delivery, and removes the subscription if it has reached its limit.
@@ -190,15 +219,16 @@ struct NATSHub {
         watch.recordAll()
     }
 
-    /// Removes the next batch of subscriptions of closed clients and disconnected nodes.
+    /// Removes the next batch of subscriptions that have ended, or belong to disconnected nodes.
     mutating func removeStale() {
         guard hasStale else { return }
-        for _ in 0..<Self.removalBatchSize where staleBelow > 0 {
+        while staleBelow > 0, !work.isExhausted {
             staleBelow -= 1
+            work.charge(steps: 1)
             guard let subscription = subscriptions[staleBelow] else { continue }
             let isStale =
                 switch subscription.target {
-                case .client(let client, _): client.isClosing
+                case .client: subscription.hasEnded
                 case .node(let peer): subscription.epoch != epochs[peer]
                 case .topic: false
                 }
@@ -221,7 +251,8 @@ struct NATSHub {
     ) -> SubscriptionID? {
         for minimumReach in Peer.Reach.preferred {
             let id = queue.draw(using: &random) { id in
-                peer(of: id).map { peers[$0].reach >= minimumReach }
+                work.charge(steps: 1)
+                return peer(of: id).map { peers[$0].reach >= minimumReach }
                     ?? isReceiver(id, of: subject, from: sender)
             }
             if let id { return id }
@@ -237,6 +268,7 @@ struct NATSHub {
         of subject: UnsafeRawBufferPointer?,
         from sender: NATSClient?
     ) -> Bool {
+        work.charge(steps: 1)
         guard case .client(let client, _)? = self[id]?.target else { return false }
         if let permit = client.session.permit, let subject,
             permit.permissions.denies(subject, queue: self[id]?.interest.queue)
@@ -275,6 +307,7 @@ struct NATSHub {
 
     /// Discards all interest of another node.
     mutating func forget(peer: Int) {
+        routes[peer].isBehind = false
         guard remote[peer].count > 0 else { return }
         epochs[peer] &+= 1
         remote[peer] = RemoteInterest()

@@ -10,7 +10,6 @@ import WiberWire
 
 /// Gives consumers and the JetStream API their way to clients.
 final class NATSOutlet: MessageOutlet {
-    private let peers: PeerTable
     private let groups: GroupTable
     private let publisher: Publisher
     private let sessions: SessionTable
@@ -21,7 +20,6 @@ final class NATSOutlet: MessageOutlet {
     private static let clientBytesMax = 1 << 20
 
     init(_ lower: FrontendDependencies, _ sessions: SessionTable, _ router: NATSRouter) {
-        peers = lower.transport.peers
         groups = lower.replicas.groups
         publisher = lower.broker.publisher
         self.sessions = sessions
@@ -30,13 +28,15 @@ final class NATSOutlet: MessageOutlet {
 
     /// Returns the best reach among the matching subscriptions.
     func reach(of subject: [UInt8], _ audience: Audience) -> Reach {
-        let matches = subject.withUnsafeBytes { router.hub.table.match($0) }
+        guard !subject.withUnsafeBytes(router.mustPostpone) else { return .congested }
+        let matches = subject.withUnsafeBytes { router.hub.match($0) }
         let ids =
             switch audience {
-            case .anyone: matches.queues.reduce(matches.plain) { $0 + $1.members }
+            case .anyone: matches.queues.reduce(into: matches.plain) { $0 += $1.members }
             case .plain: matches.plain
             case .queue(let name): matches.queue(named: name)?.members ?? []
             }
+        router.shard.work.charge(bytes: 8 * ids.count)
         var best = Reach.none
         // As in nats-server, a wildcard subscriber does not start a push consumer. Otherwise a
         // client that watches all subjects would use up its messages.
@@ -51,7 +51,7 @@ final class NATSOutlet: MessageOutlet {
     }
 
     func send(_ message: NATSPublish, to target: UnsafeRawBufferPointer) {
-        router.route(message, by: target, from: nil)
+        router.routeOwn(message, by: target)
     }
 
     func deliver(_ message: NATSPublish, to target: [UInt8]) {
@@ -62,7 +62,25 @@ final class NATSOutlet: MessageOutlet {
     func endDeliveries() { run.end(router) }
 
     func publish(_ message: NATSPublish) {
-        let routing = router.route(message, from: nil)
+        store(message, router.routeOwn(message, mayBeStored: true))
+    }
+
+    /// Sends postponed messages as far as the budget allows, and returns whether that was the last.
+    func sendPostponed() -> Bool {
+        guard !router.postponed.isEmpty else { return false }
+        let work = router.shard.work
+        work.perform(.replies) {
+            while !router.postponed.isEmpty, !work.isExhausted, !router.hub.hasPostponedOutput {
+                router.postponed.popFirst { message, target, mayBeStored in
+                    let routing = router.route(message, by: target, from: nil)
+                    if mayBeStored { store(message, routing) }
+                }
+            }
+        }
+        return router.postponed.isEmpty
+    }
+
+    private func store(_ message: NATSPublish, _ routing: NATSRouter.Routing) {
         guard let slot = routing.topic.flatMap({ groups.slotOfGroup[$0] }) else { return }
         var body = MessageBody(payload: message.payload)
         if groups[slot].stores(message.subject) { body.subject = message.subject }
@@ -82,10 +100,10 @@ final class NATSOutlet: MessageOutlet {
             guard !client.isClosing else { return .none }
             let isFull =
                 client.unwritableSince != nil || client.output.count >= Self.clientBytesMax
-                || sessions.clientMemory.isExceeded
+                || client.isOutputPostponed || sessions.clientMemory.isExceeded
             return isFull ? .congested : .open
         case .node(let peerIndex):
-            let reach = peers[peerIndex].reach
+            let reach = router.reach(ofPeer: peerIndex)
             return reach == .good ? .open : reach == .none ? .none : .congested
         case .topic, nil: return .none
         }

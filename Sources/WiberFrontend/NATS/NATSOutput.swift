@@ -1,6 +1,6 @@
 import WiberShard
 
-/// A shared payload, which counts against the ``ClientMemory`` while any client's output holds it.
+/// A shared payload or header block, which counts against the ``ClientMemory`` while any client's output holds it.
 final class SharedPayload {
     let contents: SharedBytes
     private let memory: ClientMemory
@@ -48,7 +48,9 @@ struct NATSOutput {
         tail = []
     }
 
-    mutating func append(_ payload: SharedPayload) {
+    /// Appends a reference to `payload` if there is one, and otherwise a copy of `bytes`.
+    mutating func append(_ bytes: UnsafeRawBufferPointer, sharedAs payload: SharedPayload?) {
+        guard let payload else { return tail.append(contentsOf: bytes) }
         if !tail.isEmpty { pieces.append(.own(tail)) }
         pieces.append(.shared(payload))
         pieceBytes += tail.count + payload.contents.bytes.count

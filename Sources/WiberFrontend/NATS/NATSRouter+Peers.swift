@@ -11,8 +11,20 @@ extension NATSRouter {
     /// The limit bounds the work that one frame causes on the receiving node.
     private static let routedFrameBytes = 64 << 10
 
-    /// The maximum bytes of one node's messages that may wait for a later turn.
-    private static let waitingBytesMax = 1 << 20
+    /// The bytes of one node's waiting messages at which it is asked to pause its publishers.
+    private static let pauseBytes = 1 << 20
+    /// The bytes of one node's waiting messages beyond which further ones are dropped.
+    ///
+    /// It is far above what the connection can hold when the request to pause is sent.
+    private static let waitingBytesMax = 64 << 20
+    /// The size of queue group names from which a message can outgrow any pause of its publisher.
+    private static let longNamesBytes = 4 << 10
+
+    /// How well core messages reach a node, which is congested while it has asked for a pause.
+    func reach(ofPeer peerIndex: Int) -> Peer.Reach {
+        let reach = peers[peerIndex].reach
+        return reach == .good && hub.routes[peerIndex].isBehind ? .congested : reach
+    }
 
     // MARK: Interest
 
@@ -24,6 +36,7 @@ extension NATSRouter {
         // The list includes the pending changes. Sending both would count workers twice.
         flushChanges(except: peerIndex)
         sendChanges(hub.localInterest, to: peerIndex)
+        hub.routes[peerIndex].hasAskedForPause = false  // The peer forgot it with the old link.
     }
 
     /// Applies changes of another node's interest.
@@ -98,7 +111,7 @@ extension NATSRouter {
                 if length + queue.count > RoutedMessage.queueBytesMax
                     || routed.queues.count >= RoutedMessage.queuesMax
                 {
-                    append(routed, to: peerIndex)
+                    append(routed, to: peerIndex, pausesSource: false)
                     routed.isPlain = false
                     routed.queues = []
                     length = 0
@@ -106,10 +119,11 @@ extension NATSRouter {
                 routed.queues.append(queue)
                 length += queue.count
             }
-            append(routed, to: peerIndex)
+            let pausesSource = sender != nil && length < Self.longNamesBytes
+            append(routed, to: peerIndex, pausesSource: pausesSource)
             hub.routes[peerIndex].isPlain = false
             hub.routes[peerIndex].queues.removeAll()
-            if peers[peerIndex].reach == .congested {
+            if reach(ofPeer: peerIndex) == .congested {
                 if let sender { stall(sender) }
                 hitCongestedLink = true
             }
@@ -120,15 +134,22 @@ extension NATSRouter {
     /// Sends this turn's interest changes and routed messages to the other nodes.
     func flushRoutes() {
         flushChanges()
-        for peerIndex in hub.routes.indices { flushRoute(peerIndex) }
+        for peerIndex in hub.routes.indices {
+            flushRoute(peerIndex)
+            if peers[peerIndex].isWritable { hub.routes[peerIndex].overflow.didDrain() }
+            reportBacklog(to: peerIndex)
+        }
     }
 
     /// Counts a core message that cannot be sent to a node, and logs the first of a series.
-    func dropRouted(for peerIndex: Int) {
+    func dropRouted(
+        for peerIndex: Int,
+        _ text: StaticString = "dropping core messages for a node that is not responding"
+    ) {
         sessions.counters.natsRoutedDropped += 1
         guard hub.routes[peerIndex].overflow.drop() else { return }
         let metadata = [("node", peers[peerIndex].address.name)]
-        shard.trace(.warning, "dropping core messages for a node that is not responding", metadata)
+        shard.trace(.warning, text, metadata)
     }
 
     /// Logs the number of dropped messages for each node that responds again.
@@ -141,11 +162,15 @@ extension NATSRouter {
         }
     }
 
-    private func append(_ routed: RoutedMessage, to peerIndex: Int) {
-        guard peers[peerIndex].reach > .frozen else { return dropRouted(for: peerIndex) }
-        if hub.routes[peerIndex].out.count + routed.encodedLength > Self.routedFrameBytes {
+    private func append(_ routed: RoutedMessage, to peerIndex: Int, pausesSource: Bool) {
+        let length = routed.encodedLength
+        guard peers[peerIndex].reach > .frozen,
+            pausesSource || hub.routes[peerIndex].overflow.queueUnpaused(bytes: length)
+        else { return dropRouted(for: peerIndex) }
+        if hub.routes[peerIndex].out.count + length > Self.routedFrameBytes {
             flushRoute(peerIndex)
         }
+        shard.work.charge(bytes: 2 * length)
         routed.encode(into: &hub.routes[peerIndex].out)
         sessions.counters.natsRouted += 1
     }
@@ -164,29 +189,28 @@ extension NATSRouter {
     /// Delivers a frame of messages from another node, or queues it if this turn is full.
     package func receiveRouted(_ messages: [UInt8], from node: NodeID) {
         guard let peerIndex = peers.index(of: node) else { return }
+        guard hub.routes[peerIndex].waitingBytes < Self.waitingBytesMax else {
+            return dropRouted(for: peerIndex, "dropping core messages from a node: too many wait")
+        }
         hub.routes[peerIndex].waiting.append(messages)
         hub.routes[peerIndex].waitingBytes += messages.count
-        deliverWaiting(of: peerIndex)
+        shard.work.perform(.routing) { deliverWaiting(of: peerIndex, until: shard.work.budget) }
     }
 
     /// Delivers the routed messages that did not fit into the last turn.
     func deliverWaiting() {
-        let before = hub.pendingBytes
         for peerIndex in hub.routes.indices where hub.routes[peerIndex].waitingBytes > 0 {
             // Give each node its own budget, so that one busy node cannot starve the others.
-            deliverWaiting(of: peerIndex, upTo: hub.pendingBytes + NATSHub.turnBytesMax)
+            shard.work.perform(.routing) {
+                deliverWaiting(of: peerIndex, until: shard.work.used + shard.work.budget)
+            }
         }
-        hub.turnBytes = NATSHub.turnBytesMax + hub.pendingBytes - before
     }
 
-    private func deliverWaiting(of peerIndex: Int, upTo share: Int = NATSHub.turnBytesMax) {
-        while let messages = hub.routes[peerIndex].waiting.first {
-            // Ignore the budget if too much waits. The link is then read no faster than its
-            // messages are delivered, which slows the sender down.
-            let isBehind = hub.routes[peerIndex].waitingBytes > Self.waitingBytesMax
-            let limit = isBehind ? Int.max : share
-            guard hub.pendingBytes < limit else { return }
-            let end = deliver(messages, from: hub.routes[peerIndex].waitingOffset, limit)
+    /// Delivers a node's messages until the work meter reads `limit`.
+    private func deliverWaiting(of peerIndex: Int, until limit: Int) {
+        while let messages = hub.routes[peerIndex].waiting.first, !hub.hasPostponedOutput {
+            let end = deliver(messages, from: hub.routes[peerIndex].waitingOffset, until: limit)
             hub.routes[peerIndex].waitingOffset = end
             guard end == messages.count else { return }
             hub.routes[peerIndex].waitingOffset = 0
@@ -195,22 +219,40 @@ extension NATSRouter {
         }
     }
 
-    /// Delivers the messages of a frame from offset `start`, until the turn's output reaches
-    /// `limit`.
+    /// Delivers the messages of a frame from offset `start`, until the work meter reads `limit`.
     ///
     /// - Returns: The offset of the first message that was not delivered.
-    private func deliver(_ messages: [UInt8], from start: Int, _ limit: Int) -> Int {
+    private func deliver(_ messages: [UInt8], from start: Int, until limit: Int) -> Int {
         messages.withUnsafeBytes { bytes in
             var reader = ByteReader(bytes, at: start)
-            while reader.remaining > 0, hub.pendingBytes < limit {
+            while reader.remaining > 0, shard.work.used < limit {
                 guard let routed = try? RoutedMessage.decode(&reader) else {
                     links.countBadFrame()
                     return bytes.count
                 }
+                shard.work.charge(steps: 1 + 4 * routed.queues.count)
                 deliver(routed)
             }
             return bytes.count - reader.remaining
         }
+    }
+
+    /// Tells a node to pause its publishers or to resume them.
+    ///
+    /// This node cannot stop reading the link instead, because Raft uses it too.
+    private func reportBacklog(to peerIndex: Int) {
+        let hasAsked = hub.routes[peerIndex].hasAskedForPause
+        let isBehind = hub.routes[peerIndex].waitingBytes > Self.pauseBytes / (hasAsked ? 2 : 1)
+        guard isBehind != hasAsked, peers[peerIndex].openLink != nil else { return }
+        hub.routes[peerIndex].hasAskedForPause = isBehind
+        links.send(.routingBacklog(isBehind: isBehind), to: peerIndex)
+    }
+
+    /// Pauses or resumes the publishers whose messages go to a node.
+    package func receiveBacklog(isBehind: Bool, from node: NodeID) {
+        guard let peerIndex = peers.index(of: node) else { return }
+        hub.routes[peerIndex].isBehind = isBehind
+        resumeStalled()
     }
 
     // MARK: Backpressure
@@ -238,9 +280,9 @@ extension NATSRouter {
 
     /// Resumes the stalled clients, unless a peer link or `client_memory` still requires the pause.
     package func resumeStalled() {
-        guard !hub.stalled.isEmpty || !hub.stalledSessions.isEmpty, areLinksWritable else {
-            return
-        }
+        guard !hub.stalled.isEmpty || !hub.stalledSessions.isEmpty, areLinksWritable,
+            !hub.hasPostponedOutput
+        else { return }
         guard !sessions.clientMemory.pausesPublishers(at: shard.now) else { return }
         for connection in hub.stalledSessions {
             sessions[connection]?.isStalled = false
@@ -256,5 +298,7 @@ extension NATSRouter {
         }
     }
 
-    private var areLinksWritable: Bool { peers.allSatisfy { $0.reach != .congested } }
+    private var areLinksWritable: Bool {
+        peers.indices.allSatisfy { reach(ofPeer: $0) != .congested }
+    }
 }

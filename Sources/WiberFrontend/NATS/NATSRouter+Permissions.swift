@@ -41,23 +41,21 @@ extension NATSRouter {
         }
     }
 
-    /// Returns whether a restricted client may get a message that was routed by `target`.
+    /// Returns whether a restricted client may get a message.
     ///
     /// A denied core message is withheld silently, as in nats-server. A stored one never is.
     func admit(
-        _ message: NATSPublish,
-        by target: UnsafeRawBufferPointer,
+        _ fanOut: inout FanOut,
         to id: SubscriptionID,
         of client: NATSClient,
         _ permit: Permit
     ) -> Bool {
         guard let interest = hub[id]?.interest else { return false }
-        let permissions = permit.permissions
+        let (permissions, message, target) = (permit.permissions, fanOut.message, fanOut.target)
+        shard.work.charge(steps: permissions.subscribe.deny.count * (1 + target.count / 64))
         guard !permissions.denies(target, queue: interest.queue) else { return false }
         let isDenied = permissions.denies(message.subject, queue: nil)
-        if isDenied
-            || message.originalSubjects.contains(where: { permissions.denies($0, queue: nil) })
-        {
+        if isDenied || fanOut.hasDeniedOrigin(permissions, shard.work) {
             report(interest, to: client)
             // A consumer stops when its subscriber is gone, and so does not skip messages.
             if isDenied, interest.subject.elementsEqual(target) { hub.remove(id) }
@@ -78,23 +76,13 @@ extension NATSRouter {
             into: &client.output.tail
         )
         hub.pendingBytes += interest.subject.count + 64
+        shard.work.charge(bytes: 16 * (interest.subject.count + 64))
         hub.touch(client)
     }
 
     private func isCaptured(_ subject: UnsafeRawBufferPointer) -> Bool {
-        hub.table.match(subject).plain.contains {
+        hub.match(subject).plain.contains {
             if case .topic? = hub[$0]?.target { true } else { false }
         }
-    }
-}
-
-extension NATSPublish {
-    /// The subjects under which a republished message or the reply to a direct get was stored.
-    fileprivate var originalSubjects: [UnsafeRawBufferPointer] {
-        guard let headers, NATSHeaders.valueOrEmpty(of: "Nats-Stream", in: headers) != nil else {
-            return []
-        }
-        return NATSHeaders.fields(in: headers).first { $0.name.elementsEqual("Nats-Subject".utf8) }?
-            .values ?? []
     }
 }

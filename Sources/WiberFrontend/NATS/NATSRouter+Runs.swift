@@ -16,7 +16,7 @@ extension NATSRouter {
     func runReceiver(_ id: SubscriptionID, of sender: NATSClient?) -> RunReceiver? {
         guard let subscription = hub[id], subscription.max == 0,
             case .client(let client, let sid) = subscription.target, client.accepts(from: sender),
-            client.session.permit == nil, client.unwritableSince == nil,
+            client.session.permit == nil, client.unwritableSince == nil, !client.isOutputPostponed,
             client.output.count < min(4 << 20, shard.limits.clients.pendingBytes / 2)
         else { return nil }
         return RunReceiver(client: client, subscription: subscription, sid: sid)
@@ -87,6 +87,6 @@ extension NATSRouter {
     /// Counts the messages of a run; `bytes` is the size of their headers and payloads.
     func endRun(of count: Int, bytes: Int, to receiver: RunReceiver) {
         receiver.subscription.delivered &+= UInt64(count)
-        didWrite(count, bytes: bytes, to: receiver.client)
+        didWrite(count, bytes: bytes, copied: bytes + 64 * count, to: receiver.client)
     }
 }

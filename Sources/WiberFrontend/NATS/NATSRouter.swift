@@ -14,6 +14,10 @@ package final class NATSRouter {
 
     /// The NATS clients and all subscriptions.
     var hub: NATSHub
+    let postponed: PostponedMessages
+
+    /// The steps up to which a message of this node is sent even in a turn that is full.
+    private static let narrowSteps = 64
 
     /// The outcome of routing a message.
     struct Routing {
@@ -31,10 +35,31 @@ package final class NATSRouter {
         links = lower.transport.links
         clients = lower.transport.clients
         self.sessions = sessions
-        hub = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil)
+        hub = NATSHub(seed: seed, isAlone: shard.ownAddress?.rpcPort == nil, work: shard.work)
+        postponed = PostponedMessages(shard, sessions.clientMemory)
     }
 
     // MARK: Routing
+
+    /// Whether a message of this node that is routed by `target` must wait for a later turn.
+    func mustPostpone(_ target: UnsafeRawBufferPointer) -> Bool {
+        guard shard.work.isExhausted || !postponed.isEmpty else { return false }
+        return postponed.contains(target) || !hub.table.isNarrow(target, most: Self.narrowSteps)
+    }
+
+    /// Routes a message of this node, unless it is postponed.
+    @discardableResult
+    func routeOwn(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer? = nil,
+        mayBeStored: Bool = false
+    ) -> Routing {
+        guard mustPostpone(target ?? message.subject) else {
+            return route(message, by: target, from: nil)
+        }
+        postponed.append(message, by: target ?? message.subject, mayBeStored: mayBeStored)
+        return Routing()
+    }
 
     /// Delivers a message to all matching subscribers, on this node and on others.
     ///
@@ -47,16 +72,15 @@ package final class NATSRouter {
         from sender: NATSClient?
     ) -> Routing {
         let subject = target ?? message.subject
-        let matches = hub.table.match(subject)
+        let matches = hub.match(subject)
         var routing = Routing()
         var isRemote = false
-        sharePayload(message, matches)
-        defer { hub.sharedPayload = nil }
+        var fanOut = fanOut(message, by: subject, matches)
         for id in matches.plain {
             guard let subscription = hub[id] else { continue }
             switch subscription.target {
             case .client(let client, let sid):
-                if deliver(message, by: subject, id, subscription, client, sid, from: sender) {
+                if deliver(&fanOut, id, subscription, client, sid, from: sender) {
                     routing.hasReceiver = true
                 }
             case .node(let peerIndex):
@@ -80,7 +104,7 @@ package final class NATSRouter {
                 )
             else { continue }
             routing.hasReceiver = true
-            if assign(message, by: subject, to: id, in: queue, from: sender) { isRemote = true }
+            if assign(&fanOut, to: id, in: queue, from: sender) { isRemote = true }
         }
         if isRemote {
             routing.hasReceiver = true
@@ -92,15 +116,14 @@ package final class NATSRouter {
     /// Delivers a message from another node to the local subscribers that it is addressed to.
     func deliver(_ routed: RoutedMessage) {
         let subject = routed.target ?? routed.message.subject
-        let matches = hub.table.match(subject)
-        sharePayload(routed.message, matches)
-        defer { hub.sharedPayload = nil }
+        let matches = hub.match(subject)
+        var fanOut = fanOut(routed.message, by: subject, matches)
         if routed.isPlain {
             for id in matches.plain {
                 guard let subscription = hub[id],
                     case .client(let client, let sid) = subscription.target
                 else { continue }
-                _ = deliver(routed.message, by: subject, id, subscription, client, sid, from: nil)
+                _ = deliver(&fanOut, id, subscription, client, sid, from: nil)
             }
         }
         var isRemote = false
@@ -120,7 +143,7 @@ package final class NATSRouter {
                     using: &shard.random
                 )
             }
-            if let id, assign(routed.message, by: subject, to: id, in: queue, from: nil) {
+            if let id, assign(&fanOut, to: id, in: queue, from: nil) {
                 isRemote = true
             }
         }
@@ -150,15 +173,14 @@ package final class NATSRouter {
     /// Returns the first of a client's plain subscriptions that matches `subject`.
     func subscription(of client: NATSClient, to subject: UnsafeRawBufferPointer) -> SubscriptionID?
     {
-        hub.table.match(subject).plain.first { id in
+        hub.match(subject).plain.first { id in
             if case .client(let owner, _)? = hub[id]?.target { owner === client } else { false }
         }
     }
 
     /// Delivers to a local worker, or marks the worker's node in `hub.routes` and returns `true`.
     private func assign(
-        _ message: NATSPublish,
-        by subject: UnsafeRawBufferPointer,
+        _ fanOut: inout FanOut,
         to id: SubscriptionID,
         in queue: QueueMatch,
         from sender: NATSClient?
@@ -168,14 +190,13 @@ package final class NATSRouter {
             return true
         }
         if let worker = hub[id], case .client(let client, let sid) = worker.target {
-            _ = deliver(message, by: subject, id, worker, client, sid, from: sender)
+            _ = deliver(&fanOut, id, worker, client, sid, from: sender)
         }
         return false
     }
 
     private func deliver(
-        _ message: NATSPublish,
-        by subject: UnsafeRawBufferPointer,
+        _ fanOut: inout FanOut,
         _ id: SubscriptionID,
         _ subscription: NATSSubscription,
         _ client: NATSClient,
@@ -183,14 +204,14 @@ package final class NATSRouter {
         from sender: NATSClient?
     ) -> Bool {
         guard client.accepts(from: sender) else { return false }
-        if let permit = client.session.permit,
-            !admit(message, by: subject, to: id, of: client, permit)
-        {
+        if let permit = client.session.permit, !admit(&fanOut, to: id, of: client, permit) {
+            limitCopies(for: client)
             return false
         }
-        write(message, sid, to: client)
-        didWrite(1, bytes: message.payload.count + (message.headers?.count ?? 0), to: client)
+        write(fanOut, sid, to: client)
         hub.delivered(subscription, id)
+        limitCopies(for: client)
+        if client.isOutputPostponed, let sender { stall(sender) }
         if client.unwritableSince != nil, let sender,
             sessions.clientMemory.beginsPause(for: client.session.account, at: shard.now)
         {
@@ -209,38 +230,47 @@ package final class NATSRouter {
     }
 
     /// Counts messages in a client's output; `bytes` is the size of their headers and payloads.
-    func didWrite(_ count: Int, bytes: Int, to client: NATSClient) {
+    ///
+    /// The match has been charged to the turn. `copied` is the number of bytes that were copied.
+    func didWrite(_ count: Int, bytes: Int, copied: Int, to client: NATSClient) {
         client.messagesOut &+= UInt64(count)
         sessions.counters.natsMessagesOut &+= UInt64(count)
         client.bytesOut &+= UInt64(bytes)
         sessions.counters.natsBytesOut &+= UInt64(bytes)
-        hub.pendingBytes += bytes + 64 * count
+        hub.pendingBytes += max(copied, bytes + 64 * count)
+        shard.work.charge(bytes: copied)
         if !client.isTouched { hub.touch(client) }
     }
 
-    private func write(_ message: NATSPublish, _ sid: [UInt8], to client: NATSClient) {
+    private func write(_ fanOut: FanOut, _ sid: [UInt8], to client: NATSClient) {
         if client.output.isEmpty { client.output.tail.reserveCapacity(client.outputCapacity) }
-        let hasHeaders = client.options.hasHeaders
-        guard let payload = hub.sharedPayload else {
-            NATSWriter.message(
-                message,
-                sid: sid,
-                hasHeaders: hasHeaders,
-                into: &client.output.tail
-            )
-            return
-        }
-        NATSWriter.head(message, sid: sid, hasHeaders: hasHeaders, into: &client.output.tail)
-        client.output.append(payload)
-        client.output.tail.appendLiteral("\r\n")
+        let before = client.output.ownBytes
+        fanOut.write(sid: sid, hasHeaders: client.options.hasHeaders, into: &client.output)
+        didWrite(1, bytes: fanOut.byteCount, copied: client.output.ownBytes - before, to: client)
     }
 
-    /// Keeps a single copy of a large payload if several clients may receive it.
-    private func sharePayload(_ message: NATSPublish, _ matches: SubjectMatches) {
-        guard message.payload.count >= SharedBytes.lengthMin else { return }
-        let plain = matches.plain.lazy.filter { self.hub[$0]?.isOfClient == true }.prefix(2)
-        guard plain.count + matches.queues.count > 1 else { return }
-        hub.sharedPayload = SharedPayload(message.payload, memory: sessions.clientMemory)
+    private func fanOut(
+        _ message: NATSPublish,
+        by target: UnsafeRawBufferPointer,
+        _ matches: SubjectMatches
+    ) -> FanOut {
+        var fanOut = FanOut(message, by: target)
+        guard fanOut.mayShare else { return fanOut }
+        let receivers = matches.plain.count { hub[$0]?.isOfClient == true } + matches.queues.count
+        fanOut.share(among: receivers, budget: shard.work.budget, sessions.clientMemory)
+        return fanOut
+    }
+
+    /// Enforces `client_memory` in the middle of a turn, because one message can exceed it.
+    private func limitCopies(for client: NATSClient) {
+        guard hub.pendingBytes > shard.work.budget else { return }
+        let memory = sessions.clientMemory
+        client.charge(memory, at: shard.now)
+        guard memory.shedsAtOnce(client.session.account, among: sessions.count) else { return }
+        for event in memory.report([client.session], label: { _ in client.label }) {
+            shard.emit(.trace(event))
+        }
+        if client.shed() { close(client, .clientMemory) }
     }
 
     // MARK: Closing clients
@@ -271,13 +301,11 @@ package final class NATSRouter {
         close(client, reason)
     }
 
-    /// Removes a client's subscriptions, over several turns if it is closing and has many.
+    /// Ends all subscriptions of a client.
     func removeSubscriptions(_ client: NATSClient) {
-        if client.isClosing, client.subscriptions.count > NATSHub.removalBatchSize {
-            return hub.removeStaleLater()
-        }
-        // Remove the highest IDs first, so that the table's lists need not shift their elements.
-        for id in client.subscriptions.values.sorted(by: >) { hub.remove(id) }
+        let ids = Array(client.subscriptions.values)
+        client.subscriptions = [:]
+        hub.end(ids)
     }
 
     // MARK: Topics
@@ -332,8 +360,13 @@ package final class NATSRouter {
             ),
             .counter(
                 "wiber_nats_messages_unrouted_total",
-                "Core NATS messages dropped because the destination node was unreachable or frozen.",
+                "Core NATS messages dropped because the destination node was unreachable or overloaded.",
                 sessions.counters.natsRoutedDropped
+            ),
+            .counter(
+                "wiber_nats_replies_dropped_total",
+                "Messages of this node dropped because their subscribers could not be served in time.",
+                postponed.droppedCount
             ),
             .counter(
                 "wiber_nats_match_hits_total",

@@ -27,6 +27,8 @@ final class NATSSubscription {
     /// The number of deliveries after which the subscription ends; 0 means no limit.
     var max: UInt64 = 0
     var delivered: UInt64 = 0
+    /// Whether the subscription gets no more messages, and only waits for its removal.
+    var hasEnded = false
 
     init(target: Target, interest: Interest, epoch: UInt32) {
         self.target = target

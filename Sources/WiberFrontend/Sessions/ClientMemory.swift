@@ -93,7 +93,7 @@ package final class ClientMemory {
         charge(session.account) { $0.update(backlog: backlog.own, shared: backlog.shared, at: now) }
     }
 
-    /// Reserves memory for the body of an HTTP request, unless others use a quarter of the budget.
+    /// Reserves memory for an HTTP request or response, unless others use a quarter of the budget.
     package func reserveForHTTP(_ bytes: Int) -> Bool {
         guard httpBytes == 0 || httpBytes + bytes <= limit / 4 else { return false }
         httpBytes += bytes
@@ -129,6 +129,18 @@ package final class ClientMemory {
         }
         shedCount += UInt64(victims.count)
         return victims
+    }
+
+    /// Whether a client that a message is being copied for must be disconnected now; counts it if so.
+    ///
+    /// It must if the budget is exceeded by a quarter, and the client uses more than an equal share.
+    /// A smaller excess waits for the end of the turn, when the worst clients can be chosen.
+    func shedsAtOnce(_ account: ClientAccount, among clients: Int) -> Bool {
+        guard used > limit + limit / 4, account.usage.output > limit / max(1, clients) else {
+            return false
+        }
+        shedCount += 1
+        return true
     }
 
     /// The log lines for one round of victims: one each for the first ten, and one for the rest.

@@ -76,6 +76,8 @@ final class Session {
     var isReading = true
     /// Whether reading is paused because a peer link is full.
     var isStalled = false
+    /// Whether the client waits in the ``InputScheduler``.
+    var hasYielded = false
     /// Whether too few bytes have arrived to tell which protocol the client uses.
     var isProtocolUnknown = true
     /// Whether the client is another node's read proxy, which retries elsewhere after an error.

@@ -12,6 +12,7 @@ package final class SessionTable {
     package let clientMemory: ClientMemory
     let counters = ClientCounters()
     let accessLog: AccessLog
+    let input: InputScheduler
     /// The users that are in force.
     var policy: AccessPolicy
 
@@ -19,6 +20,7 @@ package final class SessionTable {
         shard = lower.shard
         clients = lower.transport.clients
         accessLog = AccessLog(shard)
+        input = InputScheduler(shard.work)
         policy = shard.configuration.access
         clientMemory = ClientMemory(limit: shard.limits.clients.memoryBytes)
     }

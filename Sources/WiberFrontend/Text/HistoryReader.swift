@@ -24,6 +24,8 @@ final class HistoryReader {
     private let meter: SessionMeter
 
     private var jobs: [UInt64: HistoryJob] = [:]
+    /// The jobs that continue in a later turn, next first.
+    private var yielded = RingBuffer<UInt64>()
 
     init(
         _ lower: FrontendDependencies,
@@ -71,9 +73,7 @@ final class HistoryReader {
 
     /// Forgets the requests of a connection that has closed.
     func cancelAll(of connection: ConnectionID) {
-        for id in jobs.keys.sorted() where jobs[id]?.connection == connection {
-            jobs[id] = nil
-        }
+        for id in jobs.filter({ $0.value.connection == connection }).keys { jobs[id] = nil }
     }
 
     /// Passes the requests for a topic to another node, because the replica is leaving this one.
@@ -85,6 +85,16 @@ final class HistoryReader {
             let from = job.from.map { "\($0)" } ?? "-"
             let line = "HISTORY \(group.configuration.name) \(from) \(job.limit)"
             proxy.forward(.request(line), slot, for: job.connection, at: job.ticket)
+        }
+    }
+
+    var hasYielded: Bool { !yielded.isEmpty }
+
+    /// Continues the jobs that did not fit into the last turn, as far as the budget allows.
+    func resumeYielded() {
+        guard hasYielded else { return }
+        shard.work.perform(.history) {
+            while !shard.work.isExhausted, let id = yielded.popFirst() { advance(id) }
         }
     }
 
@@ -128,6 +138,10 @@ final class HistoryReader {
                 job.isTruncated = job.isTruncated || job.next < job.end
                 break
             }
+            guard !shard.work.isExhausted else {
+                jobs[id] = job
+                return yielded.append(id)
+            }
             let budget = job.remaining == 1 ? 1 : 1 << 20
             switch groups.locate(of: job.next, slot, byteBudget: budget) {
             case .chunk(let chunk): add(chunk, to: &job, slot)
@@ -167,19 +181,24 @@ final class HistoryReader {
                 job.next = message.sequence.next
                 return true
             }
-            guard message.sequence < job.end, let writer = job.writer,
-                writer.byteCount + message.length <= shard.limits.historyBytes || writer.count == 0
-            else {
+            guard message.sequence < job.end, fits(message.length, in: job) else {
                 job.isTruncated = job.isTruncated || message.sequence < job.end
                 job.end = min(job.end, message.sequence)
                 return false
             }
             job.writer?.add(message)
+            shard.work.charge(bytes: 8 * message.length + 16 * WorkMeter.step)
             job.remaining -= 1
             job.next = message.sequence.next
             return true
         }
         if job.next == before { job.next = max(job.next.next, chunk.header.nextSequence) }
+    }
+
+    /// Whether the reply has space for a message of this size; the first one always fits.
+    private func fits(_ size: Int, in job: HistoryJob) -> Bool {
+        guard let writer = job.writer else { return false }
+        return writer.byteCount + size <= shard.limits.historyBytes || writer.count == 0
     }
 
     private func finish(_ id: UInt64, _ job: HistoryJob) {
@@ -195,6 +214,7 @@ final class HistoryReader {
         jobs[id] = nil
         var text: [UInt8] = []
         job.writer?.finish(into: &text)
+        shard.work.charge(bytes: text.count)
         clients.complete(job.connection, job.ticket, text)
     }
 
@@ -247,10 +267,7 @@ final class HistoryReader {
     private func archiveReadEnded(_ id: UInt64, _ messages: [ImportedMessage], through: Sequence?) {
         guard var job = jobs[id] else { return }
         for message in messages where message.sequence >= job.next && job.remaining > 0 {
-            guard let writer = job.writer,
-                writer.byteCount + message.body.count <= shard.limits.historyBytes
-                    || writer.count == 0
-            else {
+            guard fits(message.body.count, in: job) else {
                 job.end = min(job.end, message.sequence)
                 break
             }

@@ -13,7 +13,6 @@ final class LineFrontend {
     private let clients: ClientTable
     private let topicSync: TopicSync
     private let sessions: SessionTable
-    private let router: NATSRouter
     private let nats: NATSFrontend
     private let meter: SessionMeter
     private let requests: LineRequests
@@ -25,7 +24,6 @@ final class LineFrontend {
     init(
         _ lower: FrontendDependencies,
         _ sessions: SessionTable,
-        _ router: NATSRouter,
         _ nats: NATSFrontend,
         _ meter: SessionMeter,
         _ requests: LineRequests
@@ -34,7 +32,6 @@ final class LineFrontend {
         clients = lower.transport.clients
         topicSync = lower.cluster.topicSync
         self.sessions = sessions
-        self.router = router
         self.nats = nats
         self.meter = meter
         self.requests = requests
@@ -93,10 +90,17 @@ final class LineFrontend {
             case .skipped(let consumed): offset += consumed
             case .request(let request, let consumed):
                 if mustWait(request, connection) { break loop }
+                if sessions.input.mustYield, let session = sessions[connection] {
+                    sessions.input.yield(session)
+                    setReading(connection, false)
+                    break loop
+                }
                 offset += consumed
+                shard.work.charge(bytes: consumed + 2 * WorkMeter.step)
                 requests.handle(request, connection)
             case .invalid(let error, let consumed):
                 offset += consumed
+                shard.work.charge(formatted: error.text.utf8.count)
                 sessions.counters.badRequests += 1
                 sessions.reply(connection, error: error.code, error.text)
                 // Any web page can make a browser send a POST, so its body must not run as
@@ -107,10 +111,7 @@ final class LineFrontend {
                 offset = bytes.count
                 break
             }
-            // Pause if the fan-out to NATS subscribers has filled this turn.
-            let isTurnFull = router.hub.pendingBytes >= router.hub.turnBytes
-            if isTurnFull { clients.touch(connection) }
-            if isTurnFull || sessions.isCongested(session) {
+            if sessions.isCongested(session) {
                 setReading(connection, false)
                 break
             }
@@ -158,14 +159,9 @@ final class LineFrontend {
         let connection = session.connection
         session.channel.replies.drain(into: &session.out)
         if session.channel.replies.requestCount == 0 { session.historyBytes = 0 }
-        if !sessions.isCongested(session), canResume(session) {
-            if router.hub.pendingBytes < router.hub.turnBytes {
-                setReading(connection, true)
-                parseInbox(connection)
-            } else {
-                setReading(connection, false)  // The waiting input is not an incomplete line.
-                clients.touch(connection)
-            }
+        if !sessions.isCongested(session), !session.hasYielded, canResume(session) {
+            setReading(connection, true)
+            parseInbox(connection)
         }
         sendOutput(connection)
         meter.charge(session)

@@ -79,6 +79,7 @@ final class LineRequests {
         case .help:
             var text: [UInt8] = []
             LineWriter.help(into: &text)
+            shard.work.charge(formatted: text.count)
             sessions.reply(connection, text)
         case .quit:
             sessions.reply(connection, Array("OK bye\r\n".utf8))

@@ -124,8 +124,11 @@ package final class TopicSubscriptions {
     package func deliver(_ slot: Int) {
         guard !states[slot].subscribers.isEmpty else { return }
         let subscribers = states[slot].subscribers
+        let delivered = sessions.counters.delivered
         for (index, connection) in subscribers.enumerated() {
-            guard index == 0 || !sessions.clientMemory.throttlesDelivery else {
+            // A pass that delivers nothing must end, or the topic would stay dirty for ever.
+            let mustYield = shard.work.isExhausted && sessions.counters.delivered > delivered
+            guard index == 0 || !sessions.clientMemory.throttlesDelivery && !mustYield else {
                 // The remaining subscribers come first in the next turn.
                 states[slot].subscribers = Array(subscribers[index...] + subscribers[..<index])
                 return groups.markDirty(slot)
@@ -139,6 +142,7 @@ package final class TopicSubscriptions {
         guard let session = sessions[connection], session.unwritableSince == nil,
             let index = session.subscriptions.firstIndex(where: { $0.group == id })
         else { return }
+        shard.work.charge(steps: 2 + index / 32)
         let subscription = session.subscriptions[index]
         var next = subscription.next
         defer { if let reader = subscription.reader { endBatch(reader, next, slot, connection) } }
@@ -234,6 +238,7 @@ package final class TopicSubscriptions {
         }
         sessions.counters.delivered += delivered
         sessions.clientMemory.deliveredBytes += written
+        shard.work.charge(bytes: 4 * written)
         if sessions[connection]?.isProxied == true {
             sessions.counters.proxiedDeliveries += delivered
         }

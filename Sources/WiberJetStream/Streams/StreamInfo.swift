@@ -83,10 +83,11 @@ public struct StreamInfo: Sendable {
         json.field("last_seq", next.rawValue - min(next.rawValue, 1))
         json.field("last_ts", lastTime.apiText)
         if subjectCount > 0 { json.field("num_subjects", UInt64(subjectCount)) }
-        if !subjects.isEmpty { json.object("subjects", writeSubjects) }
         let span = next.rawValue - min(next, first).rawValue
         if span > messages { json.field("num_deleted", span - messages) }
         if !deleted.isEmpty { json.array("deleted", deleted) { $0.number($1.rawValue) } }
+        // The subjects come last, because their page ends at a size that includes all of the above.
+        if !subjects.isEmpty { json.object("subjects", writeSubjects) }
         json.field("consumer_count", consumerCount)
     }
 

@@ -41,11 +41,13 @@ extension ShardHost {
     func received(_ connection: ConnectionID, _ bytes: UnsafeRawBufferPointer) {
         loop.assertInEventLoop()
         var rest = bytes
+        let start = SystemClock.now
+        defer { timing.add(.input(connection), took: SystemClock.now.since(start)) }
         while !rest.isEmpty, connections[connection] != nil, failure == nil {
             let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(Self.pieceBytes))
             rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst(piece.count))
             core.receive(connection, piece, at: clock.time)
-            if core.hasMuchToSend { runTurn() }
+            if core.hasMuchToSend { runTurn(isPartial: true) }
         }
         if core.awaitsTurn { scheduleTurn() }
     }

@@ -1,6 +1,7 @@
 import NIOCore
 import WiberBase
 public import WiberNode
+import WiberShard
 
 /// Gives HTTP handlers read access to the shard.
 extension ShardHost {
@@ -32,6 +33,9 @@ extension ShardHost {
             inspection()
             self.inspections.removeFirst()
             let end = SystemClock.now
+            var timing = TurnTiming()
+            timing.add(.inspection, took: end.since(start))
+            self.core.record(timing)
             self.nextInspection =
                 end + max(Instant.Span(nanoseconds: Self.delayMin), end.since(start))
             if !self.inspections.isEmpty { self.scheduleInspection() }

@@ -88,6 +88,8 @@ public final class ShardHost: @unchecked Sendable {
     /// Admin commands that the shard has not answered yet.
     var commands: [UInt64: EventLoopPromise<AdminOutcome>] = [:]
     var nextCommand: UInt64 = 1
+    /// The time that the current turn has taken so far.
+    var timing = TurnTiming()
     private var isTurnScheduled = false
     /// Whether the effects of a turn are being performed.
     private var isInTurn = false
@@ -239,7 +241,9 @@ public final class ShardHost: @unchecked Sendable {
     func handle(_ event: ShardEvent) {
         loop.preconditionInEventLoop()
         guard failure == nil else { return abandonCommands() }
-        core.handle(event, at: clock.time)
+        let time = clock.time
+        core.handle(event, at: time)
+        if !isInTurn { timing.add(.event, took: SystemClock.now.since(time.now)) }
         scheduleTurn()
     }
 
@@ -256,17 +260,26 @@ public final class ShardHost: @unchecked Sendable {
     }
 
     /// Ends the turn now and performs its effects, unless the host is closing.
-    func runTurn() {
+    ///
+    /// A partial turn ends in the middle of a read, and its time counts for that read.
+    func runTurn(isPartial: Bool = false) {
         guard !isEnding, failure == nil else { return }
         isInTurn = true
         defer { isInTurn = false }
-        core.endTurn(at: clock.time, effects: &effects)
+        let time = clock.time
+        core.endTurn(at: time, effects: &effects, isPartial: isPartial)
+        let ended = SystemClock.now
         for effect in effects where failure == nil { perform(effect) }
         effects.removeAll(keepingCapacity: true)
         buffers.endTurn()
         for handler in unflushed { handler.flush() }
         unflushed.removeAll(keepingCapacity: true)
         armTimer()
+        guard !isPartial else { return scheduleTurn() }
+        timing.add(.end, took: ended.since(time.now))
+        timing.add(.output, took: SystemClock.now.since(ended))
+        core.record(timing)
+        timing = TurnTiming()
     }
 
     /// Runs `body` now, or after the effects of the current turn.

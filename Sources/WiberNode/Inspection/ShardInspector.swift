@@ -9,7 +9,7 @@ package import WiberMeta
 package import WiberRaft
 import WiberRepair
 package import WiberReplica
-import WiberShard
+package import WiberShard
 import WiberStorage
 import WiberStreams
 package import WiberTime
@@ -96,6 +96,14 @@ package final class ShardInspector {
             + consumers.directGets.queueLimits
         let queue = queues.first { $0.count > $0.limit }
         return queue.map { "\($0.name): \($0.count) exceeds the limit of \($0.limit)" }
+    }
+
+    /// Describes the last turn if its work and its `effects` together exceed the limit of a turn.
+    package func turnOverLimit(_ effects: [ShardEffect]) -> String? {
+        let (written, turn) = (effects.reduce(0) { $0 + $1.writtenBytes }, shard.work.lastTurn)
+        guard written + (turn?.total ?? 0) > WorkMeter.turnLimit else { return nil }
+        return "one turn wrote \(written) bytes, and did \(turn?.total ?? 0) units of work, most"
+            + " for \(turn?.busiest.rawValue ?? "nothing")"
     }
 
     // MARK: Membership

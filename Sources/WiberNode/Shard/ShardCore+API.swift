@@ -14,7 +14,7 @@ extension ShardCore {
     /// Whether the host should return free memory to the operating system; asked once a second.
     public func shouldReleaseMemory() -> Bool { frontend.sessions.clientMemory.shouldRelease() }
 
-    /// Reserves `client_memory` for the body of an HTTP request, and returns whether it fits.
+    /// Reserves `client_memory` for an HTTP request or response, and returns whether it fits.
     public func reserveHTTPBody(_ bytes: Int) -> Bool {
         frontend.sessions.clientMemory.reserveForHTTP(bytes)
     }
@@ -23,6 +23,9 @@ extension ShardCore {
     public func releaseHTTPBody(_ bytes: Int) {
         frontend.sessions.clientMemory.releaseForHTTP(bytes)
     }
+
+    /// Records how long the last turn took, for the metrics and the log.
+    public func record(_ timing: TurnTiming) { status.turns.record(timing) }
 
     /// The JSON of `/timez`.
     public func timeJSON() -> [UInt8] { replicas.clocks.timeStatus.json }

@@ -66,6 +66,9 @@ extension ShardCore: TransportDelegate {
         case .gatewayResponse(let response): jetStream.gateway.receive(response)
         case .tunnel(let frame): transport.tunnels.receive(frame, from: node)
         case .routed(let messages): frontend.router.receiveRouted(messages, from: node)
+        case .routingBacklog(let isBehind):
+            frontend.router.receiveBacklog(isBehind: isBehind, from: node)
+            if !isBehind { consumers.connectionBecameWritable() }
         }
     }
 

@@ -17,7 +17,7 @@ import WiberTransport
 ///
 /// It runs on one thread without I/O, so that the simulator can run it too. The host only moves
 /// bytes and runs jobs (docs/invariants.md, "Pure core"). A turn is a burst of events followed by
-/// one call of ``endTurn(at:effects:)``, which seals chunks, builds frames and submits jobs.
+/// one call of ``endTurn(at:effects:isPartial:)``, which seals chunks, builds frames and submits jobs.
 ///
 /// This class has no logic of its own. It builds the components, dispatches events to them, and is
 /// the delegate of each. The order of its calls is behaviour.
@@ -121,7 +121,7 @@ public final class ShardCore {
 
     /// Handles one event.
     ///
-    /// Its effects are returned by ``endTurn(at:effects:)``.
+    /// Its effects are returned by ``endTurn(at:effects:isPartial:)``.
     public func handle(_ event: ShardEvent, at time: ShardTime) {
         shard.setTime(time)
         shard.markPendingWork()
@@ -180,7 +180,7 @@ public final class ShardCore {
         }
     }
 
-    /// Whether the host must call ``endTurn(at:effects:)``.
+    /// Whether the host must call ``endTurn(at:effects:isPartial:)``.
     ///
     /// Heartbeats alone do not require it.
     public var awaitsTurn: Bool {
@@ -191,11 +191,17 @@ public final class ShardCore {
     public var hasMuchToSend: Bool { frontend.hasMuchToSend }
 
     /// Ends a turn, and replaces the contents of `effects` with everything that the host must do.
-    public func endTurn(at time: ShardTime, effects: inout [ShardEffect]) {
+    ///
+    /// A turn `isPartial` if the host ends it early for ``hasMuchToSend``, and polls no sockets
+    /// afterwards. Such a turn does not renew the budgets for work.
+    public func endTurn(at time: ShardTime, effects: inout [ShardEffect], isPartial: Bool = false) {
         shard.setTime(time)
         shard.clearPendingWork()
         shard.work.perform(.sweep) { sweeper.runTimers() }
-        frontend.resumeLeftovers()
+        if !isPartial {
+            frontend.resumeLeftovers()
+            jetStream.resumeLeftovers()
+        }
         consumers.beginTurn()
         var rounds = 0
         while hasUnfinishedTurn, rounds < Self.roundsPerTurn {
@@ -208,20 +214,21 @@ public final class ShardCore {
             shard.work.perform(.clients) { frontend.flushSessions() }
         }
         consumers.endTurn()
-        transport.clients.rotateTouched()
         frontend.endTurn()
         transport.tunnels.flush()
         if !shutdown.isOver { storage.log.submitJobs() }
         transport.links.flush()
         storage.log.updateSealDeadline()
         turnCount += 1
-        shard.work.renew()
+        if !isPartial { shard.work.renew() }
         shard.takeEffects(into: &effects)
     }
 
     /// The time at which ``ShardEvent/tick`` is due, if nothing else happens.
     public var nextDeadline: Instant {
-        guard !hasUnfinishedTurn, !frontend.hasLeftovers else { return shard.now }
+        guard !hasUnfinishedTurn, !frontend.hasLeftovers, !jetStream.hasLeftovers else {
+            return shard.now
+        }
         let network = min(transport.detector.nextHeartbeat, transport.links.nextDial)
         return min(
             min(network, shard.nextSweep, consumers.nextDeadline),
@@ -249,7 +256,7 @@ public final class ShardCore {
         consumers.endTurn(of: slot)
         copies.endTurn(of: slot)
         broker.endTurn(of: slot)
-        shard.work.perform(.requests) { jetStream.leader.endTurn(of: slot) }
+        jetStream.leader.endTurn(of: slot)
         frontend.subscriptions.deliver(slot)
     }
 

@@ -29,6 +29,7 @@ final class NodeStatus {
     private let copies: CopyService
     private let jetStream: JetStreamService
     private let frontend: Frontend
+    let turns: TurnMonitor
 
     init(_ lower: NodeDependencies) {
         shard = lower.shard
@@ -42,6 +43,7 @@ final class NodeStatus {
         copies = lower.copies
         jetStream = lower.jetStream
         frontend = lower.frontend
+        turns = TurnMonitor(shard, frontend)
     }
 
     /// The JSON of `/api/stats`.
@@ -181,7 +183,7 @@ final class NodeStatus {
             frontend.metrics, jetStream.metrics, consumers.metrics, copies.metrics, broker.metrics,
             cluster.metrics,
             repair.metrics, replicas.metrics,
-            transport.metrics, storage.metrics,
+            transport.metrics, storage.metrics, turns.metrics,
         ]
         return layers.flatMap { $0 } + topicMetrics() + healthMetrics()
     }

@@ -59,3 +59,12 @@ public enum ShardEffect: Sendable {
     /// Reports that the shutdown is complete.
     case stopped
 }
+
+extension ShardEffect {
+    /// The bytes that the effect writes to a connection.
+    package var writtenBytes: Int {
+        if case .write(_, let bytes) = self { return bytes.count }
+        if case .writeShared(_, let payload) = self { return payload.bytes.count }
+        return 0
+    }
+}

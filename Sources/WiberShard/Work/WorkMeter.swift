@@ -14,6 +14,10 @@ package final class WorkMeter {
         case deliveries = "consumers"
         case topics = "topic maintenance"
         case sweep = "timers"
+        case waitingClients = "operations of clients that have yielded"
+        case history = "HISTORY replies"
+        case cleanup = "removing subscriptions"
+        case responses = "JetStream responses"
     }
 
     /// The cost of one step, such as a lookup, a comparison of subjects or a small allocation.
@@ -93,6 +97,10 @@ extension WorkMeter.Activity {
         case .deliveries: 5
         case .topics: 6
         case .sweep: 7
+        case .waitingClients: 8
+        case .cleanup: 9
+        case .responses: 10
+        case .history: 11
         }
     }
 }

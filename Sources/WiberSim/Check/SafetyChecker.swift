@@ -82,7 +82,7 @@ final class SafetyChecker {
 
     // MARK: After a turn
 
-    func inspect(at machineIndex: Int, _ world: World) {
+    func inspect(at machineIndex: Int, _ effects: [ShardEffect], _ world: World) {
         now = world.now
         let machine = world.machines[machineIndex]
         guard let core = machine.core else { return }
@@ -93,6 +93,8 @@ final class SafetyChecker {
         }
         if !core.inspector.isClockConfirmed { machine.unconfirmedAt = now }
         checkLevel(of: core, on: machine, world)
+        let excess = core.inspector.turnOverLimit(effects)
+        require(excess == nil, "work in one turn", "\(machine.name): \(excess ?? "")")
         let total = core.inspector.totalStepCount
         if total != machine.seenInTotal { inspect(at: core, on: machine, world) }
         machine.seenInTotal = total

@@ -162,6 +162,8 @@ struct Settings {
             limits.scrubDelay = .seconds(3)
             limits.scrubInterval = .seconds(3)
         }
+        // In these seeds, ordinary requests exceed the budget of a turn, and must yield.
+        if seed % 17 < 5 { limits.turnWork = 2_048 << Int(seed % 17) }
         limits.archiveWait = .milliseconds(seed % 7 * 300)
         limits.archivePause = .milliseconds(100)
         limits.archivePauseMax = .seconds(2)

@@ -41,7 +41,7 @@ extension World {
         }
         machine.core?.endTurn(at: time(machineIndex), effects: &effects)
         // Check first, because a crash may skip some effects.
-        checker.inspect(at: machineIndex, self)
+        checker.inspect(at: machineIndex, effects, self)
         guide?.turnEnded(machineIndex, effects)
         for effect in effects {
             guard machine.core != nil else { return }

@@ -253,9 +253,9 @@ final class ConsumerAPI {
         completion: @escaping (Bool) -> Void = { _ in }
     ) {
         // An explanation must not wait, because it is how an operator learns of a long scan.
-        topic.whenScanned(explains ? [] : [consumer]) { [unowned self] isScanned in
-            guard isScanned else {
-                responder.fail(request, .unavailable)
+        whenDue(request, scanned: explains ? [] : [consumer], topic, slot) { [unowned self] error in
+            if let error {
+                responder.fail(request, error)
                 return completion(false)
             }
             respond(to: request, after: [consumer], topic, completion: completion) { json in
@@ -268,11 +268,25 @@ final class ConsumerAPI {
     private func list(_ request: APIRequest, _ topic: TopicConsumers, _ slot: Int) throws(APIError)
     {
         let query = try ConsumerQuery(payload: request.payload)
+        whenDue(request, scanned: [], topic, slot) { [unowned self] error in
+            if let error { return responder.fail(request, error) }
+            list(request, query, topic, slot)
+        }
+    }
+
+    private func list(
+        _ request: APIRequest,
+        _ query: ConsumerQuery,
+        _ topic: TopicConsumers,
+        _ slot: Int
+    ) {
+        shard.work.charge(steps: 16 * topic.count)  // The consumers are sorted.
         let isNames = request.endpoint == .consumerNames
         let (total, limit) = (topic.count, isNames ? Self.pageLimits.names : Self.pageLimits.infos)
         let page = Array(topic.sorted.dropFirst(query.offset).prefix(limit))
-        topic.whenScanned(isNames || query.explains ? [] : page) { [unowned self] isScanned in
-            guard isScanned else { return responder.fail(request, .unavailable) }
+        let scanned = isNames || query.explains ? [] : page
+        whenDue(request, scanned: scanned, topic, slot) { [unowned self] error in
+            if let error { return responder.fail(request, error) }
             let stream = describer.info(slot)
             respond(to: request, after: page, topic) { json in
                 json.field("total", UInt64(total))
@@ -287,6 +301,26 @@ final class ConsumerAPI {
                         write(consumer, slot, stream, explains: query.explains, into: &$0)
                     }
                 }
+            }
+        }
+    }
+
+    /// Calls `completion` once these consumers know their pending messages, and the response has
+    /// its turn.
+    ///
+    /// It gets an error if this node stops leading first, or if too many requests wait.
+    private func whenDue(
+        _ request: APIRequest,
+        scanned consumers: [ConsumerRunner],
+        _ topic: TopicConsumers,
+        _ slot: Int,
+        completion: @escaping (APIError?) -> Void
+    ) {
+        topic.whenScanned(consumers) { [unowned self] isScanned in
+            guard isScanned else { return completion(.unavailable) }
+            responder.scheduler.submit(request) { [unowned self] isAdmitted in
+                guard service[slot] === topic else { return completion(.unavailable) }
+                completion(isAdmitted ? nil : .tooManyRequests)
             }
         }
     }
@@ -315,11 +349,13 @@ final class ConsumerAPI {
         completion: @escaping (Bool) -> Void = { _ in },
         _ body: (inout JSONWriter) -> Void
     ) {
-        let json = APIResponse.success(request.endpoint, body)
+        let json = responder.encode(request, body)
         if Mutant.infoFromMemory.isOn, request.endpoint == .consumerInfo {
             return responder.respond(to: request, json: json)
         }
+        responder.scheduler.chargeUnsent(json.count)
         topic.whenCommitted(consumers) { [responder] isCommitted in
+            responder.scheduler.chargeUnsent(-json.count)
             if isCommitted {
                 responder.respond(to: request, json: json)
             } else {

@@ -43,11 +43,15 @@ package final class LeaderRequests: RequestHandler {
         var confirmedCount = 0
         /// The number of first requests that the confirmation in progress covers, if there is one.
         var confirmingCount: Int?
+        /// Whether the queue is in `yielded`.
+        var hasYielded = false
     }
 
     /// The requests that wait, by slot.
     private var queues: [Int: Queue] = [:]
     private var waitingBytes = 0
+    /// The queues with ready requests for which a turn had no budget, next first.
+    private var yielded = RingBuffer<(slot: Int, queue: Queue)>()
 
     init(
         _ lower: StreamsDependencies,
@@ -117,8 +121,33 @@ package final class LeaderRequests: RequestHandler {
     package func endTurn(of slot: Int) {
         guard !queues.isEmpty, let queue = queues[slot] else { return }
         confirm(queue, slot)
+        if !queue.hasYielded { shard.work.perform(.requests) { performReady(queue, slot) } }
+    }
+
+    var hasYielded: Bool { !yielded.isEmpty }
+
+    /// Lets the topics take turns whose requests did not fit into the last turn.
+    func resumeYielded() {
+        guard hasYielded else { return }
+        shard.work.perform(.requests) {
+            while !shard.work.isExhausted, let (slot, queue) = yielded.popFirst() {
+                queue.hasYielded = false
+                guard queues[slot] === queue else { continue }
+                performReady(queue, slot)
+                groups.markDirty(slot)
+            }
+        }
+    }
+
+    private func performReady(_ queue: Queue, _ slot: Int) {
         while queue.confirmedCount > 0, let first = queue.requests.first, isReady(first, slot) {
+            guard !shard.work.isExhausted else {
+                queue.hasYielded = true
+                return yielded.append((slot, queue))
+            }
             popFirst(queue, slot)
+            shard.work.charge(steps: 32)
+            shard.work.charge(formatted: first.request.payload.count)
             first.request.withMessage { performConfirmed($0, horizon: first.horizon, slot) }
         }
     }
@@ -214,6 +243,7 @@ package final class LeaderRequests: RequestHandler {
         guard let headers = message.headers else { return true }
         let hidden = headers.split(separator: UInt8(ascii: " ")).map { Array($0) }
         let topic = String(decoding: subject.stream, as: UTF8.self)
+        shard.work.charge(steps: 4 * hidden.count * consumer.definition.configuration.filters.count)
         do {
             try TopicAccess.check(
                 consumer.definition.configuration.filters,

@@ -73,6 +73,9 @@ package final class RequestRouter {
         var message = message
         message.headers = nil
         let access = permissions.map { TopicAccess($0, groups) }
+        // The check of a user with denied subjects looks at all topics.
+        if permissions?.subscribe.deny.isEmpty == false { shard.work.charge(steps: groups.count) }
+        if !endpoint.isDataPath { shard.work.charge(formatted: 64 + message.payload.count) }
         switch endpoint.isDataPath ? .leader : endpoint.row.performer {
         case .entryNode:
             if access.map({ admit(message, $0) }) != false {

@@ -66,7 +66,8 @@ final class StreamCatalog {
     }
 
     private var topicSlots: [Int] {
-        groups.indices.filter { $0 != GroupTable.metaSlot && !groups[$0].isVacant }
+        shard.work.charge(steps: 8 * groups.count)
+        return groups.indices.filter { $0 != GroupTable.metaSlot && !groups[$0].isVacant }
     }
 
     /// Returns the topics with a subject that overlaps `subject`, or all if it is empty, by name.
@@ -75,7 +76,8 @@ final class StreamCatalog {
         return topicSlots.filter { slot in
             subject.isEmpty
                 || groups[slot].configuration.subjects.contains {
-                    SubjectPattern($0).overlaps(pattern)
+                    shard.work.charge(bytes: 256 + 8 * ($0.utf8.count + subject.utf8.count))
+                    return SubjectPattern($0).overlaps(pattern)
                 }
         }
         .sorted { groups[$0].nameBytes.lexicographicallyPrecedes(groups[$1].nameBytes) }
@@ -84,7 +86,11 @@ final class StreamCatalog {
     private func respond(to request: APIRequest, _ body: @escaping (inout JSONWriter) -> Void) {
         lookups.lookUp { [responder] result in
             switch result {
-            case .current: responder.respond(to: request, body)
+            case .current:
+                responder.scheduler.submit(request) { isAdmitted in
+                    guard isAdmitted else { return responder.fail(request, .tooManyRequests) }
+                    responder.respond(to: request, body)
+                }
             case .busy: responder.fail(request, .tooManyRequests)
             case .late: responder.fail(request, .unavailable)
             }

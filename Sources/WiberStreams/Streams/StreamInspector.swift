@@ -86,6 +86,17 @@ final class StreamInspector {
     }
 
     private func respond(_ job: Job, _ slot: Int) {
+        responder.scheduler.submit(job.request, keeping: 64 * job.subjects.count) {
+            [unowned self] isAdmitted in
+            guard isAdmitted else { return responder.fail(job.request, .tooManyRequests) }
+            guard groups.slotOfGroup[job.group] == slot else {
+                return responder.fail(job.request, .streamNotFound)
+            }
+            write(job, slot)
+        }
+    }
+
+    private func write(_ job: Job, _ slot: Int) {
         var info = describer.info(slot)
         info.subjectCount = subjectCount(slot)
         info.subjects = job.subjects.dropFirst(job.offset)

@@ -74,16 +74,26 @@ struct MatchCache: Sendable {
     /// The scan filters entries by their first bytes. Where scans would cost too much, the entire
     /// cache is cleared instead. This happens for a pattern that begins with a wildcard, and after
     /// a burst of patterns, such as when a client connects or disconnects.
-    mutating func drop(matching pattern: UnsafeRawBufferPointer) {
+    ///
+    /// - Returns: The work, in lookups or their equivalent.
+    mutating func drop(matching pattern: UnsafeRawBufferPointer) -> Int {
         let (start, mask) = Self.literalStart(of: pattern)
+        var steps = map.count / 16
         walked += map.count
         let areMany = walked > 64 * Self.subjectCountMax
-        if areMany || mask == 0 && map.count > Self.walkedCountMax { return dropAll() }
+        if areMany || mask == 0 && map.count > Self.walkedCountMax {
+            defer { dropAll() }
+            return map.count
+        }
         var number = map.count - 1
         while number >= 0 {
-            if map[number].start & mask == start, fits(pattern, number) { remove(number) }
+            if map[number].start & mask == start {
+                steps += 1 + pattern.count / 16
+                if fits(pattern, number) { remove(number) }
+            }
             number -= 1  // A removal moves the last entry here, and that entry was already visited.
         }
+        return steps
     }
 
     private mutating func dropAll() {

@@ -13,6 +13,25 @@ enum Members: Sendable {
         }
     }
 
+    /// The steps of serving the subscriptions, counted no further than it takes to exceed `most`.
+    func weight(most: Int) -> Int {
+        switch self {
+        case .none: return 0
+        case .one: return 1
+        case .many(let matches):
+            return matches.queues.prefix(max(0, most) + 1).reduce(matches.plain.count) {
+                $0 + $1.members.count + $1.name.count / 64
+            }
+        }
+    }
+
+    /// The most steps that an insertion or a removal needs to shift the other subscriptions.
+    func stepsOfChange(queue: [UInt8]?) -> Int {
+        guard case .many(let matches) = self else { return 0 }
+        guard let queue else { return matches.plain.count / 64 }
+        return (matches.queue(named: queue)?.members.count ?? 0) / 64 + matches.queues.count / 32
+    }
+
     /// Adds a subscription, or returns `false` if it is already present.
     mutating func insert(_ id: SubscriptionID, queue: [UInt8]?) -> Bool {
         if isEmpty, queue == nil {
@@ -60,8 +79,13 @@ enum Members: Sendable {
 struct MatchCollector {
     private var matches = SubjectMatches()
     private var sourceCount = 0
+    private var visitCount = 0
+
+    /// The work so far and that of ``finish()``, in lookups or their equivalent.
+    var steps: Int { visitCount + (sourceCount > 1 ? 2 * matches.count : 0) }
 
     mutating func add(_ members: Members) {
+        visitCount += 1
         switch members {
         case .none: return
         case .one(let id): matches.plain.append(id)

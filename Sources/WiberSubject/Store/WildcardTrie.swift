@@ -80,21 +80,37 @@ struct WildcardTrie: Sendable {
         return isRemoved
     }
 
-    /// Adds the members of all patterns that match a subject without empty tokens.
-    func match(_ subject: UnsafeRawBufferPointer, into collector: inout MatchCollector) {
+    /// The steps of an insertion or a removal, which shifts the pattern's other subscriptions.
+    func stepsOfChange(_ pattern: UnsafeRawBufferPointer, queue: [UInt8]?) -> Int {
+        var tokens = SubjectTokens(pattern)
+        var node = 0
+        while let token = tokens.next() {
+            if token.isOnly(Subject.rest) {
+                return nodes[node].restMembers.stepsOfChange(queue: queue)
+            }
+            guard let next = child(of: node, token) else { return 0 }
+            node = next
+        }
+        return nodes[node].members.stepsOfChange(queue: queue)
+    }
+
+    /// Shows `visit` the members of all patterns that match a subject without empty tokens.
+    ///
+    /// `visit` is called once for each node on the way, and ends the walk by returning `false`.
+    func walk(_ subject: UnsafeRawBufferPointer, visit: (Members) -> Bool) {
         var tokens = SubjectTokens(subject)
         var level = [0]
         var nextLevel: [Int] = []
         while !level.isEmpty, let token = tokens.next() {
             for node in level {
-                collector.add(nodes[node].restMembers)
+                guard visit(nodes[node].restMembers) else { return }
                 if nodes[node].any != 0 { nextLevel.append(nodes[node].any) }
                 if let next = literalChild(of: node, token) { nextLevel.append(next) }
             }
             swap(&level, &nextLevel)
             nextLevel.removeAll(keepingCapacity: true)
         }
-        for node in level { collector.add(nodes[node].members) }
+        for node in level where !visit(nodes[node].members) { return }
     }
 
     /// Returns the matching patterns, or `nil` at an empty token or where the walk would fork.

@@ -114,11 +114,6 @@ package final class ClientTable {
         return touched
     }
 
-    /// Rotates the connections that are left over, so that a busy one cannot starve the others.
-    package func rotateTouched() {
-        if touched.count > 1 { touched.append(touched.removeFirst()) }
-    }
-
     // MARK: Metrics
 
     /// The longest reply queue and its limit, for the simulator.

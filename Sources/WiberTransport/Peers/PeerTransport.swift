@@ -283,14 +283,20 @@ package final class PeerTransport {
     /// Queues a frame for the end of the turn, or drops it if the link is idle.
     package func send(_ frame: Frame, to index: Int) {
         guard peers[index].linkConnection != nil else { return }
-        peers[index].frameSequence &+= 1
-        FrameWriter.write(
+        let fits = FrameWriter.write(
             frame,
-            sequence: peers[index].frameSequence,
+            sequence: peers[index].frameSequence &+ 1,
             version: peers[index].wireVersion,
             stamp: shard.clock.tick(),
             into: &peers[index].out
         )
+        guard fits else {
+            // Every sender bounds its frames. If one fails to, a lost frame is better than a crash.
+            countBadFrame()
+            let node = ("node", peers[index].address.name)
+            return shard.trace(.warning, "frame dropped: it is too long for a peer link", [node])
+        }
+        peers[index].frameSequence &+= 1
         counters.framesSent += 1
     }
 

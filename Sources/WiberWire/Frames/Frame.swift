@@ -46,6 +46,8 @@ public enum Frame: Sendable, Equatable {
     case interest([InterestChange])
     /// NATS messages for the receiver's clients, each encoded as a ``RoutedMessage``.
     case routed([UInt8])
+    /// Asks the receiver to pause the publishers of routed messages, or lets them continue.
+    case routingBacklog(isBehind: Bool)
     /// Changes to a topic's volatile consumers, from its leader.
     case consumerCopies(ConsumerCopies)
     /// The response to a JetStream request of the receiver's HTTP API.

@@ -94,6 +94,7 @@ enum FrameKind: UInt8 {
     case consumerCopies = 25
     case gatewayResponse = 26
     case appliedRequest = 27
+    case routingBacklog = 30
     case originRequest = 32
     case originReply = 33
     case tunnel = 34

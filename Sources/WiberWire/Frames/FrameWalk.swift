@@ -52,7 +52,7 @@ package enum FrameWalk {
         case .installSnapshot: .snapshot
         case .hello, .helloReply, .goodbye, .forwardPublish, .forwardReply, .readIndexRequest,
             .readIndexReply, .createTopic, .topicReport, .repairRequest,
-            .repairReply, .lostEntriesRequest, .interest, .routed,
+            .repairReply, .lostEntriesRequest, .interest, .routed, .routingBacklog,
             .originRequest, .originReply, .transferLeadership, .commandRequest, .commandReply,
             .topicUse, .tunnel,
             .catchUpOffer, .forwardRequests, .consumerCopies, .gatewayResponse, .appliedRequest:

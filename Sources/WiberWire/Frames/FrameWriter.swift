@@ -5,18 +5,26 @@ public import WiberBase
 /// Integers are little-endian, and strings and blobs start with a 32-bit length.
 public enum FrameWriter {
     /// Appends a frame in the version negotiated for the peer link.
+    ///
+    /// - Returns: `false`, without a change, if the frame is longer than a receiver accepts.
+    @discardableResult
     public static func write(
         _ frame: Frame,
         sequence: UInt32,
         version: UInt8 = WireVersions.supported.highest,
         stamp: LogicalTime = .zero,
         into bytes: inout [UInt8]
-    ) {
+    ) -> Bool {
         let kind = kind(of: frame)
         let start = begin(kind, sequence, version, &bytes)
         body(of: frame, into: &bytes)
         if !kind.isHandshake { write(stamp, &bytes) }
+        guard bytes.count - start - FrameHeader.size <= FrameHeader.lengthMax else {
+            bytes.removeLast(bytes.count - start)
+            return false
+        }
         end(start, &bytes)
+        return true
     }
 
     /// Appends a Raft message and its chunks as one frame, without an intermediate copy.
@@ -103,6 +111,7 @@ public enum FrameWriter {
         case .lostEntriesRequest: .lostEntriesRequest
         case .interest: .interest
         case .routed: .routed
+        case .routingBacklog: .routingBacklog
         case .installSnapshot: .installSnapshot
         case .transferLeadership: .transferLeadership
         case .commandRequest: .commandRequest
@@ -159,6 +168,7 @@ public enum FrameWriter {
             bytes.appendInteger(UInt32(changes.count))
             for change in changes { change.encode(into: &bytes) }
         case .routed(let messages): bytes.appendBlob(messages)
+        case .routingBacklog(let isBehind): bytes.append(isBehind ? 1 : 0)
         case .consumerCopies(let copies): copies.encode(into: &bytes)
         case .originRequest(let request): request.encode(into: &bytes)
         case .originReply(let reply): reply.encode(into: &bytes)

@@ -62,7 +62,9 @@ public struct RoutedMessage {
     /// The maximum number of queue groups; a message with more is sent in several parts.
     public static let queuesMax = 4_096
     /// The maximum total size of the queue group names, in bytes.
-    public static let queueBytesMax = 1 << 20
+    public static let queueBytesMax = 512 << 10
+    /// The maximum size of the headers and the payload, in bytes, which leaves space for the names.
+    public static let bodyBytesMax = 13 << 18
 
     /// The message as the client published it.
     public var message: NATSPublish

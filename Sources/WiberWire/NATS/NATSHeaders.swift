@@ -28,6 +28,29 @@ public enum NATSHeaders {
         in headers: UnsafeRawBufferPointer
     ) -> UnsafeRawBufferPointer? {
         var start = 0
+        return nextValue(of: key, in: headers, from: &start)
+    }
+
+    /// Returns the first `most` values of a case-sensitive key, trimmed.
+    public static func values(
+        of key: StaticString,
+        in headers: UnsafeRawBufferPointer,
+        most: Int
+    ) -> [UnsafeRawBufferPointer] {
+        let name = UnsafeRawBufferPointer(start: key.utf8Start, count: key.utf8CodeUnitCount)
+        var (values, start): ([UnsafeRawBufferPointer], Int) = ([], 0)
+        while values.count < most, let value = nextValue(of: name, in: headers, from: &start) {
+            values.append(value)
+        }
+        return values
+    }
+
+    /// Returns the next value of a key, and moves `start` to the line after it.
+    private static func nextValue(
+        of key: UnsafeRawBufferPointer,
+        in headers: UnsafeRawBufferPointer,
+        from start: inout Int
+    ) -> UnsafeRawBufferPointer? {
         while let end = ByteSearch.firstIndex(of: UInt8(ascii: "\n"), in: headers, from: start) {
             let line = UnsafeRawBufferPointer(rebasing: headers[start..<end])
             start = end + 1

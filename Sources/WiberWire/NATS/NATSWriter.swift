@@ -64,24 +64,26 @@ public enum NATSWriter {
         hasHeaders: Bool,
         into bytes: inout [UInt8]
     ) {
-        bytes.append(atMost: headLengthMax(message, sid) + message.payload.count + 2) { out in
-            head(message, sid, hasHeaders: hasHeaders, into: &out)
+        let bodyLength = (message.headers?.count ?? 0) + message.payload.count + 2
+        bytes.append(atMost: controlLengthMax(message, sid) + bodyLength) { out in
+            controlLine(message, sid, hasHeaders: hasHeaders, into: &out)
+            if hasHeaders, let headers = message.headers { out.write(headers) }
             out.write(message.payload)
             out.write("\r\n")
         }
     }
 
-    /// Writes a message's control line and headers.
+    /// Writes a message's control line.
     ///
-    /// The caller must then write the payload and `\r\n`.
-    public static func head(
+    /// The caller must then write the headers if `hasHeaders`, the payload and `\r\n`.
+    public static func controlLine(
         _ message: NATSPublish,
         sid: [UInt8],
         hasHeaders: Bool,
         into bytes: inout [UInt8]
     ) {
-        bytes.append(atMost: headLengthMax(message, sid)) {
-            head(message, sid, hasHeaders: hasHeaders, into: &$0)
+        bytes.append(atMost: controlLengthMax(message, sid)) {
+            controlLine(message, sid, hasHeaders: hasHeaders, into: &$0)
         }
     }
 
@@ -89,13 +91,12 @@ public enum NATSWriter {
     private static var framingLengthMax: Int { 16 + 2 * ByteCursor.decimalLengthMax }
 
     @inline(__always)
-    private static func headLengthMax(_ message: NATSPublish, _ sid: [UInt8]) -> Int {
-        message.subject.count + (message.reply?.count ?? 0) + sid.count
-            + (message.headers?.count ?? 0) + framingLengthMax
+    private static func controlLengthMax(_ message: NATSPublish, _ sid: [UInt8]) -> Int {
+        message.subject.count + (message.reply?.count ?? 0) + sid.count + framingLengthMax
     }
 
     @inline(__always)
-    private static func head(
+    private static func controlLine(
         _ message: NATSPublish,
         _ sid: [UInt8],
         hasHeaders: Bool,
@@ -114,7 +115,6 @@ public enum NATSWriter {
         }
         out.write(decimal: UInt64((headers?.count ?? 0) + message.payload.count))
         out.write("\r\n")
-        if let headers { out.write(headers) }
     }
 
     @inline(__always)

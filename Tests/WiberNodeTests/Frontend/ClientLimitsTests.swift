@@ -25,13 +25,6 @@ struct ClientLimitsTests {
         return client
     }
 
-    private func connection(_ client: TestClient) -> ConnectionID {
-        guard case .node(_, _, let connection)? = client.link?.ends[1] else {
-            return ConnectionID(rawValue: 0)
-        }
-        return connection
-    }
-
     private func used(_ harness: NodeHarness) -> Int {
         harness.machines[0].core?.frontend.sessions.clientMemory.used ?? -1
     }
@@ -42,7 +35,7 @@ struct ClientLimitsTests {
         let harness = harness { $0.memoryBytes = 200_000 }
         let healthy = nats(harness, "SUB feed 1\r\n")
         let stuck = (0..<4).map { _ in nats(harness, "SUB feed 1\r\n") }
-        for client in stuck { harness.handle(0, .writable(connection(client), false)) }
+        for client in stuck { harness.handle(0, .writable(client.connection, false)) }
         let publisher = nats(harness)
         for _ in 0..<30 {
             harness.send(publisher, Array("PUB feed 10000\r\n\(filler(10_000))\r\n".utf8))
@@ -83,10 +76,10 @@ struct ClientLimitsTests {
     @Test func `a payload that many clients wait for counts once`() {
         let harness = harness { $0.memoryBytes = 100_000 }
         let readers = (0..<10).map { _ in nats(harness, "SUB feed 1\r\n") }
-        for client in readers { harness.handle(0, .writable(connection(client), false)) }
+        for client in readers { harness.handle(0, .writable(client.connection, false)) }
         _ = nats(harness, "PUB feed 50000\r\n\(filler(50_000))\r\n")
         #expect((50_000..<70_000).contains(used(harness)))
-        for client in readers { harness.handle(0, .writable(connection(client), true)) }
+        for client in readers { harness.handle(0, .writable(client.connection, true)) }
         #expect(harness.run { readers.allSatisfy { $0.messages.count == 1 } })
         for client in readers { harness.disconnect(client) }
         #expect(harness.run { used(harness) == 0 })
@@ -95,9 +88,9 @@ struct ClientLimitsTests {
     @Test func `output that waits in the host counts, and is discarded`() {
         let harness = harness { $0.memoryBytes = 100_000 }
         let client = harness.connect(to: 0)
-        harness.handle(0, .backlog(connection(client), WriteBacklog(own: 200_000)))
+        harness.handle(0, .backlog(client.connection, WriteBacklog(own: 200_000)))
         #expect(harness.run { client.isClosed })
-        #expect(harness.logLines.contains { $0.contains("abort \(connection(client))") })
+        #expect(harness.logLines.contains { $0.contains("abort \(client.connection)") })
         #expect(used(harness) == 0)
     }
 
@@ -105,11 +98,11 @@ struct ClientLimitsTests {
         let harness = harness { $0.memoryBytes = 100_000 }
         let reader = nats(harness, "SUB feed 1\r\n")
         let publisher = nats(harness)
-        harness.handle(0, .writable(connection(reader), false))
-        harness.handle(0, .backlog(connection(reader), WriteBacklog(own: 60_000)))
+        harness.handle(0, .writable(reader.connection, false))
+        harness.handle(0, .backlog(reader.connection, WriteBacklog(own: 60_000)))
         harness.send(publisher, Array("PUB feed 1\r\nx\r\n".utf8))
         harness.run(for: .milliseconds(50))
-        let client = harness.machines[0].core?.frontend.router.hub.clients[connection(publisher)]
+        let client = harness.machines[0].core?.frontend.router.hub.clients[publisher.connection]
         #expect(client?.isStalled == true)
         #expect(harness.run(within: .seconds(1)) { client?.isStalled == false })
     }
@@ -149,7 +142,7 @@ struct ClientLimitsTests {
         let reader = nats(harness, "SUB feed 1\r\n")
         _ = nats(harness, String(repeating: "PUB feed 1000\r\n\(filler(1_000))\r\n", count: 10))
         #expect(harness.run { reader.messages.count == 10 })
-        harness.handle(0, .writable(connection(reader), false))
+        harness.handle(0, .writable(reader.connection, false))
         _ = nats(harness, String(repeating: "PUB feed 1000\r\n\(filler(1_000))\r\n", count: 2))
         #expect(harness.run(within: .seconds(1)) { reader.isClosed })
     }

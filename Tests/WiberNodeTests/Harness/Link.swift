@@ -63,6 +63,14 @@ final class TestClient {
         self.node = node
     }
 
+    /// The node's ID for this connection.
+    var connection: ConnectionID {
+        guard case .node(_, _, let connection)? = link?.ends[1] else {
+            return ConnectionID(rawValue: 0)
+        }
+        return connection
+    }
+
     /// The number of unanswered requests.
     var waiting: Int { requests.count - replies.count }
 

@@ -324,6 +324,8 @@ final class NodeHarness {
         turns += 1
         var effects: [ShardEffect] = []
         machine.core?.endTurn(at: time(nodeIndex), effects: &effects)
+        let output = effects.reduce(0) { $0 + $1.writtenBytes }
+        machine.largestTurnOutput = max(machine.largestTurnOutput, output)
         for effect in effects where machine.core != nil { perform(effect, nodeIndex) }
         armTimer(nodeIndex)
     }
@@ -499,6 +501,8 @@ final class Machine {
     var logJob: LogJob?
     var timer: Instant?
     var isTurnScheduled = false
+    /// The most bytes that one turn has written to connections.
+    var largestTurnOutput = 0
     var nextConnection: UInt64 = 2
 
     init(nodeIndex: Int, name: String? = nil) {

@@ -57,6 +57,7 @@ enum FrameSamples {
                 bytes: 128 << 20
             )
         ),
+        .routingBacklog(isBehind: true),
         .interest([]), .interest(interest), .routed([]), .routed(Array(1...50)),
         .originRequest(originRequest), .originReply(originReply),
         .originReply(OriginReply(request: 23, problem: .unavailable)), .topicReport(copyReport),

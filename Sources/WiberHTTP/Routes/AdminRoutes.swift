@@ -240,6 +240,9 @@ package struct AdminRoutes: Sendable {
         _ body: Data,
         _ example: String
     ) throws(BadBody) -> Body {
+        guard body.hasFewJSONValues else {
+            throw BadBody(text: "The request body has too many values. Example: \(example)")
+        }
         // A misspelled or null field must not count as omitted, or a purge would delete everything.
         let fields = try? JSONDecoder().decode(BodyFields.self, from: body)
         if let field = fields?.names.first(where: { !Body.keys.contains($0) }) {

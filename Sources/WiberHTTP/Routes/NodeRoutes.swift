@@ -65,6 +65,7 @@ package struct NodeRoutes: Sendable {
         )
         router.add(middleware: ErrorsAsJSON())
         router.add(middleware: BodyBudget(host: host))
+        router.add(middleware: ResponseBudget(host: host))
         LoginRoutes(logins: logins, isEncrypted: host.tls.http != nil).add(to: router)
         ConsoleRoutes(mode: .node, access: settings.console, version: version).add(to: router)
         let api = JetStreamCalls {

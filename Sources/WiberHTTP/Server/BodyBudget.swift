@@ -8,9 +8,18 @@ struct BodyBudget: RouterMiddleware {
     typealias Context = BasicRequestContext
 
     /// Bodies up to this size are always accepted; the limit on connections bounds their total.
-    private static let smallSize = 64 << 10
+    static let smallSize = 64 << 10
     /// The size that a body of unknown length is assumed to have; no route reads more.
     private static let sizeMax = 8 << 20
+
+    /// The answer while `client_memory` has no space for another large body.
+    static var refusal: Response {
+        .error(
+            .tooManyRequests,
+            "Too many large requests are in progress. Try again in a moment, or raise"
+                + " client_memory."
+        )
+    }
 
     let host: ShardHost
 
@@ -26,13 +35,7 @@ struct BodyBudget: RouterMiddleware {
         guard size > Self.smallSize, HTTPConnection.current?.isAdmitted == true else {
             return try await next(request, context)
         }
-        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else {
-            return .error(
-                .tooManyRequests,
-                "Too many large requests are in progress. Try again in a moment, or raise"
-                    + " client_memory."
-            )
-        }
+        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else { return Self.refusal }
         let result: Result<Response, any Error>
         do {
             result = .success(try await next(request, context))

@@ -132,5 +132,35 @@ extension EndToEnd {
                 try metric("wiber_client_memory_bytes", node) < 1_000_000
             }
         }
+
+        @Test func `unread HTTP responses count, and a body of many values is not decoded`() throws {
+            let cluster = try Cluster.started(
+                nodes: 1,
+                topics: "  - { name: a }\n",
+                more: Self.budget
+            )
+            let node = cluster.nodes[0]
+            let path = "/api/topics/a/messages"
+            // JSON needs six bytes for each of these, which is more than a socket takes.
+            let data = String(repeating: #"\u0001"#, count: 1_000_000)
+            try eventually("a large message is stored") {
+                try HTTP.post(#"{"data":"\#(data)"}"#, to: path, port: node.httpPort).status == 200
+            }
+            var reader: Socket? = try Socket(port: node.httpPort)
+            try reader?.send(Array("GET \(path)/1 HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n".utf8))
+            try eventually("the response counts") {
+                try metric("wiber_client_memory_bytes", node) >= 6_000_000
+            }
+            #expect(try HTTP.get(path + "/1", port: node.httpPort).status == 429)
+            reader = nil
+            try eventually("the memory is free") {
+                try HTTP.get(path + "/1", port: node.httpPort).status == 200
+            }
+            let values = Array(repeating: "\"\"", count: 100_000).joined(separator: ",")
+            let body = #"{"data":"x","headers":{"A":[\#(values)]}}"#
+            try eventually("the body is refused") {
+                try HTTP.post(body, to: path, port: node.httpPort).text.contains("too many values")
+            }
+        }
     }
 }

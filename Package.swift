@@ -408,8 +408,8 @@ let package = Package(
         .target(
             name: "WiberFuzzTargets",
             dependencies: [
-                "WiberAuth", "WiberBase", "WiberConfig", "WiberFuzz", "WiberNATSConfig",
-                "WiberShard",
+                "WiberAuth", "WiberBase", "WiberConfig", "WiberFuzz", "WiberLog",
+                "WiberNATSConfig", "WiberNode", "WiberShard", "WiberSim", "WiberTopic",
             ],
             swiftSettings: settings
         ),

@@ -74,7 +74,8 @@ package final class JetStreamService {
 
     /// The current length and the limit of each bounded queue.
     package var queueLimits: [QueueLimit] {
-        streams.queueLimits + leader.queueLimits + router.queueLimits + responder.scheduler.queueLimits
+        streams.queueLimits + leader.queueLimits + router.queueLimits
+            + responder.scheduler.queueLimits
     }
 
     package var metrics: [Metric] {

@@ -3,7 +3,7 @@ import Testing
 import WiberBase
 import WiberFuzzTargets
 
-@Suite("The corpora of peer frames, NKeys, permissions and configuration files")
+@Suite("The corpora of peer frames, NKeys, permissions, configuration files and whole nodes")
 struct SecurityCorpusTests {
     @Test(arguments: FuzzTarget.allCases.filter { $0 != .nats })
     func `every input passes, also after random edits`(target: FuzzTarget) throws {
@@ -14,7 +14,8 @@ struct SecurityCorpusTests {
         }
         for input in inputs + [[]] { input.withUnsafeBytes(target.check) }
         var random = RandomSource(seed: 1)
-        for _ in 0..<500 {
+        // An input of `node` starts a whole node.
+        for _ in 0..<(target == .node ? 40 : 500) {
             var input = try #require(inputs.randomElement(using: &random))
             let other = try #require(inputs.randomElement(using: &random))
             input[piece(of: input, &random).indices] = piece(of: other, &random)

@@ -68,7 +68,11 @@ struct FanOut {
             originalSubjects =
                 NATSHeaders.valueOrEmpty(of: "Nats-Stream", in: block) == nil
                 ? []
-                : NATSHeaders.values(of: "Nats-Subject", in: block, most: Self.originalSubjectsMax + 1)
+                : NATSHeaders.values(
+                    of: "Nats-Subject",
+                    in: block,
+                    most: Self.originalSubjectsMax + 1
+                )
         }
         guard let originalSubjects, originalSubjects.count <= Self.originalSubjectsMax else {
             return true
@@ -76,7 +80,7 @@ struct FanOut {
         work.charge(steps: originalSubjects.count * permissions.subscribe.deny.count)
         return originalSubjects.contains { subject in
             // No topic stores a longer subject, and checking one would be expensive.
-            return subject.count <= 2 * NATSLimits.controlLineMax
+            subject.count <= 2 * NATSLimits.controlLineMax
                 && permissions.denies(subject, queue: nil)
         }
     }

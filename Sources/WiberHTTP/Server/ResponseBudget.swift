@@ -35,7 +35,9 @@ struct ResponseBudget: RouterMiddleware {
         guard request.method == .get, let size = response.body.contentLength,
             size > BodyBudget.smallSize, HTTPConnection.current?.isAdmitted == true
         else { return response }
-        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else { return BodyBudget.refusal }
+        guard try await host.inspect({ $0.reserveHTTPBody(size) }) else {
+            return BodyBudget.refusal
+        }
         let (body, reservation) = (response.body, Reservation(host, size: size))
         response.body = ResponseBody(contentLength: size) { writer in
             try await body.write(writer)

@@ -133,7 +133,8 @@ extension EndToEnd {
             }
         }
 
-        @Test func `unread HTTP responses count, and a body of many values is not decoded`() throws {
+        @Test func `unread HTTP responses count, and a body of many values is not decoded`() throws
+        {
             let cluster = try Cluster.started(
                 nodes: 1,
                 topics: "  - { name: a }\n",

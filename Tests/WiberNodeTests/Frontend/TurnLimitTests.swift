@@ -101,8 +101,13 @@ struct TurnLimitTests {
         let subscriber = client(harness, at: 1, lines(200) { "SUB wide \($0)" } + "SUB big 200\r\n")
         let big = "PUB big 100000\r\n" + String(repeating: "x", count: 100_000)
         let publisher = client(harness)
-        harness.send(publisher, Array((lines(300) { _ in "PUB wide 0\r\n" } + lines(12) { _ in big }).utf8))
-        var isPaused: Bool { harness.machines[0].core?.frontend.router.reach(ofPeer: 1) == .congested }
+        harness.send(
+            publisher,
+            Array((lines(300) { _ in "PUB wide 0\r\n" } + lines(12) { _ in big }).utf8)
+        )
+        var isPaused: Bool {
+            harness.machines[0].core?.frontend.router.reach(ofPeer: 1) == .congested
+        }
         #expect(harness.run { isPaused })
         #expect(harness.run { subscriber.messages.count == 60_012 && !isPaused })
     }
@@ -137,7 +142,9 @@ struct TurnLimitTests {
         harness.send(client(harness), Array("PUB \(subject) 0\r\n\r\n".utf8))
         #expect(largestTurn(harness) { modest.messages.count == 1 } < 500_000)
         harness.run(for: .milliseconds(50))
-        #expect(greedy.contains { $0.replies.last == "-ERR 'Client Memory Exceeded: unread output'" })
+        #expect(
+            greedy.contains { $0.replies.last == "-ERR 'Client Memory Exceeded: unread output'" }
+        )
         #expect(!modest.isClosed)
     }
 
@@ -163,7 +170,10 @@ struct TurnLimitTests {
         }
         let greedy = client(harness, creates + "SUB greedy.* 1\r\n")
         let other = client(harness, "SUB other.* 1\r\n")
-        harness.send(greedy, Array(lines(1_000) { "PUB $JS.API.\(request) greedy.\($0) 0\r\n" }.utf8))
+        harness.send(
+            greedy,
+            Array(lines(1_000) { "PUB $JS.API.\(request) greedy.\($0) 0\r\n" }.utf8)
+        )
         let first = largestTurn(harness) { !greedy.messages.isEmpty }
         harness.send(other, Array("PUB $JS.API.\(request) other.1 0\r\n\r\n".utf8))
         let second = largestTurn(harness) { !other.messages.isEmpty }

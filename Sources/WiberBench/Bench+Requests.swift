@@ -126,7 +126,7 @@ extension Bench {
         _ tally: Tally
     ) throws -> LatencyHistogram {
         let session = try NATSSession(load.servers, name: "bench request")
-        let inbox = Inbox.new()
+        let inbox = Inbox.new(for: load.servers)
         try session.send(Array("SUB \(inbox) 1\r\n".utf8))
         try session.flush()
         let request =

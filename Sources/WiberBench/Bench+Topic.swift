@@ -55,7 +55,7 @@ struct StoreRun {
     private let messages: Int
     private let window: Int
     private let subjects: Int
-    private let inbox = Inbox.new()
+    private let inbox: String
     private let payload: [UInt8]
     private var sent = 0
     private var answered = 0
@@ -66,6 +66,7 @@ struct StoreRun {
 
     init(_ load: BenchLoad, messages: Int, window: Int, subjects: Int) {
         self.load = load
+        inbox = Inbox.new(for: load.servers)
         self.messages = messages
         self.window = window
         self.subjects = subjects

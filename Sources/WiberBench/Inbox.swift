@@ -1,8 +1,15 @@
+import WiberAdminClient
+
 /// Generates the subjects on which a benchmark receives replies.
 enum Inbox {
-    /// A new reply subject, which ends in 24 random letters and digits.
-    static func new() -> String {
+    /// A new reply subject below the user's inbox prefix.
+    static func new(for servers: Servers) -> String {
+        "\(servers.inboxPrefix ?? "_INBOX").\(token(length: 24))"
+    }
+
+    /// Random letters and digits.
+    static func token(length: Int) -> String {
         let letters = Array("0123456789abcdefghijklmnopqrstuvwxyz")
-        return "_INBOX." + (0..<24).map { _ in letters[.random(in: letters.indices)] }
+        return String((0..<length).map { _ in letters[.random(in: letters.indices)] })
     }
 }

@@ -16,6 +16,8 @@ public struct Permissions: Equatable, Sendable {
         public init() {}
     }
 
+    private static let standardInbox = Array("_INBOX".utf8)
+
     /// The rules for publishing.
     public var publish: SubjectRules
     /// The rules for subscribing.
@@ -65,7 +67,21 @@ public struct Permissions: Equatable, Sendable {
     ///
     /// An inbox needs no permission, because few users who make requests may publish there.
     public func mayDirectReplies(to subject: UnsafeRawBufferPointer) -> Bool {
-        subject.starts(with: "_INBOX".utf8) || mayPublish(to: subject)
+        subject.starts(with: Self.standardInbox) || mayPublish(to: subject) || isOwnInbox(subject)
+    }
+
+    /// Whether `subject` is an inbox because a subscribe `allow` rule names its prefix.
+    ///
+    /// Nothing distinguishes such a rule from one for ordinary messages. So a user who can use the
+    /// standard inboxes has no others, and cannot send to all the subjects that it may read.
+    public func isOwnInbox(_ subject: UnsafeRawBufferPointer) -> Bool {
+        guard let allow = subscribe.allow,
+            allow.contains(where: { $0.isPrefix && $0.matches(subject) }),
+            !deniesPublish(to: subject), !denies(subject, queue: nil)
+        else { return false }
+        return !allow.contains {
+            $0.subject.starts(with: Self.standardInbox) || $0.subject.elementsEqual(">".utf8)
+        }
     }
 
     /// Whether the rules permit a publish to `subject`, in which no token is a wildcard.

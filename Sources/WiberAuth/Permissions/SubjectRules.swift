@@ -21,6 +21,15 @@ public struct SubjectRule: Equatable, Sendable, CustomStringConvertible {
         String(decoding: subject + (queue.map { [0x20] + $0 } ?? []), as: UTF8.self)
     }
 
+    /// Whether the rule has a form such as `app.replies.>`, outside the server's `$` subjects.
+    var isPrefix: Bool {
+        guard queue == nil, let first = subject.first, !"$*>".utf8.contains(first) else {
+            return false
+        }
+        let end = subject.suffix(2)
+        return end.elementsEqual(".>".utf8) || end.elementsEqual(".*".utf8)
+    }
+
     func applies(toQueue name: [UInt8]?) -> Bool {
         guard let queue else { return true }
         guard let name else { return false }

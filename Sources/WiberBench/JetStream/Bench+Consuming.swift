@@ -55,7 +55,7 @@ private final class ConsumeRun {
     private let messages: Int
     private let name = BenchAPI.newName()
     /// The subject of deliveries, whose subscription has the ID 2.
-    private let inbox = Inbox.new()
+    private let inbox: String
     private var acknowledges = false
     private var received = 0
     private var bytes = 0
@@ -64,6 +64,7 @@ private final class ConsumeRun {
     private var output: [UInt8] = []
 
     init(_ servers: Servers, stream: String, messages: Int) throws {
+        inbox = Inbox.new(for: servers)
         api = try BenchAPI(servers, name: "bench consumer")
         self.stream = stream
         self.messages = messages

@@ -97,7 +97,7 @@ private struct KeyValueRun {
     private let load: BenchLoad
     private let bucket: KeyValueLoad
     private let worker: Int
-    private let inbox = Inbox.new()
+    private let inbox: String
     /// The bytes of a request before its key, before its number, and after its number.
     private let parts: [[UInt8]]
     private var random: UInt64
@@ -112,6 +112,7 @@ private struct KeyValueRun {
 
     init(_ operation: Operation, _ load: BenchLoad, _ bucket: KeyValueLoad, worker: Int) {
         self.operation = operation
+        inbox = Inbox.new(for: load.servers)
         self.load = load
         self.bucket = bucket
         self.worker = worker

@@ -9,16 +9,17 @@ import WiberWire
 final class BenchAPI {
     let session: NATSSession
     /// The reply subject of requests, whose subscription has the ID 1.
-    let inbox = Inbox.new()
+    let inbox: String
 
     init(_ servers: Servers, name: String) throws {
+        inbox = Inbox.new(for: servers)
         session = try NATSSession(servers, name: name)
         session.connection.timeout = 30
         try session.send(Array("SUB \(inbox) 1\r\n".utf8))
     }
 
     /// A random name for a stream or a consumer.
-    static func newName() -> String { "bench-" + Inbox.new().suffix(8) }
+    static func newName() -> String { "bench-" + Inbox.token(length: 8) }
 
     /// Sends a request such as `STREAM.INFO.S`, and waits for its reply.
     ///

@@ -16,7 +16,7 @@ extension NATSRouter {
         }
         // A reply from the node counts as the client's own publish. With `allow_responses`, a user
         // could also grant itself any subject by sending itself a request.
-        guard let reply = publish.reply, !permit.permissions.mayDirectReplies(to: reply),
+        guard let reply = publish.reply, !isPermitted(reply: reply, by: permit.permissions),
             permit.permissions.responses != nil || JetStreamSubject.isJetStream(publish.subject)
                 || isCaptured(publish.subject)
         else { return true }
@@ -78,6 +78,14 @@ extension NATSRouter {
         hub.pendingBytes += interest.subject.count + 64
         shard.work.charge(bytes: 16 * (interest.subject.count + 64))
         hub.touch(client)
+    }
+
+    private func isPermitted(reply: UnsafeRawBufferPointer, by permissions: Permissions) -> Bool {
+        // A topic stores none of the node's replies, but it would store those of a responder.
+        if permissions.responses != nil, permissions.isOwnInbox(reply), isCaptured(reply) {
+            return permissions.mayPublish(to: reply)
+        }
+        return permissions.mayDirectReplies(to: reply)
     }
 
     private func isCaptured(_ subject: UnsafeRawBufferPointer) -> Bool {

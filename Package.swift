@@ -218,7 +218,7 @@ let package = Package(
         .target(
             name: "WiberSecurity",
             dependencies: [
-                "CWiber", "WiberAuth", "WiberBase", "WiberNATSProtocol",
+                "CWiber", "WiberAuth", "WiberBase", "WiberClient", "WiberNATSProtocol",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
@@ -251,6 +251,7 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
                 .product(name: "NIOTLS", package: "swift-nio"),
+                .product(name: "SwiftASN1", package: "swift-asn1"),
             ],
             // Calls stay on the caller's actor, so a publish from the main actor costs no hop.
             swiftSettings: librarySettings + [
@@ -435,7 +436,18 @@ let package = Package(
         tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
         tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
         tests("WiberAuthTests", ["WiberAuth"]),
-        tests("WiberSecurityTests", ["WiberAuth", "WiberNATSProtocol", "WiberSecurity"]),
+        tests(
+            "WiberSecurityTests",
+            [
+                "WiberAuth", "WiberClient", "WiberNATSProtocol", "WiberSecurity",
+                .product(name: "Crypto", package: "swift-crypto"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOEmbedded", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "SwiftASN1", package: "swift-asn1"),
+                .product(name: "X509", package: "swift-certificates"),
+            ]
+        ),
         tests("WiberTimeTests", ["WiberBase", "WiberTime"]),
         tests("WiberLogTests", ["TestDisk", "WiberBase", "WiberLog"]),
         tests("WiberSubjectTests", ["WiberBase", "WiberSubject"]),

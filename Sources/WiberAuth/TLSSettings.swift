@@ -21,6 +21,16 @@ public struct TLSSettings: Equatable, Sendable {
         }
     }
 
+    /// A port, named by its key in the configuration.
+    public enum PortName: String, CaseIterable, Sendable {
+        /// The client port.
+        case clients
+        /// The HTTP port.
+        case http
+        /// The peer port.
+        case peers
+    }
+
     /// When a client starts its handshake (`handshake_first`).
     public enum Handshake: Equatable, Sendable {
         /// After it has read INFO in plain text.
@@ -46,4 +56,13 @@ public struct TLSSettings: Equatable, Sendable {
 
     /// Creates settings without TLS.
     public init() {}
+
+    /// The settings of a port, or `nil` if it is not encrypted.
+    public subscript(name: PortName) -> Port? {
+        switch name {
+        case .clients: clients
+        case .http: http
+        case .peers: peers
+        }
+    }
 }

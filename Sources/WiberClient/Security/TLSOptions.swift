@@ -1,6 +1,12 @@
 import NIOCore
 package import NIOSSL
 
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
 /// The TLS settings of a client.
 ///
 /// The client uses TLS 1.2 or later, and always verifies the server's certificate and its host name
@@ -12,6 +18,8 @@ public struct TLSOptions: Sendable, Equatable {
     }
 
     /// The PEM file with the authorities to trust; `nil` selects those of the operating system.
+    ///
+    /// An intermediate authority in it is trusted without its root.
     public var caFile: String?
     /// The PEM file with the client's own certificate chain.
     public var certificateFile: String?
@@ -39,7 +47,11 @@ public struct TLSOptions: Sendable, Equatable {
         configuration.minimumTLSVersion = .tlsv12
         // Closing must not wait for a server that has stopped answering.
         configuration.shutdownTimeout = .zero
-        if let caFile { configuration.trustRoots = .certificates(try Self.certificates(caFile)) }
+        configuration.acceptAllKeyTypes()
+        if let caFile {
+            let now = Int(Date().timeIntervalSince1970)
+            configuration.trust(try Self.certificates(caFile), at: now)
+        }
         if certificateFile == nil, keyFile == nil { return configuration }
         guard let certificateFile, let keyFile else {
             throw WiberError(.invalidArgument, "Give both a client certificate and its key file.")

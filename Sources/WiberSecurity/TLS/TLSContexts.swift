@@ -1,7 +1,9 @@
+import Glibc
 import NIOCore
 public import NIOSSL
 import Synchronization
 public import WiberAuth
+import WiberClient
 
 /// The certificates and trusted authorities of a node's ports.
 ///
@@ -19,10 +21,13 @@ public final class TLSContexts: Sendable {
     }
 
     private struct Loaded {
+        var files: [TLSSettings.PortName: PortFiles] = [:]
         var clients: Port?
         var http: Port?
         var httpClient: TLSConfiguration?
         var peers: NIOSSLContext?
+        /// The next time at which an authority becomes valid or expires, in seconds since 1970.
+        var outdatedAt = Int.max
     }
 
     /// The settings with which the node started.
@@ -52,29 +57,24 @@ public final class TLSContexts: Sendable {
     /// Whether any port uses TLS.
     public var isEnabled: Bool { (settings.clients ?? settings.http ?? settings.peers) != nil }
     /// The context of the client port, or `nil` if the port is not encrypted.
-    public var clients: NIOSSLContext? { choose(loaded.withLock { $0.clients }) }
+    public var clients: NIOSSLContext? { choose(current.clients) }
     /// The context of the HTTP port, or `nil` if the port is not encrypted.
-    public var http: NIOSSLContext? { choose(loaded.withLock { $0.http }) }
+    public var http: NIOSSLContext? { choose(current.http) }
     /// The settings of requests to other nodes' HTTP ports, or `nil` if those are not encrypted.
-    public var httpClient: TLSConfiguration? { loaded.withLock { $0.httpClient } }
+    public var httpClient: TLSConfiguration? { current.httpClient }
     /// The context of connections from and to other nodes, or `nil` if they are not encrypted.
     ///
     /// It verifies the chain only. The caller must also check ``nodeID(in:)``.
-    public var peers: NIOSSLContext? { loaded.withLock { $0.peers } }
+    public var peers: NIOSSLContext? { current.peers }
 
     /// Reads all files again, which blocks, and changes nothing if one of them is invalid.
     public func reload() throws(CertificateProblem) {
-        var new = Loaded()
-        if let port = settings.clients { new.clients = try Self.load(port, closeTime: .zero) }
-        if let port = settings.http {
-            new.http = try Self.load(port, closeTime: .seconds(1))
-            new.httpClient = Self.client(try PortFiles(port))
+        var files: [TLSSettings.PortName: PortFiles] = [:]
+        for name in TLSSettings.PortName.allCases {
+            if let port = settings[name] { files[name] = try PortFiles(port) }
         }
-        if let port = settings.peers {
-            let files = try PortFiles(port)
-            try files.requireIdentity(own)
-            new.peers = try Self.context(files, .noHostnameVerification, closeTime: .zero)
-        }
+        try files[.peers]?.requireIdentity(own)
+        let new = try Self.load(files, at: time(nil))
         loaded.withLock { $0 = new }
     }
 
@@ -100,31 +100,64 @@ public final class TLSContexts: Sendable {
         NodeIdentity(among: Self.names(in: certificate), cluster: own.cluster)?.node
     }
 
+    /// The contexts, which trust only the authorities that are valid now.
+    private var current: Loaded {
+        loaded.withLock { loaded in
+            let now = time(nil)
+            // This cannot fail, because the same contents have been loaded before.
+            if now >= loaded.outdatedAt, let new = try? Self.load(loaded.files, at: now) {
+                loaded = new
+            }
+            return loaded
+        }
+    }
+
     private func choose(_ port: Port?) -> NIOSSLContext? {
         (hasCertificateUsers.load(ordering: .relaxed) ? port?.asking : nil) ?? port?.usual
     }
 
     private static func load(
-        _ port: TLSSettings.Port,
+        _ files: [TLSSettings.PortName: PortFiles],
+        at now: Int
+    ) throws(CertificateProblem) -> Loaded {
+        var new = Loaded(files: files)
+        if let port = files[.clients] { new.clients = try contexts(port, now, closeTime: .zero) }
+        if let port = files[.http] {
+            new.http = try contexts(port, now, closeTime: .seconds(1))
+            new.httpClient = client(port, now)
+        }
+        if let port = files[.peers] {
+            new.peers = try context(port, .noHostnameVerification, now, closeTime: .zero)
+        }
+        let changes = files.values.flatMap(\.authorities).flatMap {
+            [$0.notValidBefore, $0.notValidAfter]
+        }
+        new.outdatedAt = changes.filter { $0 > now }.min() ?? .max
+        return new
+    }
+
+    private static func contexts(
+        _ files: PortFiles,
+        _ now: Int,
         closeTime: TimeAmount
     ) throws(CertificateProblem) -> Port {
-        let files = try PortFiles(port)
+        let port = files.port
         let usual: CertificateVerification =
             port.requiresCertificate ? .noHostnameVerification : .none
         let mayAsk = !port.requiresCertificate && !files.authorities.isEmpty
         return Port(
-            usual: try context(files, usual, closeTime: closeTime),
-            asking: mayAsk ? try context(files, .optionalVerification, closeTime: closeTime) : nil
+            usual: try context(files, usual, now, closeTime: closeTime),
+            asking: mayAsk
+                ? try context(files, .optionalVerification, now, closeTime: closeTime) : nil
         )
     }
 
-    private static func client(_ files: PortFiles) -> TLSConfiguration {
+    private static func client(_ files: PortFiles, _ now: Int) -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.minimumTLSVersion = .tlsv12
         configuration.cipherSuites = cipherSuites
-        if !files.authorities.isEmpty {
-            configuration.trustRoots = .certificates(files.authorities)
-        }
+        configuration.acceptAllKeyTypes()
+        if !files.authorities.isEmpty { configuration.trust(files.authorities, at: now) }
         if files.port.requiresCertificate {
             configuration.certificateChain = files.chain.map { .certificate($0) }
             configuration.privateKey = .privateKey(files.key)
@@ -136,6 +169,7 @@ public final class TLSContexts: Sendable {
     private static func context(
         _ files: PortFiles,
         _ verification: CertificateVerification,
+        _ now: Int,
         closeTime: TimeAmount
     ) throws(CertificateProblem) -> NIOSSLContext {
         let (certificateFile, keyFile) = (files.port.certificateFile, files.port.keyFile)
@@ -152,8 +186,9 @@ public final class TLSContexts: Sendable {
         configuration.minimumTLSVersion = .tlsv12
         configuration.cipherSuites = cipherSuites
         configuration.certificateVerification = verification
+        configuration.acceptAllKeyTypes()
         // The system's authorities are never trusted.
-        configuration.trustRoots = .certificates(files.authorities)
+        configuration.trust(files.authorities, at: now)
         configuration.sendCANameList = verification == .optionalVerification
         configuration.shutdownTimeout = closeTime
         do {
@@ -166,7 +201,7 @@ public final class TLSContexts: Sendable {
         } catch {
             throw CertificateProblem(
                 "Cannot use the certificate in \(certificateFile): \(error). Use a certificate"
-                    + " with an RSA or ECDSA key."
+                    + " with an RSA, ECDSA or Ed25519 key."
             )
         }
     }

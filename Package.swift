@@ -126,7 +126,7 @@ let package = Package(
         pure(
             "WiberTransport",
             [
-                "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberShard",
+                "WiberAuth", "WiberBase", "WiberLog", "WiberMeta", "WiberRaft", "WiberShard",
                 "WiberStorage", "WiberWire",
             ]
         ),
@@ -532,9 +532,8 @@ let package = Package(
         tests(
             "WiberServerTests",
             [
-                "WiberAdminClient", "WiberBase", "WiberHTTP", "WiberNIO", "WiberNode",
-                "WiberServer",
-                "WiberShard",
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberHTTP", "WiberNIO", "WiberNode",
+                "WiberSecurity", "WiberServer", "WiberShard",
             ]
         ),
         tests(
@@ -547,7 +546,7 @@ let package = Package(
         tests(
             "WiberWireTests",
             [
-                "WiberBase", "WiberFuzz", "WiberWire",
+                "WiberAuth", "WiberBase", "WiberFuzz", "WiberWire",
             ]
         ),
         tests(

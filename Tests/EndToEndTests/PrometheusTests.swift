@@ -95,9 +95,12 @@ extension EndToEnd {
             let text = try file(Self.rules) + file(Self.dashboard)
             var missing = Set(text.matches(of: /(?:wiber|process)_[a-z_]+/).map { String($0.0) })
             #expect(missing.count > 20)
+            let encrypted = try TLSFixture()
+            try encrypted.start()
+            try promtool("check", "metrics", input: try metrics(of: encrypted.node))
             // Clock offsets appear only after the first measurements.
             try? eventually("all metrics have appeared") {
-                for node in cluster.nodes {
+                for node in cluster.nodes + [encrypted.node] {
                     for line in try metrics(of: node).split(separator: "\n") {
                         missing.remove(String(line.prefix { $0 != "{" && $0 != " " }))
                     }

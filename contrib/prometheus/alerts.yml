@@ -175,3 +175,20 @@ groups:
         annotations:
           summary: "Topics with timestamps in the future: {{ $value }}."
           description: "A wrong clock assigned the timestamps. Run `wiber time`."
+
+  - name: wiber-tls
+    rules:
+      - alert: WiberCertificateExpiring
+        expr: >-
+          min without (port, serial) (wiber_tls_certificate_expiry_timestamp_seconds) - time() < 30 * 86400 >= 3 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "Certificate {{ $labels.subject }} on {{ $labels.instance }} expires within 30 days."
+          description: "Replace the file, and send SIGHUP to the node. Its log names the file."
+
+      - alert: WiberCertificateCritical
+        expr: min without (port, serial) (wiber_tls_certificate_expiry_timestamp_seconds) - time() < 3 * 86400
+        labels: { severity: critical }
+        annotations:
+          summary: "Certificate {{ $labels.subject }} on {{ $labels.instance }} expires within 3 days, or has expired."
+          description: "New connections fail after the expiry. Replace the file, and send SIGHUP to the node."

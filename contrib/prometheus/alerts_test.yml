@@ -390,3 +390,31 @@ tests:
             exp_annotations:
               summary: "Consumers on a:8222 use over 90% of consumer_memory."
               description: "Delivery stops at the limit. Delete unused consumers, or raise the limit."
+
+  - name: a certificate on two ports alerts once, until it is renewed
+    interval: 1m
+    input_series:
+      # It has 31 days left, then 10 days, then 1 day, then none, and then a year.
+      - series: 'wiber_tls_certificate_expiry_timestamp_seconds{job="wiber",instance="a:8222",port="clients",kind="own",subject="CN=n1",serial="01"}'
+        values: 2678400 864000 86400 60 31536000
+      - series: 'wiber_tls_certificate_expiry_timestamp_seconds{job="wiber",instance="a:8222",port="peers",kind="own",subject="CN=n1",serial="01"}'
+        values: 2678400 864000 86400 60 31536000
+    alert_rule_test:
+      - { eval_time: 0m, alertname: WiberCertificateExpiring, exp_alerts: [] }
+      - eval_time: 1m
+        alertname: WiberCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, job: wiber, instance: "a:8222", kind: own, subject: CN=n1 }
+            exp_annotations:
+              summary: "Certificate CN=n1 on a:8222 expires within 30 days."
+              description: "Replace the file, and send SIGHUP to the node. Its log names the file."
+      - { eval_time: 1m, alertname: WiberCertificateCritical, exp_alerts: [] }
+      - { eval_time: 2m, alertname: WiberCertificateExpiring, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: WiberCertificateCritical
+        exp_alerts:
+          - exp_labels: { severity: critical, job: wiber, instance: "a:8222", kind: own, subject: CN=n1 }
+            exp_annotations:
+              summary: "Certificate CN=n1 on a:8222 expires within 3 days, or has expired."
+              description: "New connections fail after the expiry. Replace the file, and send SIGHUP to the node."
+      - { eval_time: 4m, alertname: WiberCertificateCritical, exp_alerts: [] }

@@ -54,6 +54,7 @@ struct ClusterOverview {
         Table(columns: [.text], rows: heading).print()
         Terminal.say("")
         NodeTable.print(nodes)
+        printCertificateWarnings()
         Terminal.say("")
         TopicTable.print(topics)
         if topics.contains(where: \.isLost) {
@@ -61,6 +62,13 @@ struct ClusterOverview {
         }
         if !hasQuorum, isFormed { Terminal.say("\n" + RecoveryAdvice.lostMajority) }
         Terminal.say("\n" + verdict)
+    }
+
+    private func printCertificateWarnings() {
+        let warnings = nodes.compactMap { $0.certificate?.warning(node: $0.id) }
+        guard !warnings.isEmpty else { return }
+        let advice = "Replace the files, and send SIGHUP to the node. Its log names the files."
+        Terminal.say("\n" + (warnings + [advice]).map(Terminal.safe).joined(separator: "\n"))
     }
 
     private var verdict: String {
@@ -87,7 +95,12 @@ struct ClusterOverview {
         }
         let outliers = nodes.count { $0.isUp && $0.clock == "outlier" }
         if outliers > 0 { details.append("\(Units.count(outliers, "node")) with a wrong clock") }
-        let word = down + leaderless + behind + outliers == 0 ? "Healthy" : "Degraded"
+        let expired = nodes.count { $0.certificate?.isExpired == true }
+        let expiring = nodes.count { $0.certificate?.isExpiring == true }
+        for (count, state) in [(expired, "expired"), (expiring, "expiring")] where count > 0 {
+            details.append("\(Units.count(count, "node")) with an \(state) certificate")
+        }
+        let word = down + leaderless + behind + outliers + expired == 0 ? "Healthy" : "Degraded"
         return "\(word): \(details.joined(separator: ", "))."
     }
 }

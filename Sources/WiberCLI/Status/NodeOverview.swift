@@ -21,6 +21,8 @@ struct NodeOverview {
     let clock: String?
     /// Its clock minus cluster time.
     let clockOffsetMilliseconds: Double?
+    /// Its certificate that expires first; `nil` if it uses no TLS.
+    let certificate: CertificateOverview?
     let tags: [String]
     let version: String?
     /// The feature levels that it supports, such as `1-5`.
@@ -43,6 +45,7 @@ struct NodeOverview {
         roundTripMilliseconds = fields["rtt_ms"] as? Double
         clock = fields["clock"] as? String
         clockOffsetMilliseconds = fields["clock_offset_ms"] as? Double
+        certificate = (fields["certificate"] as? [String: Any]).flatMap { CertificateOverview($0) }
         tags = fields["tags"] as? [String] ?? []
         version = fields["version"] as? String
         if let low = fields["feature_level_min"] as? Int,

@@ -31,6 +31,9 @@ enum NodeTable {
         if Set(nodes.compactMap(\.levels)).count > 1 {
             columns.append(Column("LEVELS", .label) { $0.levels ?? "-" })
         }
+        if nodes.contains(where: { $0.certificate != nil }) {
+            columns.append(Column("CERTIFICATE", .text) { $0.certificate?.cell ?? "-" })
+        }
         if nodes.contains(where: { !$0.tags.isEmpty }) {
             columns.append(Column("TAGS", .text) { $0.tags.joined(separator: " ") })
         }

@@ -236,6 +236,7 @@ package final class NATSMonitor {
         let tls = shard.configuration.tls
         if sessions.policy.isEnabled { json.field("auth_required", true) }
         if tls.clients != nil, !tls.allowsPlainClients { json.field("tls_required", true) }
+        if let time = process.clientCertificateExpiry { json.field("tls_cert_not_after", time) }
         json.field("max_connections", min(connections, process.connectionsMax))
         json.field("ping_interval", shard.limits.clients.pingInterval.nanoseconds)
         json.field("ping_max", UInt64(clamping: shard.limits.clients.pingsMax))
@@ -261,6 +262,7 @@ package final class NATSMonitor {
             json.array("urls", peers.present.filter { $0.id != shard.selfID }) { json, peer in
                 json.string("\(peer.address.host):\(peer.address.rpcPort ?? 0)")
             }
+            if let time = process.peerCertificateExpiry { json.field("tls_cert_not_after", time) }
         }
         json.object("jetstream") { jetStream.summary().writeForVarz(into: &$0) }
         if !announcer.clientURLs.isEmpty {

@@ -10,6 +10,10 @@ public struct ProcessFacts: Sendable {
     public var connectionsMax: UInt64
     /// The number of requests for each monitoring page.
     public var requests: [(path: String, count: UInt64)]
+    /// The expiry of the client port's certificate, in RFC 3339; `nil` without TLS.
+    public var clientCertificateExpiry: String?
+    /// The expiry of the peer port's certificate, in RFC 3339; `nil` without TLS.
+    public var peerCertificateExpiry: String?
 
     /// Creates a set of figures from the host's measurements.
     public init(

@@ -1,9 +1,11 @@
 import Foundation
 import Hummingbird
 import Synchronization
+import WiberAuth
 import WiberFrontend
 import WiberNIO
 import WiberNode
+import WiberSecurity
 
 /// The number of requests for each monitoring page.
 final class RequestCounts: Sendable {
@@ -65,12 +67,20 @@ struct MonitoringRoutes: Sendable {
 
     private var facts: ProcessFacts {
         let use = ProcessMetrics.use
-        return ProcessFacts(
+        var facts = ProcessFacts(
             memory: use.memory,
             cpu: use.cpu,
             cores: UInt64(ProcessInfo.processInfo.activeProcessorCount),
             connectionsMax: UInt64(host.clientsMax),
             requests: requests.all
         )
+        facts.clientCertificateExpiry = expiry(of: .clients)
+        facts.peerCertificateExpiry = expiry(of: .peers)
+        return facts
+    }
+
+    private func expiry(of port: TLSSettings.PortName) -> String? {
+        host.tls.certificates.first { $0.expiry.kind == .own && $0.expiry.ports.contains(port) }?
+            .notAfterText
     }
 }

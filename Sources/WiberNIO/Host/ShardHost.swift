@@ -1,6 +1,7 @@
 import NIOCore
 import NIOPosix
 import Synchronization
+public import WiberAuth
 import WiberBase
 public import WiberLog
 public import WiberNode
@@ -194,6 +195,11 @@ public final class ShardHost: @unchecked Sendable {
         var capped = limits
         capped.connections = min(limits.connections, clientsMax)
         loop.execute { [capped] in self.handle(.limitsReloaded(capped)) }
+    }
+
+    /// Tells the shard which of the loaded certificates expires first.
+    public func announce(_ certificate: CertificateExpiry) {
+        loop.execute { self.handle(.certificatesLoaded(certificate)) }
     }
 
     /// Closes all connections and stops the threads, after which the host must not be used.

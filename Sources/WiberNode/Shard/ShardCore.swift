@@ -146,6 +146,7 @@ public final class ShardCore {
         case .writable(let connection, let isWritable): writable(connection, isWritable)
         case .backlog(let connection, let backlog): frontend.charge(backlog, to: connection)
         case .limitsReloaded(let limits): frontend.reload(limits)
+        case .certificatesLoaded(let first): transport.detector.announce(first)
         case .tick: break
         case .logCompleted(let job): logCompleted(job)
         case .flushCompleted(let job): flushCompleted(job)

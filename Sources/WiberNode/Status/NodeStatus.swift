@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 import WiberBroker
 import WiberCluster
@@ -107,6 +108,9 @@ final class NodeStatus {
             node.advertised = peer.address.advertised
             node.clock = status.state
             node.clockOffset = status.reading?.clusterOffset
+            node.certificate = transport.detector.certificate(of: peer.id).map {
+                ($0, $0.state(at: shard.time.wall))
+            }
             return node
         }
         return ClusterStatus(

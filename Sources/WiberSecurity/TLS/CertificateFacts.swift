@@ -34,6 +34,9 @@ struct CertificateFacts {
         return start > .now ? "is not valid before \(start.ISO8601Format())" : nil
     }
 
+    /// The subject, for people to read.
+    var subjectText: String { "\(certificate.subject)" }
+
     /// Whether the extended key usage allows both ends of a TLS connection.
     var servesBothEnds: Bool {
         guard let usages = try? certificate.extensions.extendedKeyUsage else { return true }

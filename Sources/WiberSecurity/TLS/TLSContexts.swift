@@ -34,6 +34,7 @@ public final class TLSContexts: Sendable {
     public let settings: TLSSettings
     private let own: NodeIdentity
     private let loaded = Mutex(Loaded())
+    private let listed = Mutex<[LoadedCertificate]>([])
     private let hasCertificateUsers = Atomic(false)
 
     /// Creates the contexts of a node without TLS.
@@ -66,6 +67,8 @@ public final class TLSContexts: Sendable {
     ///
     /// It verifies the chain only. The caller must also check ``nodeID(in:)``.
     public var peers: NIOSSLContext? { current.peers }
+    /// The certificates and authorities of all ports, in the order of expiry.
+    public var certificates: [LoadedCertificate] { listed.withLock { $0 } }
 
     /// Reads all files again, which blocks, and changes nothing if one of them is invalid.
     public func reload() throws(CertificateProblem) {
@@ -75,7 +78,9 @@ public final class TLSContexts: Sendable {
         }
         try files[.peers]?.requireIdentity(own)
         let new = try Self.load(files, at: time(nil))
+        let certificates = LoadedCertificate.all(in: files)
         loaded.withLock { $0 = new }
+        listed.withLock { $0 = certificates }
     }
 
     /// Asks new clients for an optional certificate if a user of `policy` logs in with one.

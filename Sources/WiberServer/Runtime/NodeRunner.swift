@@ -134,6 +134,7 @@ package struct NodeRunner: Sendable {
                 read: readConfiguration,
                 startupSettings: startupSettings,
                 host: node.host,
+                certificates: node.certificates,
                 sink: sink,
                 audit: audit,
                 logger: logger
@@ -283,6 +284,7 @@ package struct NodeRunner: Sendable {
             address: address,
             listeners: listeners,
             host: host,
+            certificates: CertificateWatch(host: host, logger: logger),
             surroundings: surroundings,
             settings: http,
             version: configuration.version,

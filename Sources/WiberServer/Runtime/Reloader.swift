@@ -22,6 +22,7 @@ struct Reloader: Sendable {
     /// The settings with which the node started (``ClusterConfiguration/startupSettings``).
     let startupSettings: [String: Int]
     let host: ShardHost
+    let certificates: CertificateWatch
     let sink: LogSink
     let audit: AuditLog
     let logger: Logger
@@ -43,6 +44,7 @@ struct Reloader: Sendable {
         do {
             try host.tls.reload()
             record("certificates", AuditRecord.ok)
+            certificates.didLoad()
             logger.info("certificates reloaded")
         } catch {
             record("certificates", AuditRecord.failed)

@@ -47,6 +47,7 @@ struct RunningNode: Sendable {
     let address: NodeAddress
     let listeners: ListenerSettings
     let host: ShardHost
+    let certificates: CertificateWatch
     let surroundings: NodeSurroundings
     let settings: HTTPSettings
     let version: String
@@ -73,6 +74,8 @@ struct RunningNode: Sendable {
     ///
     /// - Throws: `ShardFailure`, or ``StopError``, after which the node is not closed.
     func serve(until stops: AsyncStream<StopRequest>) async throws {
+        let watching = Task { await certificates.run() }
+        defer { watching.cancel() }
         try await waitForEnd(stops)
         // Closing would wait for the hung thread.
         guard Health(of: host).storageProblem == nil else { throw StopError() }
@@ -89,6 +92,7 @@ struct RunningNode: Sendable {
 
     private func listen() async throws -> NodePorts {
         let ports = try await startHost()
+        certificates.didLoad()
         let httpHost: String? =
             switch listeners.http {
             case .shared: address.listen
@@ -138,7 +142,9 @@ struct RunningNode: Sendable {
             version: version,
             log: surroundings.recentLines,
             audit: surroundings.audit,
-            extraMetrics: surroundings.metrics
+            extraMetrics: { [certificates, surroundings] in
+                certificates.metrics + surroundings.metrics()
+            }
         )
     }
 

@@ -32,6 +32,8 @@ public enum ShardEvent: Sendable {
     indirect case backlog(ConnectionID, WriteBacklog)
     /// The configuration file was reloaded.
     indirect case limitsReloaded(ClientLimits)
+    /// The host has loaded its certificates, of which this one expires first.
+    indirect case certificatesLoaded(CertificateExpiry)
     /// The shard's next deadline has passed.
     case tick
     /// A `.runLog` has finished.

@@ -1,3 +1,4 @@
+package import WiberAuth
 package import WiberBase
 import WiberLog
 import WiberRaft
@@ -8,7 +9,8 @@ package import WiberWire
 /// Exchanges heartbeats with the other nodes, and judges their health.
 ///
 /// Heartbeats go between nodes, not between the replicas of each group, so an idle topic sends none
-/// (docs/invariants.md, "Heartbeats"). They also carry clock probes and the state of the disk.
+/// (docs/invariants.md, "Heartbeats"). They also carry clock probes, the state of the disk and the
+/// expiry of certificates.
 package final class FailureDetector {
     private let shard: ShardContext
     private let log: LogScheduler
@@ -25,6 +27,9 @@ package final class FailureDetector {
     /// The time of the next round of heartbeats.
     package private(set) var nextHeartbeat = Instant.zero
     private var heartbeatsReceived: UInt64 = 0
+    private var ownCertificate: CertificateExpiry?
+    /// An entry outlasts its node's heartbeats, which an expired certificate may have ended.
+    private var peerCertificates: [NodeID: CertificateExpiry] = [:]
 
     init(_ shard: ShardContext, _ storage: Storage, _ peers: PeerTable, _ links: PeerTransport) {
         self.shard = shard
@@ -73,6 +78,7 @@ package final class FailureDetector {
             echoAge: last.map { shard.now.since($0.heardAt).nanoseconds } ?? 0
         )
         shard.clock.fill(&heartbeat)
+        heartbeat.certificate = ownCertificate
         links.send(.heartbeat(heartbeat), to: index)
     }
 
@@ -88,8 +94,17 @@ package final class FailureDetector {
         delegate?.peerAnnounced(heartbeat.level, by: index)
         peers.liveness.setDiskStalled(heartbeat.isDiskStalled, for: node)
         trackDiskStall(in: heartbeat, index)
+        peerCertificates[node] = heartbeat.certificate
         heartbeatsReceived += 1
         measureRoundTrip(of: heartbeat, index)
+    }
+
+    /// Sets this node's certificate that expires first, which heartbeats then announce.
+    package func announce(_ certificate: CertificateExpiry) { ownCertificate = certificate }
+
+    /// The certificate that a node has last announced; `nil` if it uses no TLS or was never heard.
+    package func certificate(of node: NodeID) -> CertificateExpiry? {
+        node == shard.selfID ? ownCertificate : peerCertificates[node]
     }
 
     private func trackDiskStall(in heartbeat: Heartbeat, _ index: Int) {

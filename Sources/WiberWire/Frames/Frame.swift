@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 
 /// A message of the peer protocol, which ``FrameWriter`` encodes.
@@ -98,6 +99,8 @@ public struct Heartbeat: Sendable, Equatable {
     public var clockError: UInt64 = 0
     /// The sender's cluster time; zero if no majority has confirmed it.
     public var clusterTime = Timestamp.zero
+    /// The sender's certificate that expires first; `nil` if it uses no TLS.
+    public var certificate: CertificateExpiry?
     /// Creates a heartbeat.
     public init(
         incarnation: UInt64,

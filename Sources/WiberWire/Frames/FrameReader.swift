@@ -1,3 +1,4 @@
+import WiberAuth
 public import WiberBase
 
 /// Decodes frames from the byte stream of a peer link, however that stream is split.
@@ -171,7 +172,7 @@ public struct FrameReader: Sendable {
         let incarnation = try reader.integer(UInt64.self)
         let sentAt = try reader.integer(UInt64.self)
         let wall: Timestamp = try reader.identifier()
-        let isDiskStalled = try reader.integer(UInt8.self) != 0
+        let flags = try reader.integer(UInt8.self)
         let code = try reader.integer(UInt8.self)
         guard let formation = Heartbeat.Formation(rawValue: code) else {
             throw .invalid(field: "formation", value: UInt64(code))
@@ -180,7 +181,7 @@ public struct FrameReader: Sendable {
             incarnation: incarnation,
             sentAt: sentAt,
             wall: wall,
-            isDiskStalled: isDiskStalled,
+            isDiskStalled: flags & 1 != 0,
             formation: formation,
             level: FeatureLevel(rawValue: try reader.integer()),
             echo: try reader.integer(),
@@ -188,6 +189,7 @@ public struct FrameReader: Sendable {
         )
         heartbeat.clockError = try reader.integer()
         heartbeat.clusterTime = try reader.identifier()
+        if flags & 2 != 0 { heartbeat.certificate = try CertificateExpiry(from: &reader) }
         return heartbeat
     }
 

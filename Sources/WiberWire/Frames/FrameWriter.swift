@@ -1,3 +1,4 @@
+import WiberAuth
 public import WiberBase
 
 /// Encodes the frames of the peer protocol.
@@ -184,13 +185,14 @@ public enum FrameWriter {
         bytes.appendInteger(heartbeat.incarnation)
         bytes.appendInteger(heartbeat.sentAt)
         bytes.appendInteger(heartbeat.wall.rawValue)
-        bytes.append(heartbeat.isDiskStalled ? 1 : 0)
+        bytes.append((heartbeat.isDiskStalled ? 1 : 0) | (heartbeat.certificate == nil ? 0 : 2))
         bytes.append(heartbeat.formation.rawValue)
         bytes.appendInteger(heartbeat.level.rawValue)
         bytes.appendInteger(heartbeat.echo)
         bytes.appendInteger(heartbeat.echoAge)
         bytes.appendInteger(heartbeat.clockError)
         bytes.appendInteger(heartbeat.clusterTime.rawValue)
+        heartbeat.certificate?.encode(into: &bytes)
     }
 
     private static func write(_ stamp: LogicalTime, _ bytes: inout [UInt8]) {

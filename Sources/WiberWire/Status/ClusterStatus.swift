@@ -1,3 +1,4 @@
+public import WiberAuth
 public import WiberBase
 public import WiberTime
 
@@ -43,6 +44,8 @@ public struct ClusterStatus: Sendable {
         public var clock = ClockState.unsynchronized
         /// The node's clock minus cluster time in nanoseconds, if known.
         public var clockOffset: Int64?
+        /// The node's certificate that expires first, and its state; `nil` if none is known.
+        public var certificate: (expiry: CertificateExpiry, state: CertificateExpiry.State)?
         /// Creates a node's status.
         public init(
             id: String,
@@ -150,6 +153,7 @@ public struct ClusterStatus: Sendable {
                     }
                     json.field("clock", node.clock.rawValue)
                     json.field("clock_offset_ms", millisecondsOf: node.clockOffset)
+                    node.writeCertificate(into: &json)
                     node.writeVersions(into: &json)
                 }
             }
@@ -159,6 +163,16 @@ public struct ClusterStatus: Sendable {
 }
 
 extension ClusterStatus.Node {
+    func writeCertificate(into json: inout JSONWriter) {
+        guard let (expiry, state) = certificate else { return }
+        json.object("certificate") { json in
+            json.field("not_after", expiry.time)
+            json.field("state", state.rawValue)
+            json.field("kind", expiry.kind.rawValue)
+            json.array("ports", expiry.ports) { $0.string($1.rawValue) }
+        }
+    }
+
     func writeVersions(into json: inout JSONWriter) {
         json.field("version", software)
         if let levels {

@@ -1,4 +1,5 @@
 import Foundation
+import Glibc
 import Testing
 
 extension EndToEnd {
@@ -31,6 +32,41 @@ extension EndToEnd {
             #expect(try paths.map(tls.text) == before)
             try FileManager.default.removeItem(at: tls.file("certs/ca.key"))
             #expect(try tls.wiber(["tls", "generate"]).errors.contains("ca.key is missing"))
+        }
+
+        @Test func `an expiry shows on every node, and a reload replaces it`() throws {
+            let tls = try TLSFixture(nodes: 2)
+            try tls.generate("--renew", "--days", "9")
+            for node in tls.cluster.nodes { try node.start() }
+            try tls.awaitLog("warning certificate expires soon")
+            func status() throws -> String {
+                let server = "127.0.0.1:\(tls.cluster.nodes[1].port)"
+                let words = ["cluster", "status", "-s", server, "--tlsca", "certs/ca.pem"]
+                return try Command.run([Settings.binary()] + words, folder: tls.cluster.folder)
+                    .output
+            }
+            func daysLeft(_ kind: String) throws -> [Int] {
+                let lines = try HTTP.get("/metrics", port: tls.node.httpPort).text
+                    .split(separator: "\n").filter { $0.contains(#",kind="\#(kind)","#) }
+                return lines.compactMap { $0.split(separator: " ").last.flatMap { Double($0) } }
+                    .map { Int((($0 - Date.now.timeIntervalSince1970) / 86_400).rounded()) }
+            }
+            try eventually("n2 warns of both certificates", within: .seconds(60)) {
+                try status().contains("2 nodes with an expiring certificate")
+            }
+            #expect(
+                try status().contains("The certificate of n1's client and peer ports expires at")
+            )
+            #expect(try daysLeft("own") == [9, 9] && daysLeft("authority") == [3_650, 3_650])
+            let varz = try HTTP.get("/varz", port: tls.node.httpPort).text
+            #expect(varz.matches(of: /"tls_cert_not_after":"[\d-]+T[\d:]+Z"/).count == 2)
+
+            try tls.generate("--renew")
+            try #require(tls.node.process).signal(SIGHUP)
+            try eventually("n2 knows of the renewal") {
+                try status().contains("1 node with an expiring certificate")
+            }
+            #expect(try status().contains("expires in 729d") && daysLeft("own") == [730, 730])
         }
 
         @Test func `a node with unusable files does not start, and says why`() throws {

@@ -1,3 +1,4 @@
+import WiberAuth
 import WiberBase
 
 @testable import WiberWire
@@ -154,6 +155,13 @@ enum FrameSamples {
         )
         heartbeat.clockError = 10_000_000
         heartbeat.clusterTime = Timestamp(1_795_394_164_000_000_002)
+        if isDiskStalled {
+            heartbeat.certificate = CertificateExpiry(
+                seconds: 1_800_000_000,
+                kind: .authority,
+                ports: [.clients, .peers]
+            )
+        }
         return heartbeat
     }
 

@@ -4,6 +4,9 @@ export interface ConsoleInfo {
   version: string;
   mode: "node" | "launcher" | "guides";
   read_only: boolean;
+  /** Whether the port refuses messages, buckets and logs, as it does in place of nats-server. */
+  monitoring_only: boolean;
+  guides: boolean;
 }
 
 export interface Login {
@@ -16,6 +19,14 @@ export interface Login {
 }
 
 export type ClockState = "ok" | "warn" | "outlier" | "unsynchronized";
+
+/** A node's certificate that expires first. */
+export interface Certificate {
+  not_after: string;
+  state: "ok" | "expiring" | "expired";
+  kind: "own" | "chain" | "authority";
+  ports: ("clients" | "http" | "peers")[];
+}
 
 export interface ClusterNode {
   id: string;
@@ -31,6 +42,7 @@ export interface ClusterNode {
   rtt_ms?: number | null;
   clock: ClockState;
   clock_offset_ms: number | null;
+  certificate?: Certificate;
 }
 
 export interface Cluster {

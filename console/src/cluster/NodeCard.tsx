@@ -7,6 +7,7 @@ import { Badge, Condition } from "../components/Status";
 import { showToast } from "../components/Toasts";
 import { NodeView, useSession } from "../shell/session";
 import { clockConditions } from "../time/conditions";
+import { certificateConditions, describeCertificate } from "./certificates";
 
 export function NodeCard({ node }: { node: NodeView }) {
   const { cluster, stats, traffic, canAdminister } = useSession();
@@ -16,6 +17,8 @@ export function NodeCard({ node }: { node: NodeView }) {
   const uptime = isUp ? traffic.latest.get(id)?.uptime_seconds : undefined;
   const address = member && (member.advertise ?? `${member.host}:${member.port}`);
   const details = [address, process?.pid && `PID ${process.pid}`, ...member?.tags ?? []];
+  const certificate = member?.certificate;
+  const warning = certificate && certificateConditions[certificate.state];
 
   return (
     <section className="card node-card" aria-label={`Node ${id}`}>
@@ -36,6 +39,9 @@ export function NodeCard({ node }: { node: NodeView }) {
         ["Clock offset", formatOffset(live?.clock_offset_ms)],
         ["Uptime", uptime === undefined ? missing : uptime < 1 ? "0 s" : formatMs(Math.floor(uptime) * 1000)],
       ]} />
+      {certificate && (
+        <p className="muted node-certificate">{warning && <Badge {...warning} />} {describeCertificate(certificate)}</p>
+      )}
       {process && canAdminister && <ProcessControls process={process} />}
     </section>
   );

@@ -1,3 +1,4 @@
+import { Certificate } from "../api/types";
 import { capitalize, joinWithAnd, plural } from "../components/format";
 import { Condition } from "../components/Status";
 import { Session } from "../shell/session";
@@ -17,6 +18,9 @@ export function describeHealth({ cluster, nodes, stats }: Session): Health | und
   const members = nodes.filter((node) => node.member);
   const down = members.filter((node) => !node.isUp).map((node) => node.id);
   const wrongClocks = members.filter((node) => node.isUp && node.member?.clock === "outlier").map((node) => node.id);
+  const withCertificate = (state: Certificate["state"]) =>
+    joinWithAnd(members.filter((node) => node.member?.certificate?.state === state).map((node) => node.id));
+  const [expired, expiring] = [withCertificate("expired"), withCertificate("expiring")];
   const leaderless = stats?.leaderless_topics ?? 0;
   const underReplicated = stats?.under_replicated_topics ?? 0;
   const problems = [
@@ -25,6 +29,7 @@ export function describeHealth({ cluster, nodes, stats }: Session): Health | und
     leaderless > 0 && `${plural(leaderless, "topic has", "topics have")} no leader`,
     underReplicated > 0 && `${plural(underReplicated, "topic")} ${verb(underReplicated)} under-replicated`,
     wrongClocks.length > 0 && `the clock is wrong on ${joinWithAnd(wrongClocks)}`,
+    expired !== "" && `a certificate has expired on ${expired}`,
   ].filter((problem): problem is string => problem !== false);
 
   if (problems.length) {
@@ -32,6 +37,10 @@ export function describeHealth({ cluster, nodes, stats }: Session): Health | und
     const isUnavailable = leaderless > 0 || !cluster.data.meta_leader;
     if (isUnavailable) return { tone: "bad", label: "Unavailable", sentence };
     return { tone: "warn", label: "Degraded", sentence };
+  }
+  if (expiring) {
+    const sentence = `A certificate expires within 30 days on ${expiring}.`;
+    return { tone: "warn", label: "Certificate expiring", sentence };
   }
   const up = members.length === 1 ? "The node is up" : `All ${members.length} nodes are up`;
   const topics = stats?.topics ? ", and every topic has a leader and all of its replicas" : "";

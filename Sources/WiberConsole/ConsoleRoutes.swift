@@ -19,11 +19,23 @@ package struct ConsoleRoutes: Sendable {
     private let mode: Mode
     private let access: ConsoleAccess
     private let version: String
+    private let runsGuides: Bool
+    private let isMonitoringOnly: @Sendable () -> Bool
 
     /// Creates the routes.
     ///
-    /// `version` is the release that the console shows.
-    package init(mode: Mode, access: ConsoleAccess, version: String) {
+    /// `version` is the release that the console shows. `runsGuides` must be `false` unless this
+    /// process runs the `wiber` executable, which each guide starts again. `isMonitoringOnly`
+    /// returns whether the port refuses everything but monitoring.
+    package init(
+        mode: Mode,
+        access: ConsoleAccess,
+        version: String,
+        runsGuides: Bool,
+        isMonitoringOnly: @escaping @Sendable () -> Bool = { false }
+    ) {
+        self.runsGuides = runsGuides
+        self.isMonitoringOnly = isMonitoringOnly
         self.mode = mode
         self.access = access
         self.version = version
@@ -35,14 +47,21 @@ package struct ConsoleRoutes: Sendable {
         add("/", Array(ConsoleAssets.page().utf8), as: "text/html", to: router)
         add("/console.js", ConsoleAssets.script, as: "text/javascript", to: router)
         add("/console.css", ConsoleAssets.style, as: "text/css", to: router)
+        router.get("/api/console") { _, _ in Self.response(info, as: "application/json") }
+        if runsGuides { GuideRoutes().add(to: router) } else { GuideRoutes.refuse(in: router) }
+    }
+
+    private var info: ByteBuffer {
+        let isLimited = isMonitoringOnly()
         var json = JSONWriter()
         json.object { json in
             json.field("version", version)
             json.field("mode", mode.rawValue)
-            json.field("read_only", access == .readOnly)
+            json.field("read_only", access == .readOnly || isLimited)
+            json.field("monitoring_only", isLimited)
+            json.field("guides", runsGuides && !isLimited)
         }
-        add("/api/console", json.bytes, as: "application/json", to: router)
-        GuideRoutes().add(to: router)
+        return ByteBuffer(bytes: json.bytes)
     }
 
     private func add(
@@ -53,12 +72,14 @@ package struct ConsoleRoutes: Sendable {
     ) {
         guard let bytes else { return }
         let body = ByteBuffer(bytes: bytes)
-        router.get(path) { _, _ in
-            Response(
-                status: .ok,
-                headers: [.contentType: type + "; charset=utf-8", .cacheControl: "no-cache"],
-                body: .init(byteBuffer: body)
-            )
-        }
+        router.get(path) { _, _ in Self.response(body, as: type) }
+    }
+
+    private static func response(_ body: ByteBuffer, as type: String) -> Response {
+        Response(
+            status: .ok,
+            headers: [.contentType: type + "; charset=utf-8", .cacheControl: "no-cache"],
+            body: .init(byteBuffer: body)
+        )
     }
 }

@@ -34,6 +34,21 @@ struct OptionsTests {
         }
     }
 
+    @Test func `a guide is refused, because it would start the program again`() async throws {
+        try await withWiberNode(.init(httpPort: 0)) { node in
+            let url = try #require(node.httpURL)
+            var sandbox = HTTPClientRequest(url: url + "/api/sandboxes")
+            sandbox.method = .POST
+            sandbox.headers = ["Content-Type": "application/json"]
+            sandbox.body = .bytes(ByteBuffer(string: #"{"guide":"election"}"#))
+            for request in [HTTPClientRequest(url: url + "/api/guides/election"), sandbox] {
+                let response = try await HTTPClient.shared.execute(request, timeout: .seconds(30))
+                let text = String(buffer: try await response.body.collect(upTo: 4_096))
+                #expect(response.status.code == 404 && text.contains("`wiber guide`"), "\(text)")
+            }
+        }
+    }
+
     @Test func `a port in use is an error`() async throws {
         try await withWiberNode(.init(host: "0.0.0.0", httpPort: 0)) { node in
             #expect(node.url == "nats://127.0.0.1:\(node.port)")

@@ -92,7 +92,7 @@ extension LineClient {
         guard httpAddress.port != 0 else {
             throw ClientError.refused(
                 "The server at \(connection.address) has no HTTP port, which this command needs."
-                    + " Start nats-server with -m PORT."
+                    + " Start nats-server with -m PORT and --http_api."
             )
         }
         do {

@@ -24,7 +24,8 @@ struct GuideServer: Sendable {
         let router = Router(options: .autoGenerateHeadEndpoints)
         router.add(middleware: RequestGuard(settings: HTTPSettings()) { [] })
         router.add(middleware: ErrorsAsJSON())
-        ConsoleRoutes(mode: .guides, access: .enabled, version: Version.current).add(to: router)
+        ConsoleRoutes(mode: .guides, access: .enabled, version: Version.current, runsGuides: true)
+            .add(to: router)
         let server = HTTPServer()
         let address = ListenAddress(host: "127.0.0.1", port: port, purpose: .http)
         guard let bound = try? await server.start(router, at: address) else {

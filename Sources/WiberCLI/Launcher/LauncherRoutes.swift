@@ -36,7 +36,12 @@ final class LauncherRoutes: Sendable {
         router.add(middleware: RequestGuard(settings: settings) { hosts })
         router.add(middleware: ErrorsAsJSON())
         router.add(middleware: Fallback(routes: self))
-        ConsoleRoutes(mode: .launcher, access: settings.console, version: Version.current).add(
+        ConsoleRoutes(
+            mode: .launcher,
+            access: settings.console,
+            version: Version.current,
+            runsGuides: true
+        ).add(
             to: router
         )
         router.get("/api/processes") { _, _ in self.processes() }

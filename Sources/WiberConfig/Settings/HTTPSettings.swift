@@ -6,6 +6,8 @@ package struct HTTPSettings: Equatable, Sendable {
     package var console = ConsoleAccess.enabled
     /// Whether `/varz` answers `{}` without credentials, for fixtures that wait for nats-server.
     package var treatsVarzAsProbe = false
+    /// Whether a node without users serves only monitoring, as the port of nats-server does.
+    package var isMonitoringOnlyWithoutUsers = false
 
     /// Creates the default settings.
     package init() {}

@@ -13,6 +13,21 @@ struct GuideRoutes: Sendable {
 
     init() {}
 
+    /// Adds routes that explain why this process has no guides.
+    static func refuse(in router: Router<BasicRequestContext>) {
+        let failure = GuideFailure(
+            .notFound,
+            "An embedded node has no guides, because they need the wiber executable. Run"
+                + " `wiber guide` instead."
+        )
+        let answer: @Sendable (Request, BasicRequestContext) -> Response = { _, _ in
+            response(failure.json, status: failure.status)
+        }
+        router.get("/api/guides", use: answer)
+        router.get("/api/guides/:id", use: answer)
+        router.post("/api/sandboxes", use: answer)
+    }
+
     func add(to router: Router<BasicRequestContext>) {
         router.get("/api/guides") { _, _ in Self.response(Guide.listJSON) }
         router.get("/api/guides/:id") { _, context in

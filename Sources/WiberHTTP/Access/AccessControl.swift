@@ -2,6 +2,7 @@ import HTTPTypes
 import Hummingbird
 import Synchronization
 import WiberAuth
+import WiberConfig
 import WiberSecurity
 
 /// Authenticates each request before its body is read, checks the user's role, and audits.
@@ -12,8 +13,12 @@ struct AccessControl: RouterMiddleware {
 
     let logins: Logins
     let tickets: NodeTickets
-    /// Whether `/varz` answers `{}` to a request without credentials.
-    let treatsVarzAsProbe: Bool
+    let settings: HTTPSettings
+
+    /// Whether the port refuses all routes but those for monitoring.
+    var isMonitoringOnly: Bool {
+        settings.isMonitoringOnlyWithoutUsers && !logins.authenticator.policy.isEnabled
+    }
 
     func handle(
         _ request: Request,
@@ -25,6 +30,13 @@ struct AccessControl: RouterMiddleware {
         let connection = HTTPConnection.current
         guard logins.authenticator.policy.isEnabled else {
             connection?.admit()
+            if settings.isMonitoringOnlyWithoutUsers, !RouteRule.isMonitoring(route) {
+                return .error(
+                    .forbidden,
+                    "This port serves only monitoring, like that of nats-server. To open the whole"
+                        + " HTTP API, configure users, or start the server with --http_api."
+                )
+            }
             return try await perform(request, route, as: nil) { try await next(request, context) }
         }
         let isNode = await isFromNode(request, route)
@@ -67,7 +79,7 @@ struct AccessControl: RouterMiddleware {
                 "The credentials are wrong, or the session has ended. Check them, or log in again."
             )
         case .rejected:
-            if treatsVarzAsProbe, route == "GET /varz" { return .json(Array("{}".utf8)) }
+            if settings.treatsVarzAsProbe, route == "GET /varz" { return .json(Array("{}".utf8)) }
             return .unauthorized(
                 request,
                 "This request needs authentication. Send a user and password, a bearer token or a"

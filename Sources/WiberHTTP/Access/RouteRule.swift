@@ -24,6 +24,23 @@ struct RouteRule: Sendable {
     /// Stands for every request that matches no route.
     static let notFound = "NotFound"
 
+    /// Whether a route changes nothing, starts no process, and reveals no message and no log line.
+    ///
+    /// An unlisted route does not count as such.
+    static func isMonitoring(_ route: String) -> Bool { monitoring.contains(route) }
+
+    private static let monitoring: Set<String> = [
+        notFound, "GET /healthz", "GET /livez", "GET /readyz",
+        "GET /", "GET /console.js", "GET /console.css",
+        "GET /api/console", "GET /api/login", "GET /api/routes",
+        "GET /metrics", "GET /varz", "GET /connz", "GET /subsz", "GET /routez", "GET /jsz",
+        "GET /timez", "GET /api/stats", "GET /api/cluster",
+        "GET /api/nodes/{name}/stats", "GET /api/nodes/{name}/connz", "GET /api/nodes/{name}/timez",
+        "GET /api/topics", "GET /api/topics/{name}",
+        "GET /api/consumers", "GET /api/topics/{name}/consumers",
+        "GET /api/topics/{name}/consumers/{consumer}",
+    ]
+
     private static let open: Set = [
         "GET /healthz", "GET /livez", "GET /readyz",
         "GET /", "GET /console.js", "GET /console.css",

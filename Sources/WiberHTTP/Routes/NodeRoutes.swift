@@ -20,6 +20,8 @@ package struct NodeRoutes: Sendable {
     let node: NodeAddress
     let settings: HTTPSettings
     let version: String
+    /// Whether this process runs the `wiber` executable, which the guides start again.
+    let runsGuides: Bool
     let log: RecentLines
     let audit: @Sendable (AuditRecord) -> Void
     let extraMetrics: @Sendable () -> [Metric]
@@ -29,6 +31,7 @@ package struct NodeRoutes: Sendable {
         node: NodeAddress,
         settings: HTTPSettings,
         version: String,
+        runsGuides: Bool,
         log: RecentLines,
         audit: @escaping @Sendable (AuditRecord) -> Void,
         extraMetrics: @escaping @Sendable () -> [Metric]
@@ -37,6 +40,7 @@ package struct NodeRoutes: Sendable {
         self.node = node
         self.settings = settings
         self.version = version
+        self.runsGuides = runsGuides
         self.log = log
         self.audit = audit
         self.extraMetrics = extraMetrics
@@ -50,13 +54,8 @@ package struct NodeRoutes: Sendable {
             cookieName: "wiber_session_\(node.name.inURL)_\(node.httpPort)",
             audit: audit
         )
-        router.add(
-            middleware: AccessControl(
-                logins: logins,
-                tickets: remote.tickets,
-                treatsVarzAsProbe: settings.treatsVarzAsProbe
-            )
-        )
+        let access = AccessControl(logins: logins, tickets: remote.tickets, settings: settings)
+        router.add(middleware: access)
         router.add(middleware: RequestLimit())
         router.add(
             middleware: RequestGuard(settings: settings) {
@@ -67,7 +66,13 @@ package struct NodeRoutes: Sendable {
         router.add(middleware: BodyBudget(host: host))
         router.add(middleware: ResponseBudget(host: host))
         LoginRoutes(logins: logins, isEncrypted: host.tls.http != nil).add(to: router)
-        ConsoleRoutes(mode: .node, access: settings.console, version: version).add(to: router)
+        ConsoleRoutes(
+            mode: .node,
+            access: settings.console,
+            version: version,
+            runsGuides: runsGuides,
+            isMonitoringOnly: { access.isMonitoringOnly }
+        ).add(to: router)
         let api = JetStreamCalls {
             try await host.administerForCaller(.jetStream(subject: $0, payload: $1))
         }

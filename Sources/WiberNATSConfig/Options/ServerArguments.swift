@@ -18,8 +18,9 @@ package struct ServerArguments: Sendable {
 
           -a, --addr, --net <host>   Bind this address (default: 0.0.0.0).
           -p, --port <port>          Accept clients on this port (default: 4222; -1: any free port).
-          -m, --http_port <port>     Serve monitoring, the HTTP API and the console on this port.
-          -ms, --https_port <port>   Serve them over TLS instead.
+          -m, --http_port <port>     Serve read-only monitoring on this port.
+          -ms, --https_port <port>   Serve it over TLS instead.
+          --http_api                 Let anyone read, change and delete streams on that port.
           -n, --name, --server_name <name>
                                      Report this server name to clients.
           -js, --jetstream           Enable JetStream.
@@ -54,7 +55,7 @@ package struct ServerArguments: Sendable {
     private static let switchKeys = [
         "js": "jetstream", "jetstream": "jetstream", "D": "debug", "debug": "debug",
         "DV": "debug", "DVV": "debug", "V": "trace", "VV": "trace", "trace": "trace",
-        "tls": "tls", "tlsverify": "verify",
+        "tls": "tls", "tlsverify": "verify", "http_api": "http_api",
     ]
     private static let actions: [String: Action] = [
         "t": .checkFile, "v": .printVersion, "version": .printVersion, "h": .printHelp,

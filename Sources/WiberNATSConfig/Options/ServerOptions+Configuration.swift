@@ -16,6 +16,7 @@ extension ServerOptions {
         cluster.lameDuck = lameDuck
         cluster.startupSettings = startupSettings
         cluster.http.treatsVarzAsProbe = true
+        cluster.http.isMonitoringOnlyWithoutUsers = !opensHTTPAPI
         cluster.tls = try tls.settings()
         cluster.access = try authorization.policy(mapsCertificates: tls.mapsUsers)
         if !cluster.access.isEnabled, cluster.tls.clients?.requiresCertificate == true,

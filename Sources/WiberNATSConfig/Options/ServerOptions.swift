@@ -14,6 +14,8 @@ package struct ServerOptions: Equatable, Sendable {
     package var httpHost: String?
     /// The HTTP port, ``anyPort``, or `nil` for none.
     package var httpPort: Int?
+    /// Whether the HTTP port serves the whole API without users, which nats-server has no key for.
+    var opensHTTPAPI = false
     package var serverName: String?
     package var hasJetStream = false
     var domain = ""
@@ -43,6 +45,7 @@ package struct ServerOptions: Equatable, Sendable {
             let address = try value.address()
             httpHost = address.host
             try setHTTPPort(address.port, key: key)
+        case "http_api": opensHTTPAPI = try value.flag()
         case "server_name": serverName = try Self.nonEmpty(value)
         case "jetstream":
             guard case .map = value else { return try setJetStream("enabled", to: value) }
@@ -97,6 +100,7 @@ package struct ServerOptions: Equatable, Sendable {
     var startupSettings: [String: Int] {
         [
             "listen": "\(host):\(port)", "http": "\(httpHost ?? ""):\(httpPort ?? 0)",
+            "http_api": "\(opensHTTPAPI)",
             "server_name": serverName ?? "", "log_file": logFile ?? "",
             "jetstream": "\(hasJetStream) \(domain) \(diskQuota ?? 0)",
             "store_dir": storeDirectory ?? "", "debug": "\(isDebug || isTrace)",

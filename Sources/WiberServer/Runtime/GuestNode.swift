@@ -63,6 +63,7 @@ package struct GuestNode: Sendable {
         let surroundings = NodeSurroundings(
             logger: logger,
             files: .current,
+            runsGuides: false,
             recentLines: RecentLines(),
             audit: { _ in },
             metrics: { ProcessMetrics.current },

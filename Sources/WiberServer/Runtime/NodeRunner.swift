@@ -171,6 +171,7 @@ package struct NodeRunner: Sendable {
         return NodeSurroundings(
             logger: logger,
             files: FileLimit.raise(),
+            runsGuides: true,
             recentLines: sink.recent,
             audit: { audit.write($0) },
             metrics: { ProcessMetrics.current + [sink.droppedLinesMetric] },

@@ -8,6 +8,8 @@ struct NodeSurroundings: Sendable {
     let logger: Logger
     /// The node's shares of the limit on open files.
     let files: FileLimit
+    /// Whether the console may start this process's executable again, to run a guide.
+    let runsGuides: Bool
     /// The log lines that the console shows.
     let recentLines: RecentLines
     /// Records an administrative action, on any thread and without blocking.

@@ -140,6 +140,7 @@ struct RunningNode: Sendable {
             node: address,
             settings: settings,
             version: version,
+            runsGuides: surroundings.runsGuides,
             log: surroundings.recentLines,
             audit: surroundings.audit,
             extraMetrics: { [certificates, surroundings] in

@@ -190,6 +190,51 @@ extension EndToEnd {
             #expect(try !dropIn.read("1.err").contains("-secret"))
         }
 
+        @Test func `without users, the HTTP port serves only monitoring`() throws {
+            let dropIn = try DropIn()
+            let http = try FreePorts.take(1)[0]
+            try dropIn.write("", to: "n.conf")
+            let (server, port) = try dropIn.start("-js", "-c", "n.conf", "-m", "\(http)")
+            _ = try request("$JS.API.STREAM.CREATE.orders", #"{"name":"orders"}"#, port: port)
+            _ = try request("orders", "card-4111", port: port)
+            var served: Set<String> = []
+            for sample in HTTPRouteCase.all {
+                let reply = try HTTP.send(
+                    sample.request,
+                    headers: ["Host: 127.0.0.1"],
+                    json: sample.route.hasPrefix("GET") ? "" : sample.body,
+                    port: http
+                )
+                #expect(!reply.text.contains("card-4111"), "\(sample.route)")
+                if reply.status == 403, reply.text.contains("--http_api") { continue }
+                served.insert(sample.route)
+                #expect(sample.route.hasPrefix("GET ") && !sample.isDenied, "\(sample.route)")
+            }
+            #expect(served.isSuperset(of: ["GET /varz", "GET /jsz", "GET /metrics", "GET /"]))
+            #expect(served.isDisjoint(with: ["GET /api/logs", "GET /api/guides/{id}"]))
+            let console = try HTTP.get("/api/console", port: http).text
+            #expect(console.contains(#""monitoring_only":true,"guides":false"#))
+
+            try dropIn.write("authorization { token: secret, timeout: 60 }", to: "n.conf")
+            server.signal(SIGHUP)
+            let headers = ["Host: 127.0.0.1", "Authorization: Bearer secret"]
+            try eventually("a user reads a message") {
+                try HTTP.send("GET /api/topics/orders/messages/1", headers: headers, port: http)
+                    .text.contains("card-4111")
+            }
+            try server.end(SIGTERM)
+        }
+
+        @Test func `--http_api opens the API and the guides`() throws {
+            let dropIn = try DropIn()
+            let http = try FreePorts.take(1)[0]
+            let (server, _) = try dropIn.start("-js", "--http_api", "-m", "\(http)")
+            #expect(try HTTP.post(#"{"name":"t"}"#, to: "/api/topics", port: http).status == 200)
+            let guide = try HTTP.get("/api/guides/election", port: http, within: .seconds(60))
+            #expect(guide.status == 200)
+            try server.end(SIGTERM)
+        }
+
         @Test func `client certificates are verified, and can select the user`() throws {
             let dropIn = try DropIn()
             let scratch = try Cluster(nodes: 1)

@@ -28,7 +28,7 @@ export function ClusterPage() {
           <div className="node-cards">{nodes.map((node) => <NodeCard key={node.id} node={node} />)}</div>
           {health && health.tone !== "ok" && <Notice tone={health.tone}>{health.sentence}</Notice>}
           <Leadership />
-          <Logs />
+          {!info.monitoring_only && <Logs />}
         </>
       )}
     </div>

@@ -20,6 +20,7 @@ import { TopicPage } from "../topics/TopicPage";
 import { TopicsPage } from "../topics/TopicsPage";
 import { Frame } from "./Frame";
 import { LoginPage, UserMenu } from "./Login";
+import { MonitoringOnly } from "./MonitoringOnly";
 import { href, useRoute } from "./route";
 import { SessionContext, useSessionPolling } from "./session";
 
@@ -72,15 +73,17 @@ function Console({ info, path }: { info: ConsoleInfo; path: string[] }) {
   const status = (
     <>
       <span className="topbar-context" title={`Wiber ${info.version}`}>{session.cluster.data?.cluster}</span>
-      {info.read_only && <Badge tone="neutral" label="Read-only" />}
+      {info.read_only && <Badge tone="neutral" label={info.monitoring_only ? "Monitoring only" : "Read-only"} />}
       {health && <a href={href(overview.id)} title={health.sentence}><Badge {...health} /></a>}
       {session.login?.user && <UserMenu login={session.login} />}
     </>
   );
+  const hidden = [!info.guides && guides.id, info.monitoring_only && "buckets"];
+  const isRefused = info.monitoring_only && hidden.includes(path[0]);
   return (
     <SessionContext.Provider value={session}>
-      <Frame sections={sections} path={path} status={status}>
-        <ErrorBoundary path={path}><Page path={path} /></ErrorBoundary>
+      <Frame sections={sections.filter(({ id }) => !hidden.includes(id))} path={path} status={status}>
+        <ErrorBoundary path={path}>{isRefused ? <MonitoringOnly /> : <Page path={path} />}</ErrorBoundary>
       </Frame>
       <Toasts />
     </SessionContext.Provider>

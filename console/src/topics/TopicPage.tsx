@@ -8,6 +8,7 @@ import { ConsumerTable } from "../consumers/ConsumerTable";
 import { MessageBrowser } from "../messages/MessageBrowser";
 import { PublishButton } from "../messages/PublishButton";
 import { Tail } from "../messages/Tail";
+import { MonitoringOnly } from "../shell/MonitoringOnly";
 import { href } from "../shell/route";
 import { useSession } from "../shell/session";
 import { Replicas } from "./Replicas";
@@ -22,8 +23,9 @@ const tabs = [
 ];
 
 export function TopicPage({ name, tab }: { name: string; tab?: string }) {
-  const { canChange } = useSession();
-  const current = tabs.find(({ id }) => id === tab) ?? tabs[0];
+  const { canChange, info } = useSession();
+  const isRefused = ({ id }: { id: string }) => info.monitoring_only && (id === "messages" || id === "tail");
+  const current = tabs.find(({ id }) => id === tab) ?? tabs.filter((entry) => !isRefused(entry))[0];
   const polled = usePoll(name, (signal) => get<Topic>(endpoint(["topics", name]), signal), { intervalMs: 500 });
   if (hasStatus(polled.error, 404)) {
     return <Empty title={`The topic ${name} does not exist`}><a href={href("topics")}>Show all topics</a></Empty>;
@@ -46,7 +48,7 @@ export function TopicPage({ name, tab }: { name: string; tab?: string }) {
                 </a>
               ))}
             </nav>
-            <current.View topic={topic} />
+            {isRefused(current) ? <MonitoringOnly /> : <current.View topic={topic} />}
           </div>
         )}
       </Loaded>

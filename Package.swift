@@ -435,11 +435,11 @@ let package = Package(
         ),
         tests("WiberModelCheckTests", ["WiberBase", "WiberModelCheck", "WiberRaft", "WiberSim"]),
         tests("WiberNATSProtocolTests", ["WiberBase", "WiberNATSProtocol"]),
-        tests("WiberAuthTests", ["WiberAuth"]),
+        tests("WiberAuthTests", ["WiberAuth", "WiberBase"]),
         tests(
             "WiberSecurityTests",
             [
-                "WiberAuth", "WiberClient", "WiberNATSProtocol", "WiberSecurity",
+                "WiberAuth", "WiberBase", "WiberClient", "WiberNATSProtocol", "WiberSecurity",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
@@ -523,8 +523,8 @@ let package = Package(
         tests(
             "WiberHTTPTests",
             [
-                "WiberAdminClient", "WiberAuth", "WiberFrontend", "WiberHTTP", "WiberJetStream",
-                "WiberNode", "WiberShard",
+                "WiberAdminClient", "WiberAuth", "WiberBase", "WiberFrontend", "WiberHTTP",
+                "WiberJetStream", "WiberNode", "WiberShard",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOEmbedded", package: "swift-nio"),
             ]

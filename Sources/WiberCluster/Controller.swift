@@ -32,7 +32,7 @@ package final class Controller {
 
     /// The topics that this node will create as the meta leader, oldest first.
     private var requestedTopics = RingBuffer<TopicConfiguration>()
-    private var requestedNames: Set<String> = []
+    private var requestedNames: Set<ByteString> = []
     /// The earliest time at which this node may resend its tags to the meta leader.
     private var nextTagReport = Instant.zero
 

@@ -1,3 +1,4 @@
+import WiberBase
 package import WiberConsumer
 import WiberJetStream
 package import WiberWire

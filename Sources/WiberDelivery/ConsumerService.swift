@@ -291,8 +291,8 @@ package final class ConsumerService: InterestOracle {
                     )
                 )
                 let labels = [
-                    ("topic", groups[topic.slot].configuration.name),
-                    ("consumer", consumer.definition.configuration.name),
+                    ("topic", groups[topic.slot].configuration.name.text),
+                    ("consumer", consumer.definition.configuration.name.text),
                 ]
                 pending[pending.count - 1].labels = labels
                 ackPending[ackPending.count - 1].labels = labels

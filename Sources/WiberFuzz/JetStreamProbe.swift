@@ -16,8 +16,8 @@ struct JetStreamProbe {
     private let subject: JetStreamSubject
     private let payload: [UInt8]
 
-    private var stream: String { String(decoding: subject.stream, as: UTF8.self) }
-    private var consumer: String { String(decoding: subject.consumer, as: UTF8.self) }
+    private var stream: ByteString { ByteString(bytes: subject.stream) }
+    private var consumer: ByteString { ByteString(bytes: subject.consumer) }
 
     static func check(_ bytes: UnsafeRawBufferPointer) {
         let line = bytes.prefix { $0 != UInt8(ascii: "\n") }
@@ -99,7 +99,7 @@ struct JetStreamProbe {
             endpoint: subject.endpoint,
             stream: stream,
             consumer: consumer,
-            filter: String(decoding: subject.rest, as: UTF8.self),
+            filter: ByteString(bytes: subject.rest),
             topic: TopicConfiguration(name: stream, replicas: 3)
         )
     }

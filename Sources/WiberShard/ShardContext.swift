@@ -146,8 +146,9 @@ package final class ShardContext {
     package func trace(
         _ level: TraceEvent.Level,
         _ message: StaticString,
-        _ metadata: [(String, String)] = []
+        _ metadata: [(String, any UTF8Text)] = []
     ) {
+        let metadata = metadata.map { ($0, $1.description) }
         emit(.trace(TraceEvent(level: level, message: message, metadata: metadata)))
     }
 

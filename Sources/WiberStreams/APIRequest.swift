@@ -6,11 +6,11 @@ import WiberWire
 struct APIRequest {
     let endpoint: Endpoint
     /// The stream in the subject, or empty.
-    let stream: String
+    let stream: ByteString
     /// The consumer in the subject, or empty.
-    let consumer: String
+    let consumer: ByteString
     /// The filter in the subject of a request to create a consumer, or empty.
-    let filter: String
+    let filter: ByteString
     /// The subject for the response; `nil` if the client wants none.
     let reply: [UInt8]?
     var payload: [UInt8]
@@ -24,9 +24,9 @@ struct APIRequest {
 
     init(_ subject: JetStreamSubject, _ message: NATSPublish) {
         endpoint = subject.endpoint
-        stream = String(decoding: subject.stream, as: UTF8.self)
-        consumer = String(decoding: subject.consumer, as: UTF8.self)
-        filter = String(decoding: subject.rest, as: UTF8.self)
+        stream = ByteString(bytes: subject.stream)
+        consumer = ByteString(bytes: subject.consumer)
+        filter = ByteString(bytes: subject.rest)
         reply = message.reply.map { Array($0) }
         payload = Array(message.payload)
     }

@@ -6,12 +6,12 @@ extension TopicConfiguration {
     private static let inheritedSubjectsMax = 64
 
     /// The patterns of the stored subjects, apart from copies and ``nameSubjects``.
-    public var localSubjects: [String] {
+    public var localSubjects: [ByteString] {
         subjects + stream.inheritedSubjects + (stream.copying.transform.map { [$0.results] } ?? [])
     }
 
     /// The subjects of the messages that the text protocol has published by the topic's name.
-    public var nameSubjects: [String] { [name] + (ownSubject.map { [$0] } ?? []) }
+    public var nameSubjects: [ByteString] { [name] + (ownSubject.map { [$0] } ?? []) }
 
     /// Records that the topic has, or will get, messages that were stored with other settings.
     public mutating func inheritSubjects(of other: TopicConfiguration) {
@@ -30,7 +30,7 @@ extension TopicConfiguration {
 
 extension TopicConfiguration.Transform {
     /// A pattern that matches every subject that the rule produces.
-    public var results: String {
-        (try? SubjectTransform(self)).map { String(decoding: $0.results, as: UTF8.self) } ?? ">"
+    public var results: ByteString {
+        (try? SubjectTransform(self)).map { ByteString(bytes: $0.results) } ?? ">"
     }
 }

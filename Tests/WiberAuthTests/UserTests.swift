@@ -1,5 +1,6 @@
 import Testing
 import WiberAuth
+import WiberBase
 
 @Suite("Users")
 struct UserTests {

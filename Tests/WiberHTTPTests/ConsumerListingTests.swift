@@ -2,6 +2,7 @@ import Hummingbird
 import Synchronization
 import Testing
 import WiberAdminClient
+import WiberBase
 import WiberFrontend
 import WiberJetStream
 import WiberShard
@@ -40,7 +41,9 @@ struct ConsumerListingTests {
         bytesMax: Int = .max
     ) async throws -> String {
         let api = JetStreamCalls(timeMax: timeMax, bytesMax: bytesMax, send: leaders.answer)
-        let counts = topics.map { ConsumerCount(topic: $0, consumers: 5, hasLeader: $0 != "down") }
+        let counts = topics.map {
+            ConsumerCount(topic: ByteString($0), consumers: 5, hasLeader: $0 != "down")
+        }
         let json = try await ConsumerListing(offset: offset, limit: limit).json(of: counts, api)
         return String(decoding: json, as: UTF8.self)
     }

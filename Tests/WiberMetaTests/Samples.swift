@@ -17,7 +17,7 @@ func sampleNode(_ id: UInt64, store: UInt64 = 0) -> NodeRecord {
 /// A topic that captures its name and its subtree by default.
 func topic(_ name: String, _ subjects: [String]? = nil) -> TopicConfiguration {
     var topic = TopicConfiguration(name: name, replicas: 1)
-    topic.subjects = subjects ?? topic.subjects
+    topic.subjects = subjects?.map { ByteString($0) } ?? topic.subjects
     return topic
 }
 

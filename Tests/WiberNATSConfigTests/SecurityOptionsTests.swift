@@ -55,7 +55,7 @@ struct SecurityOptionsTests {
         #expect(access.users.map { $0.permissions.mayPublish(to: "x") } == [false, true, false])
         #expect(access.users.map { $0.permissions.mayPublish(to: "y") } == [true, false, false])
         #expect(access.users.allSatisfy { $0.role == nil })
-        #expect(access[nkey]?.permissions.responses?.count == 2)
+        #expect(access[ByteString(nkey)]?.permissions.responses?.count == 2)
         #expect(access.anonymousUser?.name == "b" && access.timeout == .milliseconds(500))
         #expect(try read("authorization { users: [] }").access.isEnabled)
     }

@@ -1,5 +1,6 @@
 import Testing
 import WiberAuth
+import WiberBase
 import WiberNATSProtocol
 
 @testable import WiberSecurity
@@ -31,7 +32,7 @@ struct AuthenticatorTests {
         fill(&login)
         for _ in 0..<20 {
             switch await authenticator.verify(login, from: "source") {
-            case .accepted(let user): return user.name
+            case .accepted(let user): return user.name.text
             case .rejected: return nil
             case .busy: continue
             }
@@ -40,7 +41,7 @@ struct AuthenticatorTests {
     }
 
     private func user(_ name: String, password: String) async -> String? {
-        await user { ($0.user, $0.password) = (name, Secret(password)) }
+        await user { ($0.user, $0.password) = (ByteString(name), Secret(password)) }
     }
 
     @Test func `CVE-2023-46129: keys and hashes match known answers, and new ones differ`() throws {
@@ -59,7 +60,8 @@ struct AuthenticatorTests {
         for _ in 0..<2 { #expect(await user("hashed", password: "U*U*") == "hashed") }
         #expect(await user("plain", password: "p") == "plain")
         let wrong = [
-            ("hashed", "U*U"), ("hashed", "U*U*\0x"), ("hashed", hash.revealed), ("plain", "U*U*"),
+            ("hashed", "U*U"), ("hashed", "U*U*\0x"), ("hashed", hash.revealed.text),
+            ("plain", "U*U*"),
             ("unknown", "U*U*"), ("hashe", "dU*U*"), ("guest", ""), ("host", ""), ("key", ""),
         ]
         for (name, password) in wrong { #expect(await user(name, password: password) == nil) }

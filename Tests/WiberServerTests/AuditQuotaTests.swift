@@ -1,4 +1,5 @@
 import Testing
+import WiberBase
 import WiberHTTP
 
 @testable import WiberServer

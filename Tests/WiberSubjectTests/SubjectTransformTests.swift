@@ -9,7 +9,9 @@ struct SubjectTransformTests {
         _ destination: String,
         to subject: String
     ) throws -> String? {
-        let transform = try SubjectTransform(.init(source: source, destination: destination))
+        let transform = try SubjectTransform(
+            .init(source: ByteString(source), destination: ByteString(destination))
+        )
         let result = Array(subject.utf8).withUnsafeBytes(transform.apply)
         if let result, result.count <= SubjectTransform.lengthMax {
             let isCovered = result.withUnsafeBytes { result in

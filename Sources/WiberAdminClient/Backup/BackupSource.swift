@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 package import WiberBackup
+import WiberBase
 
 /// A backup to read: a directory, a single file, or standard input.
 package struct BackupSource {
@@ -95,7 +96,8 @@ package struct BackupSource {
         _ visit: (BackupItem, ArraySlice<UInt8>) async throws -> Void
     ) async throws {
         let contents = try await contents(of: folder)
-        for (index, entry) in contents.topics.enumerated() where topic ?? entry.name == entry.name {
+        for (index, entry) in contents.topics.enumerated() {
+            if let topic, entry.name != topic { continue }
             let path = folder + "/" + BackupFile.name(of: entry.name, index: index)
             do {
                 var check = BackupCheck()

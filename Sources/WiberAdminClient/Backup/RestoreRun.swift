@@ -89,15 +89,15 @@ package struct RestoreRun {
             var writer = BlockWriter()
             try await post("import", writer.block(.end, end.payload)[...], target)
             try await finish(target)
-            entry.name = target
+            entry.name = ByteString(target)
             done.append(entry)
         case .contents: break
         }
     }
 
     private mutating func begin(_ topic: TopicBlock, _ bytes: ArraySlice<UInt8>) async throws {
-        let name = topic.configuration.name
-        let isWanted = changes.topic ?? name == name
+        let name = topic.configuration.name.text
+        let isWanted = changes.topic.map { topic.configuration.name == $0 } ?? true
         target = isWanted ? changes.name ?? name : nil
         progress = BackupProgress(topic: name)
         progress.add(.topic(topic))

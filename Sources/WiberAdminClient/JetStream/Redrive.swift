@@ -1,3 +1,4 @@
+import WiberBase
 import WiberConsumer
 package import WiberJetStream
 
@@ -47,10 +48,10 @@ package struct Redrive: Sendable {
                     + " consumer edit \(consumer.topic) \(settings.name) --dead-letters TOPIC`."
             )
         }
-        self.source = source
+        self.source = source.text
         var query = RedriveRequest()
-        (query.topic, query.consumer) = (consumer.topic, settings.name)
-        (query.filters, query.subject) = (settings.filters, selection.subject)
+        (query.topic, query.consumer) = (ByteString(consumer.topic), settings.name)
+        (query.filters, query.subject) = (settings.filters, ByteString(selection.subject))
         (query.start, query.end) = selection.range
         query.limit = selection.count ?? 0
         self.query = selection.count == 0 ? nil : query

@@ -59,7 +59,7 @@ package final class LineClient {
         while true {
             let line = try connection.line()
             // Skip the lines of subscriptions. An INFO line announces the end of one.
-            if line.hasPrefix("MSG ") || line.hasPrefix("INFO ") { continue }
+            if line.utf8.starts(with: "MSG ".utf8) || line.hasPrefix("INFO ") { continue }
             if line.hasPrefix("ERR ") { throw ClientError.refused(line) }
             if line.hasPrefix("-ERR"), !isWiber {
                 throw ClientError.notWiber(address: "\(connection.address)")

@@ -1,4 +1,5 @@
 import Foundation
+import WiberClient
 
 /// A `MSG <topic> <sequence> <time> <text>` line.
 package struct MessageLine: Sendable, Equatable {
@@ -13,14 +14,14 @@ package struct MessageLine: Sendable, Equatable {
 
     /// Parses a line; `nil` if it is not a `MSG` line.
     package init?(_ line: String) {
-        let parts = line.split(separator: " ", maxSplits: 4, omittingEmptySubsequences: false)
+        let parts = line.parts(between: " ", maxSplits: 4)
         guard parts.count == 5, parts[0] == "MSG", let sequence = UInt64(parts[2]) else {
             return nil
         }
-        topic = String(parts[1])
+        topic = parts[1]
         self.sequence = sequence
-        time = String(parts[3])
-        text = String(parts[4])
+        time = parts[3]
+        text = parts[4]
     }
 
     /// The payload, with the escapes `\\`, `\n`, `\r` and `\xHH` decoded.

@@ -85,7 +85,7 @@ public struct Permissions: Equatable, Sendable {
     }
 
     /// Whether the rules permit a publish to `subject`, in which no token is a wildcard.
-    public func mayPublish(to subject: String) -> Bool {
+    public func mayPublish(to subject: some UTF8Text) -> Bool {
         Array(subject.utf8).withUnsafeBytes { mayPublish(to: $0) }
     }
 

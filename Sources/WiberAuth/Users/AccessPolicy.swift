@@ -15,19 +15,19 @@ public struct AccessPolicy: Equatable, Sendable {
     public var timeout = Instant.Span.seconds(2)
     /// Whether a user has an NKey, so that INFO must carry a nonce.
     public let needsNonce: Bool
-    private let indexOfName: [String: Int]
+    private let indexOfName: [ByteString: Int]
 
     /// Creates a policy, which requires authentication unless `users` is `nil`.
     public init(users: [User]? = nil, anonymousUser: String? = nil) {
         isEnabled = users != nil
         self.users = users ?? []
-        self.anonymousUser = self.users.first { $0.name == anonymousUser }
+        self.anonymousUser = anonymousUser.flatMap { name in users?.first { $0.name == name } }
         needsNonce = self.users.contains { if case .nkey = $0.proof { true } else { false } }
         indexOfName = Dictionary(zip(self.users.map(\.name), 0...)) { first, _ in first }
     }
 
     /// The user with this name.
-    public subscript(name: String) -> User? { indexOfName[name].map { users[$0] } }
+    public subscript(name: ByteString) -> User? { indexOfName[name].map { users[$0] } }
 
     /// The current form of a user that logged in earlier; `nil` if it is gone or its proof changed.
     public func current(_ user: User) -> User? {

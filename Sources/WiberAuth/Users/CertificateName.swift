@@ -1,11 +1,13 @@
+public import WiberBase
+
 /// A name in a certificate, which is compared by its parts and never as one string.
 public enum CertificateName: Hashable, Sendable {
     /// A DNS name among the subject alternative names, in lower case.
-    case dns(String)
+    case dns(ByteString)
     /// An email address among the subject alternative names.
-    case email(String)
+    case email(ByteString)
     /// A URI among the subject alternative names.
-    case uri(String)
+    case uri(ByteString)
     /// The subject's relative distinguished names, in the order of RFC 4514 (common name first).
     case subject([Set<Attribute>])
 
@@ -30,14 +32,19 @@ public enum CertificateName: Hashable, Sendable {
     /// - Returns: `nil` for an empty text or a malformed distinguished name.
     public init?(_ text: String) {
         guard !text.isEmpty else { return nil }
-        switch text.first(where: { "=:@".contains($0) }) {
+        switch text.utf8.first(where: "=:@".utf8.contains).map({ Unicode.Scalar($0) }) {
         case "=":
             guard let names = Self.distinguishedName(text) else { return nil }
             self = .subject(names)
-        case ":": self = .uri(text)
-        case "@": self = .email(text)
-        default: self = .dns(text.lowercased())
+        case ":": self = .uri(ByteString(text))
+        case "@": self = .email(ByteString(text))
+        default: self = .host(text)
         }
+    }
+
+    /// Returns the DNS name of a host, in which only ASCII letters lose their case.
+    public static func host(_ text: String) -> CertificateName {
+        .dns(ByteString(bytes: text.utf8.map { 65...90 ~= $0 ? $0 + 32 : $0 }))
     }
 
     private static func distinguishedName(_ text: String) -> [Set<Attribute>]? {

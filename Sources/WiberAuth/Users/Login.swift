@@ -1,7 +1,9 @@
+public import WiberBase
+
 /// The credentials that a client presents.
 public struct Login: Equatable, Sendable {
     /// The user's name, which goes with ``password``.
-    public var user: String?
+    public var user: ByteString?
     /// The password.
     public var password: Secret?
     /// The token.

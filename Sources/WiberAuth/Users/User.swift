@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// A user from the configuration file.
 public struct User: Equatable, Sendable {
     /// How a client proves that it is this user.
@@ -15,7 +17,7 @@ public struct User: Equatable, Sendable {
     }
 
     /// The unique name that appears in logs and monitoring.
-    public var name: String
+    public var name: ByteString
     /// How a client logs in.
     public var proof: Proof
     /// The access to the HTTP API and the console; `nil` for none.
@@ -26,8 +28,13 @@ public struct User: Equatable, Sendable {
     /// Creates a user.
     ///
     /// Without `permissions`, a reader gets ``Permissions/readOnly``, and others are unrestricted.
-    public init(name: String, proof: Proof, role: Role? = nil, permissions: Permissions? = nil) {
-        self.name = name
+    public init(
+        name: some UTF8Text,
+        proof: Proof,
+        role: Role? = nil,
+        permissions: Permissions? = nil
+    ) {
+        self.name = ByteString(name)
         self.proof = proof
         self.role = role
         self.permissions = permissions ?? (role == .reader ? .readOnly : Permissions())

@@ -80,7 +80,7 @@ public struct ArchiveName: Hashable, Sendable, CustomStringConvertible {
     ///
     /// The cluster and group IDs identify the topic. Its name is included only for readability, and
     /// is filtered and truncated to suit every file system.
-    public static func folder(cluster: UniqueID, group: GroupID, topic: String) -> String {
+    public static func folder(cluster: UniqueID, group: GroupID, topic: some UTF8Text) -> String {
         "\(cluster)/\(group)-\(TopicConfiguration.pathComponent(for: topic))"
     }
 }

@@ -117,7 +117,7 @@ public struct ArchiveObjectBuilder: Sendable {
     public private(set) var totals = BackupTotals()
 
     /// Starts an object for the topic with this group and name.
-    public init(_ name: ArchiveName, group: GroupID, topic: String) {
+    public init(_ name: ArchiveName, group: GroupID, topic: ByteString) {
         self.name = name
         var payload: [UInt8] = []
         for (_, value) in ArchiveObject.fields(name, group) { payload.appendInteger(value) }

@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// The list of a backup's topics, which ends a stream and is a separate file in a folder.
 ///
@@ -15,7 +15,7 @@ public struct ContentsBlock: Equatable, Sendable {
     /// The summary of one topic in the backup.
     public struct Entry: Equatable, Sendable {
         /// The topic's name.
-        public var name: String
+        public var name: ByteString
         /// The checksum of the topic's end block, which covers all of its blocks.
         public var checksum: UInt32
         /// The number and size of the topic's messages.
@@ -24,7 +24,8 @@ public struct ContentsBlock: Equatable, Sendable {
         public var consumers: UInt32
 
         /// Creates an entry from its fields.
-        public init(name: String, checksum: UInt32, totals: BackupTotals, consumers: UInt32 = 0) {
+        public init(name: ByteString, checksum: UInt32, totals: BackupTotals, consumers: UInt32 = 0)
+        {
             self.name = name
             self.checksum = checksum
             self.totals = totals
@@ -77,7 +78,7 @@ public struct ContentsBlock: Equatable, Sendable {
     }
 
     private static func entry(_ reader: inout ByteReader) throws(CodecError) -> Entry {
-        let name = try reader.string(limit: 255)
+        let name = try reader.byteString(limit: 255)
         guard TopicConfiguration.isValidName(Array(name.utf8)) else {
             throw .invalid(field: "name", value: UInt64(name.utf8.count))
         }

@@ -45,10 +45,11 @@ public struct TopicBlock: Equatable, Sendable {
         self.configuration.isRestoring = false
     }
 
-    /// The configuration with which to restore the topic as `name`.
+    /// The configuration with which to restore the topic under the name `text`.
     ///
     /// Messages without their own subject keep the subject that they had under the old name.
-    public func restored(as name: String) -> TopicConfiguration {
+    public func restored(as text: some UTF8Text) -> TopicConfiguration {
+        let name = ByteString(text)
         var topic = configuration
         let own = topic.ownSubject ?? topic.name
         topic.ownSubject = own == name ? nil : own

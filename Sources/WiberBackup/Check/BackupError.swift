@@ -11,7 +11,7 @@ public enum BackupError: Error, Equatable, Sendable, CustomStringConvertible {
     /// Data follows the end of the backup.
     case tooMuch
     /// The messages do not add up to the totals in the topic block.
-    case otherTotals(topic: String, expected: BackupTotals, found: BackupTotals)
+    case otherTotals(topic: ByteString, expected: BackupTotals, found: BackupTotals)
     /// The topics do not match the backup's list of contents.
     case otherTopics
 

@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// The names of files in a backup's folder.
 public enum BackupFile {
     /// The file that lists the topics, which is written last.
@@ -12,7 +14,7 @@ public enum BackupFile {
     /// Lowercase letters, digits, `_` and `-` are kept, and all other bytes become `%XX`. A name
     /// therefore cannot be a path, or collide with another on a case-insensitive file system. A
     /// name that is too long is truncated and gets the index as a suffix.
-    public static func name(of topic: String, index: Int) -> String {
+    public static func name(of topic: some UTF8Text, index: Int) -> String {
         var name = "topic-"
         for byte in topic.utf8 {
             switch byte {

@@ -76,6 +76,11 @@ public struct ByteReader {
         String(decoding: try blob(limit: limit), as: UTF8.self)
     }
 
+    /// Copies a blob of at most `limit` bytes as a name, a subject or a key.
+    public mutating func byteString(limit: Int = 1 << 16) throws(CodecError) -> ByteString {
+        ByteString(bytes: try blob(limit: limit))
+    }
+
     /// Skips `count` bytes and returns where they started.
     @inlinable
     @inline(__always)

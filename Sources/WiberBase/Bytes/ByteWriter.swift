@@ -17,7 +17,7 @@ extension [UInt8] {
     }
 
     /// Appends a 32-bit length in bytes, then the UTF-8 bytes of `text`.
-    public mutating func appendString(_ text: String) {
+    public mutating func appendString(_ text: some UTF8Text) {
         appendInteger(UInt32(clamping: text.utf8.count))
         append(contentsOf: text.utf8)
     }

@@ -7,9 +7,9 @@ public enum ReservedSubjects {
     ///
     /// A pattern is refused if it starts with a wildcard, or overlaps `$SYS.>`, `_INBOX.>` or the
     /// part of `$JS.>` that is outside `$JS.EVENT.>`.
-    public static func refusal(of pattern: String) -> String? {
+    public static func refusal(of pattern: some UTF8Text) -> String? {
         let tokens = pattern.utf8.split(separator: UInt8(ascii: "."))
-            .map { String(decoding: $0, as: UTF8.self) }
+            .map { ByteString(bytes: $0) }
         guard let first = tokens.first else { return nil }
         if first == "*" || first == ">" {
             return
@@ -24,7 +24,7 @@ public enum ReservedSubjects {
     }
 
     /// The refusal of the first reserved pattern, or `nil` if a topic can capture all of them.
-    public static func refusal(ofAny patterns: [String]) -> String? {
-        patterns.lazy.compactMap(refusal(of:)).first
+    public static func refusal(ofAny patterns: [ByteString]) -> String? {
+        patterns.lazy.compactMap { refusal(of: $0) }.first
     }
 }

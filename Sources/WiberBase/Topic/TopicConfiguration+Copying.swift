@@ -2,12 +2,12 @@ extension TopicConfiguration {
     /// A rule that maps the subjects that match a pattern to other subjects.
     public struct Transform: Hashable, Sendable {
         /// The pattern; empty for all subjects.
-        public var source: String
+        public var source: ByteString
         /// The template of the new subject; empty to keep the subject.
-        public var destination: String
+        public var destination: ByteString
 
         /// Creates a rule without validating it.
-        public init(source: String = "", destination: String = "") {
+        public init(source: ByteString = "", destination: ByteString = "") {
             self.source = source
             self.destination = destination
         }
@@ -27,18 +27,18 @@ extension TopicConfiguration {
     /// A topic from which a mirror or a source copies messages.
     public struct Origin: Equatable, Sendable {
         /// The topic's name.
-        public var name: String
+        public var name: ByteString
         /// The first sequence to copy; 0 for the oldest message.
         public var startSequence: UInt64 = 0
         /// The time of the first message to copy, unless there is a start sequence; zero for any.
         public var startTime = Timestamp.zero
         /// The pattern of the subjects to copy; empty for all, or if there are transforms.
-        public var filter = ""
+        public var filter: ByteString = ""
         /// The subjects to copy, and their new subjects.
         public var transforms: [Transform] = []
 
         /// Creates an origin whose messages are all copied.
-        public init(name: String = "") { self.name = name }
+        public init(name: ByteString = "") { self.name = name }
 
         /// The rules of which a message must match one to be copied; there is at least one.
         public var rules: [Transform] {
@@ -50,7 +50,8 @@ extension TopicConfiguration {
         /// The log stores this number, which is a 64-bit FNV-1a hash.
         public var key: UInt64 {
             let texts = rules.flatMap { [$0.source.isEmpty ? ">" : $0.source, $0.destination] }
-            return ([name] + texts).joined(separator: "\n").utf8.reduce(0xcbf2_9ce4_8422_2325) {
+            let bytes = ([name] + texts).map(\.utf8).joined(separator: [UInt8(ascii: "\n")])
+            return bytes.reduce(0xcbf2_9ce4_8422_2325) {
                 ($0 ^ UInt64($1)) &* 0x100_0000_01b3
             }
         }

@@ -49,7 +49,7 @@ extension TopicConfiguration {
         /// The sequence of the topic's first message; 0 means 1.
         public var firstSequence: UInt64 = 0
         /// Keys and values for the application.
-        public var metadata: [String: String] = [:]
+        public var metadata: [ByteString: ByteString] = [:]
         /// The bytes that each message counts in addition to its body, as in nats-server.
         public var overhead: UInt64 = 0
         /// Whether a subject is stored even if it is the topic's name.
@@ -69,7 +69,7 @@ extension TopicConfiguration {
         /// The subject transform, republishing, and the mirror or the sources.
         public var copying = Copying()
         /// The patterns of stored subjects that the settings do not imply, as of dead letters.
-        public var inheritedSubjects: [String] = []
+        public var inheritedSubjects: [ByteString] = []
 
         /// The highest value of ``firstSequence``, which leaves space for all later sequences.
         public static let firstSequenceMax = UInt64.max / 4 - 1

@@ -55,11 +55,11 @@ public struct TopicConfiguration: Equatable, Sendable {
     }
 
     /// The topic's name, which ``isValidName(_:)`` accepts.
-    public var name: String
+    public var name: ByteString
     /// Free text for operators.
-    public var description: String
+    public var description: ByteString
     /// The subjects that the topic captures, NATS wildcards allowed.
-    public var subjects: [String]
+    public var subjects: [ByteString]
     /// The current number of replicas.
     public var replicas: Int
     /// The number of replicas that balancing aims for.
@@ -80,7 +80,7 @@ public struct TopicConfiguration: Equatable, Sendable {
     /// The subject of messages that are stored without one; `nil` means the topic's name.
     ///
     /// It is set only when a backup is restored under another name.
-    public var ownSubject: String?
+    public var ownSubject: ByteString?
     /// The backup that the topic was restored from, or is being restored from.
     public var restoredFrom: UniqueID?
     /// Whether the restore is still in progress.
@@ -107,10 +107,10 @@ public struct TopicConfiguration: Equatable, Sendable {
 
     /// Creates a topic with the subjects `name` and `name.>`, and deduplication by ID for two
     /// minutes.
-    public init(name: String, replicas: Int) {
-        self.name = name
+    public init(name: some UTF8Text, replicas: Int) {
+        self.name = ByteString(name)
         description = ""
-        subjects = [name, name + ".>"]
+        subjects = [self.name, "\(name).>"]
         self.replicas = replicas
         retention = Retention()
         dedupKey = .id
@@ -129,14 +129,15 @@ public struct TopicConfiguration: Equatable, Sendable {
     /// The rule of ``isValidName(_:)``, for error messages.
     public static let nameRule = "use 1 to 255 bytes without spaces, dots, slashes, `*` or `>`"
 
-    /// Whether `name` has 1 to 255 bytes and no space, control character or any of `. * > / \`.
+    /// Whether `name` has 1 to 255 bytes of UTF-8, without spaces, controls or any of `. * > / \`.
     public static func isValidName(_ name: some Collection<UInt8>) -> Bool {
         !name.isEmpty && name.count <= 255
             && name.allSatisfy { $0 > 0x20 && $0 != 0x7f && !#".*>/\"#.utf8.contains($0) }
+            && ByteString(bytes: name).isValidUTF8
     }
 
     /// Returns the start of a topic's name, with `_` for each byte that is not safe in a path.
-    public static func pathComponent(for name: String) -> String {
+    public static func pathComponent(for name: some UTF8Text) -> String {
         let bytes = name.utf8.prefix(200).map { isPlainName([$0]) ? $0 : UInt8(ascii: "_") }
         return String(decoding: bytes, as: UTF8.self)
     }

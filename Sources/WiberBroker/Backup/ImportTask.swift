@@ -20,7 +20,7 @@ struct ImportTask {
 
 extension ImportError {
     /// Returns the error message for the client.
-    func text(_ topic: String) -> String {
+    func text(_ topic: ByteString) -> String {
         switch self {
         case .notRestoring:
             "Topic \(topic) is not being restored. `wiber restore` needs a topic name that"

@@ -118,12 +118,12 @@ extension CommitQueue {
             + " bytes (max_msg_size). The message was not stored."
     }
 
-    private func rollupRefusedText(_ topic: String) -> String {
+    private func rollupRefusedText(_ topic: ByteString) -> String {
         "Topic \(topic) does not allow rollups. The message was not stored. To allow them, run"
             + " `wiber topic edit \(topic) --rollup`."
     }
 
-    private func timeToLiveRefusedText(_ topic: String) -> String {
+    private func timeToLiveRefusedText(_ topic: ByteString) -> String {
         "Topic \(topic) does not allow Nats-TTL. The message was not stored. To allow it,"
             + " run `wiber topic edit \(topic) --message-ttl`."
     }

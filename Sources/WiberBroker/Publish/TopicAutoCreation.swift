@@ -59,13 +59,13 @@ package final class TopicAutoCreation {
         at ticket: UInt64
     ) {
         guard shard.configuration.autoCreateTopics else {
-            let topic = String(decoding: name, as: UTF8.self)
+            let topic = ByteString(bytes: name)
             let text =
                 "Topic '\(topic)' does not exist, and auto_create_topics is off. "
                 + "Create it with `wiber topic add \(topic)`."
             return clients.fail(connection, ticket, .noTopic, text)
         }
-        if let text = placement.refusal(ofAnotherTopic: String(decoding: name, as: UTF8.self)) {
+        if let text = placement.refusal(ofAnotherTopic: ByteString(bytes: name)) {
             return clients.fail(connection, ticket, .limit, text)
         }
         guard pendingTopics[name] != nil || pendingTopics.count < shard.limits.pendingTopics else {
@@ -121,7 +121,7 @@ package final class TopicAutoCreation {
             if publisher.refusesForFullDisk(GroupTable.metaSlot) {
                 failure = (.diskFull, disk.refusalText)
             } else if let text = placement.refusal(
-                ofAnotherTopic: String(decoding: name, as: UTF8.self)
+                ofAnotherTopic: ByteString(bytes: name)
             ) {
                 failure = (.limit, text)
             } else if shard.now.since(pending.since) > peers.leaderWait {
@@ -148,7 +148,7 @@ package final class TopicAutoCreation {
             pending.lastRequest == .zero
                 || shard.now.since(pending.lastRequest) > .milliseconds(100)
         else { return }
-        let text = String(decoding: name, as: UTF8.self)
+        let text = ByteString(bytes: name)
         // Capturing `name.>` would turn requests to services below that name into stored messages.
         var implicit = TopicConfiguration(name: text, replicas: meta.defaultReplicas)
         implicit.subjects = [text]

@@ -29,7 +29,7 @@ struct BackupReport {
     /// Counts a block of a backup.
     mutating func show(_ item: BackupItem) {
         if case .topic(let topic) = item {
-            progress = BackupProgress(topic: topic.configuration.name)
+            progress = BackupProgress(topic: topic.configuration.name.text)
         }
         progress.add(item)
         show(progress)
@@ -63,7 +63,7 @@ struct BackupReport {
         )
         let list = topics.map { entry -> [String: Any] in
             [
-                "topic": entry.name, "messages": entry.totals.messages,
+                "topic": entry.name.text, "messages": entry.totals.messages,
                 "bytes": entry.totals.bytes, "consumers": entry.consumers,
             ]
         }

@@ -10,7 +10,7 @@ struct ProtocolToken: ExpressibleByArgument, CustomStringConvertible {
     var description: String { text }
 
     /// Whether it has a dot or is a wildcard, which a topic name cannot.
-    var isSubject: Bool { text.contains(".") || text == "*" || text == ">" }
+    var isSubject: Bool { text.utf8.contains(UInt8(ascii: ".")) || text == "*" || text == ">" }
 
     /// Whether it is a valid topic name.
     var isName: Bool { TopicConfiguration.isValidName(text.utf8) }

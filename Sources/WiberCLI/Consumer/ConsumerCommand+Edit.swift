@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberConsumer
 import WiberJetStream
 
@@ -52,11 +53,11 @@ extension ConsumerCommand {
             try await client.withConsumers { server in
                 var settings = try await server.info(topic: names.topic, consumer: names.consumer)
                     .info.configuration
-                if let description { settings.description = description }
+                if let description { settings.description = ByteString(description) }
                 if let maxDeliver { settings.deliveriesMax = maxDeliver }
                 if let maxAckPending { settings.ackPendingMax = maxAckPending }
                 if let deadLetters {
-                    settings.deadLetterTopic = deadLetters == "none" ? nil : deadLetters
+                    settings.deadLetterTopic = deadLetters == "none" ? nil : ByteString(deadLetters)
                 }
                 try await server.send(
                     ConsumerRequest(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import WiberAdminClient
+import WiberBase
 import WiberClient
 import WiberConsumer
 
@@ -111,7 +112,7 @@ extension ConsumerCommand {
             guard !settings.isPush else {
                 throw ClientError.refused(
                     "Cannot pull from \(names): it pushes its messages. Subscribe to"
-                        + " '\(Terminal.safe(settings.push.subject))' instead."
+                        + " '\(Terminal.safe(settings.push.subject.text))' instead."
                 )
             }
             guard settings.priority.policy != .pinnedClient else {

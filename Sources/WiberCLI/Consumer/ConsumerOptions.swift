@@ -157,7 +157,7 @@ struct ConsumerOptions: ParsableArguments {
                     + " Omit --ack none."
             ),
             (
-                key != nil && key.flatMap(KeySource.init) == nil,
+                key != nil && key.flatMap { KeySource($0) } == nil,
                 "--key must be subject, subject:N (such as subject:2) or header:Name."
             ),
             (
@@ -181,13 +181,13 @@ struct ConsumerOptions: ParsableArguments {
     /// The settings of a durable consumer; the server supplies the defaults.
     func settings(named name: String) -> ConsumerConfiguration {
         var settings = ConsumerConfiguration()
-        settings.name = name
+        settings.name = ByteString(name)
         settings.isDurable = true
-        settings.description = description ?? ""
+        settings.description = ByteString(description ?? "")
         if filter.count == 1 {
-            settings.filterSubject = filter[0].description
+            settings.filterSubject = ByteString(filter[0].description)
         } else {
-            settings.filterSubjects = filter.map(\.description)
+            settings.filterSubjects = filter.map { ByteString($0.description) }
         }
         settings.deliverPolicy = deliverPolicy
         // The API accepts this policy only with a filter.
@@ -204,12 +204,12 @@ struct ConsumerOptions: ParsableArguments {
         settings.backoff = backoff ?? []
         settings.deliveriesMax = maxDeliver ?? 0
         settings.ackPendingMax = ack == .none ? 0 : maxAckPending ?? Self.ackPendingDefault
-        settings.deadLetterTopic = deadLetters == "none" ? nil : deadLetters
-        settings.push.subject = target?.text ?? ""
-        settings.push.group = deliverGroup?.text ?? ""
+        settings.deadLetterTopic = deadLetters == "none" ? nil : deadLetters.map { ByteString($0) }
+        settings.push.subject = ByteString(target?.text ?? "")
+        settings.push.group = ByteString(deliverGroup?.text ?? "")
         settings.inactiveThreshold = inactiveThreshold ?? 0
         settings.reorderWindow = (windowMilliseconds ?? 0) * 1_000_000
-        settings.metadata[KeySource.metadataKey] = key
+        settings.metadata[KeySource.metadataKey] = key.map { ByteString($0) }
         settings.priority.policy =
             switch priority {
             case nil: .none
@@ -217,7 +217,7 @@ struct ConsumerOptions: ParsableArguments {
             case .pinned: .pinnedClient
             case .prioritized: .prioritized
             }
-        settings.priority.groups = priorityGroup.map { [$0] } ?? []
+        settings.priority.groups = priorityGroup.map { [ByteString($0)] } ?? []
         settings.priority.timeout = pinTimeout ?? 0
         return settings
     }

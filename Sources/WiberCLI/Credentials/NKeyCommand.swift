@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import Glibc
 import WiberAuth
+import WiberBase
 import WiberSecurity
 
 /// The command `wiber nkey`.
@@ -34,7 +35,7 @@ struct NKeyCommand: ParsableCommand {
             }
             defer { close(descriptor) }
             let pair = NKeyPair()
-            let line = pair.seed.revealed + "\n"
+            let line = pair.seed.revealed.text + "\n"
             guard write(descriptor, line, line.count) == line.count, fsync(descriptor) == 0 else {
                 unlink(file)
                 throw OutputFormat.text.failure("Cannot write \(file). Check the disk's space.")

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import WiberAdminClient
 import WiberBase
+import WiberClient
 import WiberConfig
 
 /// The start position, filter and output options that `sub` and `history` share.
@@ -47,7 +48,7 @@ struct ReadOptions: ParsableArguments {
 
     /// Whether to show a message of `topic`, which the user chose by a name or by a subject.
     func selection(_ argument: ProtocolToken, in topic: String) -> (StoredMessage) -> Bool {
-        let implied = argument.text == topic ? nil : SubjectFilter(argument.text)
+        let implied = argument.text.hasSameBytes(as: topic) ? nil : SubjectFilter(argument.text)
         let filters = [implied, subject].compactMap(\.self)
         return { message in filters.allSatisfy { $0.matches(message.subject) } }
     }

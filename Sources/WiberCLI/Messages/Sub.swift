@@ -76,7 +76,9 @@ struct Sub: AsyncParsableCommand {
             if core || queue != nil || !topic.isName && !needsTopic { return try await listen() }
             let line = try LineClient(servers: read.client.server)
             if !line.isWiber, !needsTopic { return try await listen() }
-            if !topic.isPlainName, !needsTopic, try line.findTopic(topic.text)?.name != topic.text {
+            if !topic.isPlainName, !needsTopic,
+                try line.findTopic(topic.text)?.name.hasSameBytes(as: topic.text) != true
+            {
                 return try await listen()
             }
             var subscription = try subscription(on: line)

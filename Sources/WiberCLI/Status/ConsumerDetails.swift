@@ -29,16 +29,17 @@ struct ConsumerDetails {
     private var configuration: [Row] {
         let group = settings.push.group.isEmpty ? "" : ", queue group \(settings.push.group)"
         let window = Self.duration(settings.reorderWindow)
+        let filters = settings.filters.map(\.text).joined(separator: ", ")
         return [
             ("Topic", report.topic),
-            ("Name", settings.name),
-            ("Description", settings.description.isEmpty ? nil : settings.description),
+            ("Name", settings.name.text),
+            ("Description", settings.description.isEmpty ? nil : settings.description.text),
             ("Durable", settings.isDurable ? "yes" : "no"),
             ("Mode", settings.isPush ? "push to \(settings.push.subject)\(group)" : "pull"),
-            ("Filters", settings.filters.isEmpty ? nil : settings.filters.joined(separator: ", ")),
+            ("Filters", filters.isEmpty ? nil : filters),
             ("Start", start),
             ("Order", window.map { "event time, within \($0)" } ?? "sequence"),
-            ("One at a time by", settings.metadata[KeySource.metadataKey]),
+            ("One at a time by", settings.metadata[KeySource.metadataKey]?.text),
             ("Priority", priority),
             ("Inactive threshold", Self.duration(settings.inactiveThreshold)),
             ("Created", Self.time(info.created)),
@@ -53,7 +54,7 @@ struct ConsumerDetails {
             backoff.isEmpty ? ("Ack wait", Self.duration(settings.ackWait)) : ("Backoff", backoff),
             ("Maximum deliveries", Self.limit(settings.deliveriesMax)),
             ("Maximum ack pending", Self.limit(settings.ackPendingMax)),
-            ("Dead-letter topic", settings.deadLetterTopic),
+            ("Dead-letter topic", settings.deadLetterTopic?.text),
         ]
     }
 
@@ -74,7 +75,7 @@ struct ConsumerDetails {
     }
 
     private var priority: String? {
-        let group = "group " + settings.priority.groups.joined(separator: ", ")
+        let group = "group " + settings.priority.groups.map(\.text).joined(separator: ", ")
         return switch settings.priority.policy {
         case .none: nil
         case .overflow: "overflow, \(group)"

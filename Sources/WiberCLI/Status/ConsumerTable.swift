@@ -1,4 +1,5 @@
 import WiberAdminClient
+import WiberBase
 import WiberConsumer
 
 /// The list that `consumer ls` prints.
@@ -24,7 +25,7 @@ enum ConsumerTable {
         let info = report.info
         let isPush = info.configuration.isPush
         return [
-            report.topic, info.configuration.name, isPush ? "push" : "pull",
+            report.topic, info.configuration.name.text, isPush ? "push" : "pull",
             Units.count(info.pending), Units.count(info.ackPending), Units.count(info.redelivered),
             isPush ? "-" : Units.count(info.waiting),
             report.condition?.replacing("_", with: " ")

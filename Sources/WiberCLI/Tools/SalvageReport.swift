@@ -26,14 +26,14 @@ struct SalvageReport {
                 ["first": $0.lowerBound.rawValue, "last": $0.upperBound.rawValue]
             }
             return [
-                "topic": topic.configuration.name, "messages": topic.totals.messages,
+                "topic": topic.configuration.name.text, "messages": topic.totals.messages,
                 "bytes": topic.totals.bytes, "last_sequence": topic.nextSequence.previous.rawValue,
                 "gaps": gaps, "end_lost": topic.isEndLost, "consumers": topic.consumerCount,
                 "consumers_damaged": topic.areConsumersDamaged,
             ]
         }
         return [
-            "topics": topics, "no_local_replica": salvage.lostTopics.map(\.name),
+            "topics": topics, "no_local_replica": salvage.lostTopics.map(\.name.text),
             "warnings": salvage.warnings, "intact": salvage.isIntact,
         ]
     }

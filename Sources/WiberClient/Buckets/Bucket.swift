@@ -112,7 +112,8 @@ extension JetStream {
     public func buckets(_ kind: Bucket.Kind) async throws -> [Bucket.Status] {
         try await topics(subject: kind.subjectPrefix + ">").compactMap { info in
             let name = String(info.configuration.name.dropFirst(kind.topicPrefix.count))
-            guard info.configuration.name.hasPrefix(kind.topicPrefix), Bucket.isValidName(name)
+            guard info.configuration.name.utf8.starts(with: kind.topicPrefix.utf8),
+                Bucket.isValidName(name)
             else { return nil }
             return Bucket.Status(kind, name, info)
         }.sorted { $0.name < $1.name }

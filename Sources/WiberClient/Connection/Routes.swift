@@ -64,7 +64,7 @@ struct Routes {
         switch denial {
         case .publish(let subject):
             // After a reload, an earlier request on the same subject may have been accepted.
-            let denied = requests.values.filter { $0.subject == subject }
+            let denied = requests.values.filter { $0.subject.hasSameBytes(as: subject) }
             for route in denied {
                 route.mailbox.finish(denied.count > 1 ? error.afterSending : error)
             }
@@ -74,7 +74,9 @@ struct Routes {
         case .revoked(Self.replyID):
             for route in requests.values { route.mailbox.finish(error.afterSending) }
         case .subscription(let subject, let queue):
-            for route in subscriptions.values where route.subject == subject && route.queue == queue
+            for route in subscriptions.values
+            where route.subject.hasSameBytes(as: subject)
+                && (route.queue ?? "").hasSameBytes(as: queue ?? "")
             {
                 route.mailbox.finish(error)
             }
@@ -91,7 +93,7 @@ enum Denial: Equatable {
     case revoked(id: UInt64)
 
     init?(_ text: String, replyPrefix: String) {
-        let parts = text.split(separator: "\"").map(String.init)
+        let parts = text.parts(between: "\"").filter { !$0.isEmpty }
         guard parts.count > 1 else { return nil }
         func value(after label: String) -> String? {
             zip(parts, parts.dropFirst()).first { $0.0.hasSuffix(label) }?.1

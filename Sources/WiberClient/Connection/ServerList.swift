@@ -45,8 +45,8 @@ package struct ServerList: CustomStringConvertible {
     }
 
     private static func credentials(in text: Substring) -> Credentials? {
-        let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-        let decoded = parts.compactMap(percentDecoded)
+        let parts = text.parts(between: ":", maxSplits: 1)
+        let decoded = parts.compactMap { percentDecoded($0[...]) }
         guard !text.isEmpty, !text.contains("/"), decoded.count == parts.count else { return nil }
         return parts.count == 1 ? .token(decoded[0]) : .user(decoded[0], password: decoded[1])
     }

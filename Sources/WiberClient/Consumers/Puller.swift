@@ -58,7 +58,9 @@ final class Puller {
         subject = try jetStream.subject(for: "CONSUMER.MSG.NEXT.\(consumer.path)")
         group = priority.group ?? consumer.configuration.priorityGroups.first
         replyPrefix = jetStream.client.makeInbox() + "."
-        inbox = try Interest(replyPrefix + "*", of: jetStream.client) { [subject] in $0 == subject }
+        inbox = try Interest(replyPrefix + "*", of: jetStream.client) { [subject] in
+            $0.hasSameBytes(as: subject)
+        }
     }
 
     /// Whether a request is open, so that ``next()`` has something to wait for.

@@ -60,7 +60,8 @@ public struct JetStream: Sendable {
     /// Returns all topics, or those that capture a subject pattern, in the order of their names.
     public func topics(subject: String? = nil) async throws -> [Topic.Info] {
         try await pages("STREAM.LIST", ["subject": JSON(subject)]) { $0["streams"].elements }
-            .map(Topic.Info.init).sorted { $0.configuration.name < $1.configuration.name }
+            .map(Topic.Info.init)
+            .sorted { $0.configuration.name.precedesInBytes($1.configuration.name) }
     }
 
     /// Sends any request of the JetStream API, and returns the JSON of its successful response.

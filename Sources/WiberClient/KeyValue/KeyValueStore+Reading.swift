@@ -19,7 +19,8 @@ extension KeyValueStore {
     /// Returns the value that a key got with a revision, or `nil` if the bucket has no such value.
     public func get(_ key: String, revision: UInt64) async throws -> KeyValueEntry? {
         let subject = try subject(key)
-        guard let message = try await bucket.message(at: revision), message.subject == subject,
+        guard let message = try await bucket.message(at: revision),
+            message.subject.hasSameBytes(as: subject),
             case let entry = entry(message), entry.operation == .put
         else { return nil }
         return entry
@@ -101,7 +102,8 @@ extension KeyValueStore {
             isPattern || filter.isEmpty
                 || subject.dropFirst(bucket.subjectPrefix.count).firstRange(of: filter) != nil
         }
-        return try await NamePage(names: subjects, range: range) { subject in
+        let sorted = subjects.sorted { $0.precedesInBytes($1) }
+        return try await NamePage(names: sorted, range: range) { subject in
             try await bucket.last(on: subject).map { entry($0).truncated(to: length) }
         }
     }
@@ -117,11 +119,11 @@ extension KeyValueStore {
         includesValues: Bool
     ) async throws -> [KeyValueEntry] {
         let filter = try subject(pattern, allowsWildcards: true)
-        var entries: [String: KeyValueEntry] = [:]
+        var entries: [[UInt8]: KeyValueEntry] = [:]
         try await bucket.list(filter, from: .lastPerSubject, headersOnly: !includesValues) {
-            entries[$0.subject] = entry($0)
+            entries[Array($0.subject.utf8)] = entry($0)
         }
-        return entries.values.sorted { $0.key < $1.key }
+        return entries.values.sorted { $0.key.precedesInBytes($1.key) }
     }
 
     private func entry(_ message: TopicMessage) -> KeyValueEntry {

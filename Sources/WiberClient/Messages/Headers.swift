@@ -30,16 +30,16 @@ public struct Headers: Sendable, Hashable, RandomAccessCollection, ExpressibleBy
 
     /// The first value of a name; setting it replaces all values of that name.
     public subscript(name: String) -> String? {
-        get { fields.first { $0.name == name }?.value }
+        get { fields.first { $0.name.hasSameBytes(as: name) }?.value }
         set {
-            fields.removeAll { $0.name == name }
+            fields.removeAll { $0.name.hasSameBytes(as: name) }
             if let newValue { add(name, newValue) }
         }
     }
 
     /// Returns all values of a name.
     public func values(for name: String) -> [String] {
-        fields.filter { $0.name == name }.map(\.value)
+        fields.filter { $0.name.hasSameBytes(as: name) }.map(\.value)
     }
 
     /// Appends a value, and keeps the earlier values of the name.
@@ -51,9 +51,10 @@ public struct Headers: Sendable, Hashable, RandomAccessCollection, ExpressibleBy
 extension Headers.Field {
     /// Parses `Key:Value` or `Key: Value`; `nil` unless the result is valid.
     package init?(parsing text: String) {
-        guard let colon = text.firstIndex(of: ":") else { return nil }
-        let value = text[colon...].dropFirst().drop { $0 == " " }
-        self.init(name: String(text[..<colon]), value: String(value))
+        let parts = text.parts(between: ":", maxSplits: 1)
+        guard parts.count == 2 else { return nil }
+        let value = parts[1].utf8.drop { $0 == 32 }
+        self.init(name: parts[0], value: String(decoding: value, as: UTF8.self))
         guard isValid else { return nil }
     }
 

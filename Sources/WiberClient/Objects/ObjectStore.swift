@@ -49,11 +49,11 @@ public struct ObjectStore: Sendable {
     ///
     /// - Throws: ``WiberError/Code/tooLarge`` if the list exceeds 1 GiB.
     public func list() async throws -> [ObjectInfo] {
-        var objects: [String: ObjectInfo] = [:]
+        var objects: [[UInt8]: ObjectInfo] = [:]
         try await bucket.list(infoPrefix + ">", from: .lastPerSubject) {
-            objects[$0.subject] = ObjectInfo($0)
+            objects[Array($0.subject.utf8)] = ObjectInfo($0)
         }
-        return objects.values.filter { !$0.isDeleted }.sorted { $0.name < $1.name }
+        return objects.values.filter { !$0.isDeleted }.sorted { $0.name.precedesInBytes($1.name) }
     }
 
     /// Returns the latest description of each object, and then every change.
@@ -71,17 +71,17 @@ public struct ObjectStore: Sendable {
     ///
     /// `filter` is a part of the name. Only the descriptions on the page are read.
     package func page(filter: String, range: Range<Int>) async throws -> NamePage<ObjectInfo> {
-        var subjects: [String: String] = [:]
+        var found: [(name: [UInt8], subject: String)] = []
         for subject in try await bucket.subjects(matching: infoPrefix + ">") {
             guard let bytes = [UInt8](urlSafeBase64: subject.dropFirst(infoPrefix.count)),
                 case let name = String(decoding: bytes, as: UTF8.self),
                 filter.isEmpty || name.firstRange(of: filter) != nil
             else { continue }
-            subjects[name] = subject
+            found.append((bytes, subject))
         }
-        return try await NamePage(names: Array(subjects.keys), range: range) { name in
-            guard let subject = subjects[name] else { return nil }
-            return try await bucket.last(on: subject).flatMap(ObjectInfo.init)
+        let subjects = found.sorted { $0.name.lexicographicallyPrecedes($1.name) }.map(\.subject)
+        return try await NamePage(names: subjects, range: range) { subject in
+            try await bucket.last(on: subject).flatMap(ObjectInfo.init)
         }
     }
 

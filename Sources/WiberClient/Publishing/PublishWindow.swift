@@ -37,7 +37,7 @@ struct PublishWindow {
     }
 
     func hasMessage(on subject: String) -> Bool {
-        entries.contains { $0?.publication.message.subject == subject }
+        entries.contains { $0?.publication.message.subject.hasSameBytes(as: subject) == true }
     }
 
     mutating func append(_ entry: Entry) {

@@ -59,6 +59,9 @@ public struct Topic: Sendable {
     }
 
     /// Returns the number of messages on each stored subject that matches a pattern.
+    ///
+    /// A dictionary has only one entry for subjects that Unicode calls equivalent. To count those
+    /// apart, ask for each by itself.
     public func subjects(matching pattern: String = ">") async throws -> [String: UInt64] {
         try Subjects.validate(pattern, allowsWildcards: true)
         let query: JSON = ["subjects_filter": JSON(pattern)]
@@ -143,7 +146,8 @@ public struct Topic: Sendable {
     /// Returns all of the topic's consumers, in the order of their names.
     public func consumers() async throws -> [Consumer.Info] {
         try await jetStream.pages("CONSUMER.LIST.\(name)") { $0["consumers"].elements }
-            .map(Consumer.Info.init).sorted { $0.configuration.name < $1.configuration.name }
+            .map(Consumer.Info.init)
+            .sorted { $0.configuration.name.precedesInBytes($1.configuration.name) }
     }
 
     func store(

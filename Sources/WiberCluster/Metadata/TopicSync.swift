@@ -40,7 +40,7 @@ package final class TopicSync {
     /// The configured topics that a user has deleted.
     ///
     /// They are not recreated automatically.
-    private(set) var deletedByCommand: Set<String> = []
+    private(set) var deletedByCommand: Set<ByteString> = []
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
@@ -133,7 +133,7 @@ package final class TopicSync {
     // MARK: Configured topics
 
     /// Records the deletion of a topic, so that the configuration file does not recreate it.
-    package func noteDeleted(_ name: String) {
+    package func noteDeleted(_ name: ByteString) {
         if shard.configuration.topics.contains(where: { $0.name == name }) {
             deletedByCommand.insert(name)
         }
@@ -184,7 +184,7 @@ package final class TopicSync {
         }
     }
 
-    private func warnOfDeleted(_ topic: String) {
+    private func warnOfDeleted(_ topic: ByteString) {
         shard.trace(
             .warning,
             """

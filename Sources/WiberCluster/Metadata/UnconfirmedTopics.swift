@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberMeta
 import WiberSubject
 
@@ -27,11 +27,11 @@ package struct UnconfirmedTopics {
     ///
     /// `isHeard` says that a subscriber got the message. Its reply must not be preceded by an
     /// error about a topic that probably does not exist.
-    package func name(capturing subject: UnsafeRawBufferPointer, isHeard: Bool) -> String? {
+    package func name(capturing subject: UnsafeRawBufferPointer, isHeard: Bool) -> ByteString? {
         guard inLog.isFormed else {
             return configured.first { Self.captures($0, subject) }?.name
         }
-        if let group = inLog.group(capturing: String(decoding: subject, as: UTF8.self)) {
+        if let group = inLog.group(capturing: ByteString(bytes: subject)) {
             return inLog.topic(group)?.configuration.name
         }
         return isLogComplete || isHeard ? nil : ""

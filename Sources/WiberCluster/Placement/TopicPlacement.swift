@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberMeta
 import WiberRaft
 import WiberShard
@@ -25,7 +25,7 @@ package final class TopicPlacement {
     /// Placing against it spreads the batch over the nodes.
     var plannedMeta: MetaState?
     /// The names of the topics that are waiting for eligible nodes, and have been logged as such.
-    package private(set) var unplacedTopics: Set<String> = []
+    package private(set) var unplacedTopics: Set<ByteString> = []
 
     init(_ lower: ClusterDependencies, _ meta: MetaStore) {
         shard = lower.shard
@@ -54,7 +54,7 @@ package final class TopicPlacement {
     /// The reason why `max_topics` forbids a new topic, or `nil`.
     ///
     /// Configured topics are always allowed.
-    package func refusal(ofAnotherTopic name: String) -> String? {
+    package func refusal(ofAnotherTopic name: ByteString) -> String? {
         let text = shard.limits.clients.refusal(
             ofTopicBeyond: (plannedMeta ?? meta.state).topicCount
         )

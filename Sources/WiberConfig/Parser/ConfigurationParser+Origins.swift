@@ -37,10 +37,10 @@ extension ConfigurationParser {
             reader.error(node, "An origin needs a topic's `name`: \(TopicConfiguration.nameRule).")
             return nil
         }
-        var origin = TopicConfiguration.Origin(name: name)
-        origin.filter = reader.text(fields["filter"], "filter") ?? ""
+        var origin = TopicConfiguration.Origin(name: ByteString(name))
+        origin.filter = ByteString(reader.text(fields["filter"], "filter") ?? "")
         if !origin.filter.isEmpty, !SubjectPattern.isValid(origin.filter) {
-            let shown = ConfigurationReader.shown(origin.filter)
+            let shown = ConfigurationReader.shown(origin.filter.text)
             reader.error(fields["filter"], "Invalid filter '\(shown)': use a subject or a pattern.")
         }
         let start = reader.integer(fields["start_sequence"], "start_sequence", in: 1...Int.max / 4)

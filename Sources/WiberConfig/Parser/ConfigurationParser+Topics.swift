@@ -10,7 +10,7 @@ extension ConfigurationParser {
     mutating func parseTopics(_ node: Node?, nodes: Int) -> [TopicConfiguration] {
         guard let list = reader.list(node, "topics") else { return [] }
         var topics: [TopicConfiguration] = []
-        var names: Set<String> = []
+        var names: Set<ByteString> = []
         var subjects = SubjectOverlap()
         for entry in list {
             guard let topic = parseTopic(entry, nodes: nodes) else { continue }
@@ -22,7 +22,7 @@ extension ConfigurationParser {
             let position = "line \(entry.mark?.line ?? 1), column \(entry.mark?.column ?? 1)"
             let label = topic.name.isEmpty ? "the topic at \(position)" : "topic \(topic.name)"
             for subject in topic.subjects {
-                guard let taken = subjects.add(subject, of: label) else { continue }
+                guard let taken = subjects.add(subject.text, of: label) else { continue }
                 reader.error(
                     entry,
                     "Subject '\(subject)' of \(label) overlaps '\(taken.text)' of \(taken.topic)."
@@ -46,7 +46,8 @@ extension ConfigurationParser {
         let name = parseName(fields["name"], of: node)
         var topic = TopicConfiguration(name: name ?? "", replicas: nodes >= 3 ? 3 : 1)
         if name == nil { topic.subjects = [] }
-        topic.description = reader.text(fields["description"], "description", limit: 1_024) ?? ""
+        let description = reader.text(fields["description"], "description", limit: 1_024)
+        topic.description = ByteString(description ?? "")
         topic.replicas = parseReplicas(fields["replicas"], nodes: nodes) ?? topic.replicas
         if fields["replicas"] == nil { topic.replicaGoal = .clusterDefault }
         parseOrigins(fields, &topic)
@@ -116,6 +117,7 @@ extension ConfigurationParser {
             reader.error(description, "`description` cannot be null. Omit it or provide text.")
         }
         changes.description = reader.text(fields["description"], "description", limit: 1_024)
+            .map { ByteString($0) }
         if let subjects = fields["subjects"] {
             var topic = TopicConfiguration(name: "", replicas: 1)
             parseSubjects(subjects, &topic)
@@ -203,7 +205,7 @@ extension ConfigurationParser {
         if list.count > 64 {
             reader.error(node, "`subjects` has \(list.count) entries. The limit is 64.")
         }
-        var subjects: [String] = []
+        var subjects: [ByteString] = []
         for entry in list {
             guard let subject = reader.text(entry, "subject") else { continue }
             guard SubjectPattern.isValid(subject) else {
@@ -219,7 +221,7 @@ extension ConfigurationParser {
                 reader.error(entry, refusal)
                 continue
             }
-            subjects.append(subject)
+            subjects.append(ByteString(subject))
         }
         topic.subjects = subjects
     }

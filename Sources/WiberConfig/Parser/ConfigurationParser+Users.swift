@@ -35,7 +35,7 @@ extension ConfigurationParser {
         for entry in entries {
             guard let user = parseUser(entry) else { continue }
             if let problem = claims.add(user) { reader.error(entry, problem + ".") }
-            check(user, at: entry, isAnonymous: user.name == anonymous, tls: tls)
+            check(user, at: entry, isAnonymous: anonymous.map { user.name == $0 } == true, tls: tls)
             users.append(user)
         }
         if entries.isEmpty {
@@ -48,7 +48,7 @@ extension ConfigurationParser {
     }
 
     private mutating func check(_ user: User, at node: Node, isAnonymous: Bool, tls: TLSSettings) {
-        let name = ConfigurationReader.shown(user.name)
+        let name = ConfigurationReader.shown(user.name.text)
         switch user.proof {
         case .password(let secret) where !secret.isHash:
             reader.warn(

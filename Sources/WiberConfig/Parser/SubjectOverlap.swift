@@ -20,7 +20,7 @@ struct SubjectOverlap {
         let isWild = first == "*" || first == ">"
         let near = isWild ? patterns.values.flatMap { $0 } : patterns[first] ?? []
         let taken = (near + wild).first {
-            $0.topic != topic && Self.overlap($0.tokens, pattern.tokens)
+            !$0.topic.utf8.elementsEqual(topic.utf8) && Self.overlap($0.tokens, pattern.tokens)
         }
         if isWild { wild.append(pattern) } else { patterns[first, default: []].append(pattern) }
         return taken.map { ($0.text, $0.topic) }

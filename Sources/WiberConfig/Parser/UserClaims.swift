@@ -1,4 +1,5 @@
 package import WiberAuth
+import WiberBase
 import WiberNATSProtocol
 
 /// Finds malformed credentials, and names or credentials that two users share.
@@ -6,12 +7,12 @@ import WiberNATSProtocol
 /// No message contains a credential.
 package struct UserClaims {
     private enum Claim: Hashable {
-        case token(String)
+        case token(ByteString)
         case nkey(String)
         case certificate(CertificateName)
     }
 
-    private var names: Set<String> = []
+    private var names: Set<ByteString> = []
     private var claims: Set<Claim> = []
 
     /// Creates a record without users.
@@ -22,7 +23,7 @@ package struct UserClaims {
         // The name may be an NKey, so it is shown only once it is known not to be a seed.
         if let problem = problem(with: user.proof) { return problem }
         return names.insert(user.name).inserted
-            ? nil : "Duplicate user '\(ConfigurationReader.shown(user.name))'. Keep only one"
+            ? nil : "Duplicate user '\(ConfigurationReader.shown(user.name.text))'. Keep only one"
     }
 
     private mutating func problem(with proof: User.Proof) -> String? {
@@ -50,7 +51,7 @@ package struct UserClaims {
     /// A hash is `$2a$`, a cost of two digits, `$`, and 53 characters of salt and digest.
     private static func problem(withHash secret: Secret) -> String? {
         guard secret.isHash else { return nil }
-        let parts = secret.revealed.split(separator: "$", omittingEmptySubsequences: false)
+        let parts = secret.revealed.text.split(separator: "$", omittingEmptySubsequences: false)
         if parts.count == 4, parts[2].count == 2, parts[2].allSatisfy(\.isNumber),
             4...31 ~= Int(parts[2]) ?? 0, parts[3].count == 53,
             parts[3].allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "./".contains($0)) })

@@ -1,8 +1,10 @@
+package import WiberBase
+
 /// The syntax of the subjects that a topic captures.
 package enum SubjectPattern {
     /// Whether `subject` is 1 to 255 bytes of dot-separated ASCII tokens, `*`, or a final `>`.
-    package static func isValid(_ subject: String) -> Bool {
-        let tokens = subject.split(separator: ".", omittingEmptySubsequences: false)
+    package static func isValid(_ subject: some UTF8Text) -> Bool {
+        let tokens = subject.description.split(separator: ".", omittingEmptySubsequences: false)
         guard subject.utf8.count <= 255, !tokens.isEmpty else { return false }
         return tokens.enumerated().allSatisfy { index, token in
             if token == ">" { return index == tokens.count - 1 }

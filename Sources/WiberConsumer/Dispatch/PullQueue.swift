@@ -112,7 +112,7 @@ struct PullQueue {
     }
 
     /// Gives the current request a pin, and returns its group.
-    mutating func pinCurrent(_ id: UInt64) -> String {
+    mutating func pinCurrent(_ id: UInt64) -> ByteString {
         pulls[turn].request.pin = id
         return pulls[turn].request.group
     }

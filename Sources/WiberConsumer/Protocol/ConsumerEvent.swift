@@ -19,7 +19,7 @@ public enum ConsumerEvent: Equatable, Sendable {
     /// A client was pinned.
     case pinned(ConsumerPin)
     /// A pin ended, because its client stopped pulling or on request.
-    case unpinned(group: String, isTimeout: Bool)
+    case unpinned(group: ByteString, isTimeout: Bool)
     /// A sampled acknowledgement, which arrived `delay` nanoseconds after the delivery.
     case sampled(Delivery, delay: UInt64)
 }

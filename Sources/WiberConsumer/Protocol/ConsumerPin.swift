@@ -5,12 +5,12 @@ public struct ConsumerPin: Equatable, Sendable {
     /// The number that the client's pull requests must carry.
     public var id: UInt64
     /// The priority group that the client named.
-    public var group: String
+    public var group: ByteString
     /// The cluster time at which the client was pinned.
     public var since: Timestamp
 
     /// Creates a pin.
-    public init(id: UInt64, group: String, since: Timestamp) {
+    public init(id: UInt64, group: ByteString, since: Timestamp) {
         self.id = id
         self.group = group
         self.since = since

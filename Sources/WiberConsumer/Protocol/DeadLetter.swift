@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// The reason why a consumer has given up on a message.
 public enum DeathCause: Equatable, Sendable {
     /// The last permitted delivery was not acknowledged.
@@ -57,10 +59,10 @@ public struct DeadLetterStatus: Equatable, Sendable {
 
 extension ConsumerConfiguration {
     /// The metadata key that names the dead-letter topic.
-    public static let deadLetterKey = "wiber.dlq"
+    public static let deadLetterKey: ByteString = "wiber.dlq"
 
     /// The topic that gets a copy of each terminated or exhausted message, if there is one.
-    public var deadLetterTopic: String? {
+    public var deadLetterTopic: ByteString? {
         get { metadata[Self.deadLetterKey] }
         set { metadata[Self.deadLetterKey] = newValue }
     }

@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// A client's request for messages from a pull consumer.
 ///
 /// Durations are in nanoseconds. A duration or a limit of 0 means that there is none.
@@ -13,7 +15,7 @@ public struct PullRequest: Equatable, Sendable {
     /// The time without a delivery after which a heartbeat is sent.
     public var heartbeat: UInt64 = 0
     /// The priority group, or empty.
-    public var group = ""
+    public var group: ByteString = ""
     /// The ID of the pin that the client believes it has.
     public var pin: UInt64?
     /// The number of undelivered messages from which an overflow request is served.

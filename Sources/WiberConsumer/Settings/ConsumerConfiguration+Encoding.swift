@@ -27,7 +27,7 @@ extension ConsumerConfiguration {
         ]
     }
 
-    private static var texts: [WritableKeyPath<Self, String>] {
+    private static var texts: [WritableKeyPath<Self, ByteString>] {
         [\.name, \.description, \.filterSubject, \.sampleFrequency, \.push.subject, \.push.group]
     }
 
@@ -100,14 +100,14 @@ extension ConsumerConfiguration {
         case Tag.priorityPolicy: priority.policy = try Self.policy(&value)
         case Tag.priorityGroup: priority.groups.append(try Self.rest(&value))
         case Tag.metadata:
-            let key = try value.string(limit: value.remaining)
+            let key = try value.byteString(limit: value.remaining)
             metadata[key] = try Self.rest(&value)
         default: throw .invalid(field: "consumer setting", value: UInt64(tag))
         }
     }
 
-    private static func rest(_ value: inout ByteReader) throws(CodecError) -> String {
-        String(decoding: try value.slice(value.remaining), as: UTF8.self)
+    private static func rest(_ value: inout ByteReader) throws(CodecError) -> ByteString {
+        ByteString(bytes: try value.slice(value.remaining))
     }
 
     private static func policy<Policy: RawRepresentable<UInt8>>(

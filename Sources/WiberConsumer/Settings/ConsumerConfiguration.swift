@@ -55,7 +55,7 @@ public struct ConsumerConfiguration: Equatable, Sendable {
         /// The rule for choosing among waiting requests.
         public var policy = PriorityPolicy.none
         /// The names of which each request must give one.
-        public var groups: [String] = []
+        public var groups: [ByteString] = []
         /// The time without a request after which a client loses its pin.
         public var timeout: UInt64 = 0
 
@@ -81,9 +81,9 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// The settings of a push consumer.
     public struct Push: Equatable, Sendable {
         /// The subject to which messages are sent; empty for a pull consumer.
-        public var subject = ""
+        public var subject: ByteString = ""
         /// The queue group that must subscribe to ``subject``; empty for a plain subscription.
-        public var group = ""
+        public var group: ByteString = ""
         /// The time without a delivery after which a heartbeat is sent.
         public var heartbeat: UInt64 = 0
         /// Whether delivery waits for the client's replies to flow control requests.
@@ -96,11 +96,11 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     }
 
     /// The name, which is unique within the topic.
-    public var name = ""
+    public var name: ByteString = ""
     /// Whether the client gave a `durable_name`.
     public var isDurable = false
     /// Free text for operators.
-    public var description = ""
+    public var description: ByteString = ""
     /// The first message to deliver.
     public var deliverPolicy = DeliverPolicy.all
     /// The start for ``DeliverPolicy/byStartSequence``, and otherwise 0.
@@ -118,13 +118,13 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// The maximum number of messages that are delivered and not acknowledged.
     public var ackPendingMax: UInt64 = 0
     /// The value of `filter_subject`, or empty.
-    public var filterSubject = ""
+    public var filterSubject: ByteString = ""
     /// The values of `filter_subjects`.
-    public var filterSubjects: [String] = []
+    public var filterSubjects: [ByteString] = []
     /// The pace of first deliveries.
     public var replayPolicy = ReplayPolicy.instant
     /// The share of acknowledgements that are reported as metrics, as the client wrote it: `10%`.
-    public var sampleFrequency = ""
+    public var sampleFrequency: ByteString = ""
     /// Whether the payload is replaced with a `Nats-Msg-Size` header.
     public var sendsHeadersOnly = false
     /// The limits on pull requests.
@@ -140,7 +140,7 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// The value of `mem_storage`, which is only echoed.
     public var usesMemoryStorage = false
     /// The application's keys and values.
-    public var metadata: [String: String] = [:]
+    public var metadata: [ByteString: ByteString] = [:]
     /// The cluster time before which nothing is delivered.
     public var pauseUntil: Timestamp?
     /// The window within which messages are sorted by event time; 0 for log order.
@@ -152,7 +152,7 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     public init() {}
 
     /// The patterns of which a message's subject must match one; empty if all messages match.
-    public var filters: [String] { filterSubject.isEmpty ? filterSubjects : [filterSubject] }
+    public var filters: [ByteString] { filterSubject.isEmpty ? filterSubjects : [filterSubject] }
 
     /// Whether the consumer sends messages without pull requests.
     public var isPush: Bool { !push.subject.isEmpty }
@@ -165,6 +165,6 @@ public struct ConsumerConfiguration: Equatable, Sendable {
 
     /// The share of acknowledgements that are reported as metrics, from 0 to 100.
     public var samplePercent: UInt64 {
-        min(100, UInt64(sampleFrequency.prefix { $0 != "%" }) ?? 0)
+        min(100, UInt64(sampleFrequency.text.prefix { $0 != "%" }) ?? 0)
     }
 }

@@ -1,3 +1,5 @@
+public import WiberBase
+
 /// The part of a message that is its key, for a consumer that orders by key.
 public enum KeySource: Equatable, Sendable {
     /// The whole subject.
@@ -8,14 +10,17 @@ public enum KeySource: Equatable, Sendable {
     case header([UInt8])
 
     /// The metadata key that selects a source.
-    public static let metadataKey = "wiber.key"
+    public static let metadataKey: ByteString = "wiber.key"
 
     /// Parses `subject`, `subject:N` or `header:Name`.
-    public init?(_ text: String) {
-        let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+    public init?(_ text: some UTF8Text) {
+        let parts = text.utf8
+            .split(separator: UInt8(ascii: ":"), maxSplits: 1, omittingEmptySubsequences: false)
+            .map { ByteString(bytes: $0) }
         if parts == ["subject"] {
             self = .subject
-        } else if parts.count == 2, parts[0] == "subject", let number = UInt8(parts[1]), number > 0
+        } else if parts.count == 2, parts[0] == "subject", let number = UInt8(parts[1].text),
+            number > 0
         {
             self = .token(Int(number))
         } else if parts.count == 2, parts[0] == "header", (1...255).contains(parts[1].utf8.count),
@@ -30,5 +35,5 @@ public enum KeySource: Equatable, Sendable {
 
 extension ConsumerConfiguration {
     /// The key by which messages are ordered, or `nil` if any may be in flight together.
-    public var keySource: KeySource? { metadata[KeySource.metadataKey].flatMap(KeySource.init) }
+    public var keySource: KeySource? { metadata[KeySource.metadataKey].flatMap { KeySource($0) } }
 }

@@ -19,7 +19,7 @@ public struct StoredConsumer: Sendable {
 /// Every replica keeps one for the state entries of its log (decision 33).
 public struct ConsumerState: Sendable {
     private var consumers: [UInt64: StoredConsumer] = [:]
-    private var idOfName: [String: UInt64] = [:]
+    private var idOfName: [ByteString: UInt64] = [:]
     /// The positions of the topic's mirror or sources.
     public var positions = CopyPositions()
 
@@ -35,7 +35,9 @@ public struct ConsumerState: Sendable {
     }
 
     /// The consumer with this name.
-    public subscript(name: String) -> StoredConsumer? { idOfName[name].flatMap { consumers[$0] } }
+    public subscript(name: ByteString) -> StoredConsumer? {
+        idOfName[name].flatMap { consumers[$0] }
+    }
 
     /// Records that recreate this state, in pieces that each fit into a log entry.
     ///

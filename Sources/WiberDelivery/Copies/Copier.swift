@@ -138,7 +138,7 @@ final class Copier: Job {
         status.problem = problem
         groups.markActive(slot)  // The next report of the topic has the news.
         guard let problem, problem != .unavailable else { return }
-        let metadata = [
+        let metadata: [(String, any UTF8Text)] = [
             ("topic", groups[slot].configuration.name), ("origin", origin.name),
             ("reason", problem.text),
         ]

@@ -17,7 +17,7 @@ final class CopyConsumers {
 
     private static let prefix = "JS_COPY_"
     /// The metadata key with the name of the copy.
-    private static let copyKey = "copied_to"
+    private static let copyKey: ByteString = "copied_to"
 
     /// The index of the meta log at which each topic's consumers were last checked, by slot.
     private var checkedAt: [Int: LogIndex] = [:]
@@ -79,7 +79,8 @@ final class CopyConsumers {
     private func orphans(in topic: TopicConsumers) -> [ConsumerRunner] {
         topic.sorted.filter { consumer in
             let settings = consumer.definition.configuration
-            guard settings.name.hasPrefix(Self.prefix), let copy = settings.metadata[Self.copyKey]
+            guard settings.name.starts(with: Self.prefix),
+                let copy = settings.metadata[Self.copyKey]
             else { return false }
             let origins = groups.slotOfName[Array(copy.utf8)].map {
                 groups[$0].configuration.stream.copying.origins
@@ -89,8 +90,8 @@ final class CopyConsumers {
     }
 
     /// The name does not depend on the copy's group, so that it survives a restore.
-    private static func name(copy: String, key: UInt64) -> String {
+    private static func name(copy: ByteString, key: UInt64) -> ByteString {
         let hash = TopicConfiguration.Origin(name: "\(copy) \(key)").key
-        return prefix + String(hash, radix: 36)
+        return "\(prefix)\(String(hash, radix: 36))"
     }
 }

@@ -4,25 +4,26 @@ import WiberWire
 
 /// Turns the messages of an origin into those that a mirror or a source stores.
 struct OriginRules {
-    private let name: String
+    private let name: ByteString
     private let rules: [SubjectTransform]
     /// The filters and the destinations, as the header `Nats-Stream-Source` lists them.
     private let description: [UInt8]
     private let isSource: Bool
 
     /// The patterns of which a subject must match one.
-    let filters: [String]
+    let filters: [ByteString]
 
     init(_ origin: TopicConfiguration.Origin, isSource: Bool) {
         name = origin.name
         rules = origin.rules.compactMap { try? SubjectTransform($0) }
         filters = origin.rules.map { $0.source.isEmpty ? ">" : $0.source }
         let destinations = origin.rules.map { rule in
-            rule.destination.isEmpty ? ">" : rule.destination.filter { $0 != " " }
+            rule.destination.isEmpty
+                ? ">" : ByteString(bytes: rule.destination.utf8.filter { $0 != 32 })
         }
         description = Array(
-            [filters, destinations].map { $0.joined(separator: "\u{c}") }.joined(separator: " ")
-                .utf8
+            [filters, destinations].map { $0.map(\.utf8).joined(separator: "\u{c}".utf8) }
+                .joined(separator: " ".utf8)
         )
         self.isSource = isSource
     }

@@ -19,11 +19,11 @@ final class PushTargets: Job {
 
     var isEmpty: Bool { consumers.isEmpty }
 
-    func add(_ consumer: ConsumerRunner, subject: String) {
+    func add(_ consumer: ConsumerRunner, subject: ByteString) {
         if !subject.isEmpty { consumers[Array(subject.utf8), default: []].append(consumer) }
     }
 
-    func remove(_ consumer: ConsumerRunner, subject: String) {
+    func remove(_ consumer: ConsumerRunner, subject: ByteString) {
         let key = Array(subject.utf8)
         consumers[key]?.removeAll { $0 === consumer }
         if consumers[key]?.isEmpty == true { consumers[key] = nil }

@@ -12,7 +12,7 @@ final class RunnerHost: DispatchHost {
     private let shard: ShardContext
     private let groups: GroupTable
     private let slot: Int
-    private let name: String
+    private let name: ByteString
     private let isVolatile: Bool
     private let ownSubject: [UInt8]
     private let ackPrefixLength: Int

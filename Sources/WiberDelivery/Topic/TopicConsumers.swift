@@ -70,7 +70,7 @@ package final class TopicConsumers {
         consumers.values.sorted { $0.nameBytes.lexicographicallyPrecedes($1.nameBytes) }
     }
 
-    package subscript(name: String) -> ConsumerRunner? { consumers[Array(name.utf8)] }
+    package subscript(name: ByteString) -> ConsumerRunner? { consumers[Array(name.utf8)] }
 
     package subscript(name: UnsafeRawBufferPointer) -> ConsumerRunner? {
         if let lastFound, lastFound.nameBytes.isEqual(to: name) { return lastFound }

@@ -16,10 +16,10 @@ final class AccessLog {
     init(_ shard: ShardContext) { self.shard = shard }
 
     /// `user` must be a configured name, because an unknown one may be a mistyped password.
-    func authenticationFailed(_ session: Session, user: String?, reason: String) {
+    func authenticationFailed(_ session: Session, user: ByteString?, reason: String) {
         failureCount += 1
         guard admitLine() else { return }
-        let facts = [
+        let facts: [(String, any UTF8Text)] = [
             ("client", session.address), ("user", user ?? "unknown"), ("reason", reason),
             ("failures_so_far", "\(failureCount)"),
         ]
@@ -31,7 +31,7 @@ final class AccessLog {
         violationCount += 1
         guard admitLine() else { return }
         let action = String(action().prefix(300))
-        let facts = [
+        let facts: [(String, any UTF8Text)] = [
             ("client", session.address), ("user", session.identity?.user?.name ?? ""),
             ("action", action), ("violations_so_far", "\(violationCount)"),
         ]
@@ -47,8 +47,8 @@ final class AccessLog {
         record(user.name, session, action(), outcome: outcome)
     }
 
-    private func record(_ user: String, _ session: Session, _ action: String, outcome: String) {
-        let facts = [
+    private func record(_ user: ByteString, _ session: Session, _ action: String, outcome: String) {
+        let facts: [(String, any UTF8Text)] = [
             ("user", user), ("address", session.address), ("action", action),
             ("outcome", outcome),
         ]

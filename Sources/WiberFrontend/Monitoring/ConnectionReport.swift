@@ -25,7 +25,7 @@ struct ConnectionReport {
     var version = ""
     /// Whether the client is not reading its output, so that the socket's buffer is full.
     var isSlow = false
-    var user: String?
+    var user: ByteString?
     var tlsVersion: String?
     /// When and why the connection closed; `nil` while it is open.
     var end: (at: Timestamp, reason: String)?

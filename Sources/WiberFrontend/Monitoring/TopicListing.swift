@@ -1,4 +1,4 @@
-import WiberBase
+package import WiberBase
 import WiberCluster
 import WiberMeta
 import WiberRaft
@@ -42,7 +42,7 @@ package final class TopicListing {
         isVisible: (_ slot: Int) -> Bool = { _ in true }
     ) -> (json: [UInt8], total: Int) {
         let wanted = Array(search.utf8)
-        var matches: [(name: String, slot: Int)] = []
+        var matches: [(name: ByteString, slot: Int)] = []
         for (slot, group) in groups.enumerated() where group.id != .meta && !group.isVacant {
             let name = group.nameBytes
             guard name.indices.contains(where: { name[$0...].starts(with: wanted) }),
@@ -63,8 +63,9 @@ package final class TopicListing {
     }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
-    package func topicName(capturing subject: String) -> String? {
-        let slot = meta.state.group(capturing: subject).flatMap { groups.slotOfGroup[$0] }
+    package func topicName(capturing subject: String) -> ByteString? {
+        let slot = meta.state.group(capturing: ByteString(subject))
+            .flatMap { groups.slotOfGroup[$0] }
         return slot.map { groups[$0].configuration.name }
     }
 
@@ -72,17 +73,17 @@ package final class TopicListing {
     ///
     /// - Returns: `nil` if the topic does not exist, or has only wildcard subjects that do not
     ///   match its name.
-    package func defaultSubject(ofTopic name: String) -> String? {
+    package func defaultSubject(ofTopic name: String) -> ByteString? {
         guard let slot = groups.slotOfName[Array(name.utf8)] else { return nil }
         let topic = groups[slot].configuration
         // No group captures a subject with wildcards.
-        return ([topic.ownSubject ?? name] + topic.subjects).first {
+        return ([topic.ownSubject ?? topic.name] + topic.subjects).first {
             meta.state.group(capturing: $0) == groups[slot].id
         }
     }
 
     /// The JSON of `/api/topics/<name>`; `nil` if there is no such topic.
-    package func topicJSON(_ name: String) -> [UInt8]? {
+    package func topicJSON(_ name: some UTF8Text) -> [UInt8]? {
         guard let slot = groups.slotOfName[Array(name.utf8)] else { return nil }
         var json = JSONWriter()
         status(slot).write(into: &json)

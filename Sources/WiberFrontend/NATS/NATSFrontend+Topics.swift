@@ -108,7 +108,7 @@ extension NATSFrontend {
     }
 
     /// The name of a topic, which is empty if it has just been deleted.
-    private func name(of group: GroupID) -> String {
+    private func name(of group: GroupID) -> ByteString {
         groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? ""
     }
 

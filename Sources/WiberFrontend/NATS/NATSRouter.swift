@@ -311,7 +311,7 @@ package final class NATSRouter {
     // MARK: Topics
 
     /// Makes a topic capture the messages that are published to `subjects`.
-    package func capture(_ group: GroupID, _ subjects: [String]) {
+    package func capture(_ group: GroupID, _ subjects: [ByteString]) {
         let ids = subjects.compactMap { subject in
             hub.add(.topic(group), Interest(subject: Array(subject.utf8), queue: nil))
         }

@@ -411,7 +411,5 @@ final class LineRequests {
         Array("OK ".utf8) + json + Array("\r\n".utf8)
     }
 
-    private func text(_ bytes: UnsafeRawBufferPointer) -> String {
-        String(decoding: bytes, as: UTF8.self)
-    }
+    private func text(_ bytes: UnsafeRawBufferPointer) -> ByteString { ByteString(bytes: bytes) }
 }

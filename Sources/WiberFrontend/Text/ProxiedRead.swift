@@ -47,7 +47,7 @@ struct ProxiedRead {
     ///
     /// A subscription without a start first asks for `STATS`. This fixes its start sequence, so
     /// that it can resume on another replica.
-    func requestLine(_ topic: String) -> String {
+    func requestLine(_ topic: ByteString) -> String {
         switch purpose {
         case .request(let request): return request
         case .subscription(let options):

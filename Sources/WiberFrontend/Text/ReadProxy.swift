@@ -139,7 +139,7 @@ package final class ReadProxy {
     /// Ends the proxied reads of a deleted topic.
     ///
     /// Unanswered requests fail with `text`.
-    func topicDeleted(_ group: GroupID, named name: String, _ text: String) {
+    func topicDeleted(_ group: GroupID, named name: ByteString, _ text: String) {
         let ended = reads.all.filter { $0.value.group == group }
             .sorted { $0.key.rawValue < $1.key.rawValue }
         for (connection, _) in ended {

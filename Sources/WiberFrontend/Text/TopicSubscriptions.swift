@@ -106,7 +106,7 @@ package final class TopicSubscriptions {
     }
 
     /// Tells a text-protocol subscriber that its topic was deleted.
-    func announceEnd(of name: String, to connection: ConnectionID) {
+    func announceEnd(of name: ByteString, to connection: ConnectionID) {
         guard router.hub.clients[connection] == nil else { return }
         sessions.withOutput(of: connection) { out in
             clients[connection]?.replies.drain(into: &out)

@@ -1,3 +1,5 @@
+package import WiberBase
+
 /// One entry of the audit log, without its time.
 package struct AuditRecord: Sendable {
     /// The outcome of an action that succeeded.
@@ -12,7 +14,7 @@ package struct AuditRecord: Sendable {
     /// The name of a configured user, or empty.
     ///
     /// An unknown name is never recorded, because it may be a password in the wrong field.
-    package let user: String
+    package let user: ByteString
     /// The client's address; empty for a signal.
     package let address: String
     package let action: String
@@ -20,7 +22,13 @@ package struct AuditRecord: Sendable {
     package let target: String
     package let outcome: String
 
-    package init(user: String?, address: String, action: String, target: String, outcome: String) {
+    package init(
+        user: ByteString?,
+        address: String,
+        action: String,
+        target: String,
+        outcome: String
+    ) {
         self.user = user ?? ""
         self.address = address
         self.action = action

@@ -2,6 +2,7 @@ import Foundation
 import HTTPTypes
 import Hummingbird
 import WiberAuth
+import WiberBase
 import WiberSecurity
 
 /// Finds the user of a request, and records failed attempts in the audit log.
@@ -25,8 +26,8 @@ struct Logins: Sendable {
             guard let pair = request.credentials("basic").flatMap({ Data(base64Encoded: $0) }),
                 let colon = pair.firstIndex(of: UInt8(ascii: ":"))
             else { return .rejected }
-            login.user = String(decoding: pair[..<colon], as: UTF8.self)
-            login.password = Secret(String(decoding: pair[colon...].dropFirst(), as: UTF8.self))
+            login.user = ByteString(bytes: pair[..<colon])
+            login.password = Secret(ByteString(bytes: pair[colon...].dropFirst()))
         } else {
             login.certificateNames = HTTPConnection.current?.certificateNames ?? []
             guard !login.certificateNames.isEmpty else { return .rejected }

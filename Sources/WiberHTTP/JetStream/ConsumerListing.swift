@@ -1,4 +1,5 @@
 import HTTPTypes
+import WiberBase
 import WiberFrontend
 import WiberWire
 
@@ -24,14 +25,14 @@ struct ConsumerListing {
 
     /// The page of one topic's consumers.
     func json(ofTopic topic: String, _ api: JetStreamCalls) async throws -> [UInt8] {
-        let page = try await api.consumers(in: .init(topic: topic, range: range))
+        let page = try await api.consumers(in: .init(topic: ByteString(topic), range: range))
         return Self.json(page.consumers, total: page.total, unavailable: [])
     }
 
     /// The page of all these topics' consumers, for which only the topics on the page are asked.
     func json(of topics: [ConsumerCount], _ api: JetStreamCalls) async throws -> [UInt8] {
         var slices: [JetStreamCalls.Slice] = []
-        var unavailable: [String] = []
+        var unavailable: [ByteString] = []
         var total = 0
         for count in topics {
             let own = (range.lowerBound - total..<range.upperBound - total)
@@ -49,7 +50,11 @@ struct ConsumerListing {
         return Self.json(results.flatMap { $0 ?? [] }, total: total, unavailable: unavailable)
     }
 
-    private static func json(_ consumers: [[UInt8]], total: Int, unavailable: [String]) -> [UInt8] {
+    private static func json(
+        _ consumers: [[UInt8]],
+        total: Int,
+        unavailable: [ByteString]
+    ) -> [UInt8] {
         var json = JSONWriter()
         json.object { json in
             json.array("consumers", consumers) { $0.rawValue($1) }

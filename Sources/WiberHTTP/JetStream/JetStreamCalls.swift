@@ -1,6 +1,7 @@
 import Hummingbird
 import Synchronization
 import WiberAdminClient
+import WiberBase
 import WiberJetStream
 import WiberShard
 
@@ -11,7 +12,7 @@ final class JetStreamCalls: Sendable {
 
     /// The consumers of one topic that a listing needs, by their positions in the order of names.
     struct Slice: Equatable, Sendable {
-        let topic: String
+        let topic: ByteString
         var range = 0..<Int.max
     }
 
@@ -108,7 +109,7 @@ final class JetStreamCalls: Sendable {
             try budget.check()
             let offset = slice.range.lowerBound + page.consumers.count
             let reply = try await call(
-                .list(topic: slice.topic, offset: offset, explains: explains)
+                .list(topic: slice.topic.text, offset: offset, explains: explains)
             )
             let found = reply.elements("consumers").prefix(slice.range.upperBound - offset)
             budget.spend(found.reduce(0) { $0 + $1.count })

@@ -1,5 +1,6 @@
 import HTTPTypes
 import WiberAdminClient
+import WiberBase
 import WiberFrontend
 import WiberWire
 
@@ -55,7 +56,7 @@ struct JetStreamPage {
     }
 
     private struct Stream {
-        let name: String
+        let name: ByteString
         let info: EncodedObject
         /// `nil` if the leader did not answer.
         var consumers: [[UInt8]]? = []
@@ -67,9 +68,9 @@ struct JetStreamPage {
     ) async throws -> [Stream] {
         let local = Dictionary(summary.topics.map { ($0.topic, $0) }) { $1 }
         var streams = try await api.streams().compactMap { info -> Stream? in
-            guard let name = info.object("config")?.text("name"), let topic = local[name] else {
-                return nil
-            }
+            guard let name = info.object("config")?.text("name").map({ ByteString($0) }),
+                let topic = local[name]
+            else { return nil }
             let needsConsumers = showsConsumers && topic.consumers > 0
             return Stream(name: name, info: info, consumers: needsConsumers ? nil : [])
         }

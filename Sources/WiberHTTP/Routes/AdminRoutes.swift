@@ -94,7 +94,7 @@ package struct AdminRoutes: Sendable {
     func add(to router: Router<BasicRequestContext>) {
         route(router, .post, "/api/topics") { _, body in
             let topic = try TopicRequest.topic(body)
-            Caller.current.created.withLock { $0 = topic.name }
+            Caller.current.created.withLock { $0 = topic.name.text }
             return .createTopic(topic)
         }
         route(router, .patch, "/api/topics/:name") { name, body in

@@ -152,10 +152,10 @@ struct BackupRoutes: Sendable {
             )
         }
         var topic = try TopicBlock(try Block.decode(block[...])).restored(as: name)
-        var subjects: [String]?
+        var subjects: [ByteString]?
         for (key, value) in request.uri.queryParameters {
             switch key {
-            case "subject": subjects = (subjects ?? []) + [String(value)]
+            case "subject": subjects = (subjects ?? []) + [ByteString(bytes: value.utf8)]
             case "no_subjects": subjects = subjects ?? []
             case "replicas":
                 guard let count = Int(value), (1...15).contains(count) else {

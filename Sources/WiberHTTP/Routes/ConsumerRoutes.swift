@@ -35,7 +35,8 @@ struct ConsumerRoutes: Sendable {
             let listing = try Self.listing(request)
             let search = String(request.uri.queryParameters["search"] ?? "")
             let topics = try await host.inspect { $0.consumerCounts() }
-                .filter { search.isEmpty || $0.topic.contains(search) }
+                .filter { permissions.mayPublish(to: "$JS.API.CONSUMER.LIST.\($0.topic)") }
+                .filter { search.isEmpty || $0.topic.utf8.firstRange(of: search.utf8) != nil }
                 .sorted { $0.topic < $1.topic }
             return .json(try await listing.json(of: topics, api))
         }

@@ -3,6 +3,7 @@ import HTTPTypes
 import Hummingbird
 import NIOCore
 import WiberAuth
+import WiberBase
 import WiberSecurity
 import WiberWire
 
@@ -25,7 +26,8 @@ struct LoginRoutes: Sendable {
 
         var login: Login {
             var login = Login()
-            (login.user, login.nkey, login.signature) = (user, nkey, sig)
+            login.user = user.map { ByteString($0) }
+            (login.nkey, login.signature) = (nkey, sig)
             login.password = password.map { Secret($0) }
             login.token = token.map { Secret($0) }
             login.nonce = nonce.map { signaturePrefix + $0 }

@@ -2,6 +2,7 @@ import Foundation
 import Hummingbird
 import NIOCore
 import WiberAdminClient
+import WiberBase
 import WiberClient
 import WiberNIO
 import WiberNode
@@ -97,8 +98,8 @@ struct TopicDataRoutes: Sendable {
         }
         let wanted = message.subject
         let subject = try await host.inspect { core -> String? in
-            guard let wanted else { return core.defaultSubject(ofTopic: topic) }
-            return core.topicName(capturing: wanted) == topic ? wanted : nil
+            guard let wanted else { return core.defaultSubject(ofTopic: topic)?.text }
+            return core.topicName(capturing: wanted) == ByteString(topic) ? wanted : nil
         }
         guard let subject, SubjectFilter(subject)?.isLiteral == true, subject.utf8.count <= 255
         else {

@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 public import WiberConsumer
 
 /// The reply subject of a delivered message, to which the client sends its acknowledgement.
@@ -9,7 +9,7 @@ public enum AckSubject {
     private static let numbersLengthMax = 105
 
     /// Returns the part that all of a consumer's ack subjects share, with its final dot.
-    public static func prefix(stream: String, consumer: String) -> [UInt8] {
+    public static func prefix(stream: ByteString, consumer: ByteString) -> [UInt8] {
         Array("$JS.ACK.\(stream).\(consumer).".utf8)
     }
 
@@ -74,7 +74,7 @@ public enum AckSubject {
 /// The reply subject of a flow control request: `$JS.FC.<stream>.<consumer>.<number>`.
 public enum FlowControlSubject {
     /// Returns the subject of the request with this number.
-    public static func make(stream: String, consumer: String, number: UInt64) -> [UInt8] {
+    public static func make(stream: ByteString, consumer: ByteString, number: UInt64) -> [UInt8] {
         Array("$JS.FC.\(stream).\(consumer).\(number)".utf8)
     }
 

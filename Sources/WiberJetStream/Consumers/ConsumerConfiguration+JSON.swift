@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 public import WiberConsumer
 
 extension ConsumerConfiguration {
@@ -45,13 +45,13 @@ extension ConsumerConfiguration {
     ///
     /// An `ackPendingMax` of 0 asks for no limit, not for the default.
     public func json(
-        stream: String,
+        stream: some UTF8Text,
         action: ConsumerCreateRequest.Action = .createOrUpdate
     ) -> [UInt8] {
         var fields = ConsumerFields(self)
         fields.plain.metadata = OrderMetadata.metadata(of: self)
         return ConsumerCreateRequest.Envelope.table.encode(
-            ConsumerCreateRequest.Envelope(stream: stream, fields: fields, action: action)
+            .init(stream: ByteString(stream), fields: fields, action: action)
         )
     }
 }

@@ -15,7 +15,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
 
     /// The request as JSON has it.
     struct Envelope {
-        var stream = ""
+        var stream: ByteString = ""
         var fields = ConsumerFields()
         var action = Action.createOrUpdate
         var isPedantic = false
@@ -50,11 +50,11 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
     public init(
         payload: [UInt8],
         endpoint: Endpoint,
-        stream: String,
-        consumer: String,
-        filter: String,
+        stream: ByteString,
+        consumer: ByteString,
+        filter: ByteString,
         topic: TopicConfiguration,
-        isDurable: (String) -> Bool = { _ in false }
+        isDurable: (ByteString) -> Bool = { _ in false }
     ) throws(APIError) {
         let envelope = try Envelope.table.decode(ConsumerRequests.bounded(payload))
         guard envelope.stream == stream else { throw .streamMismatch }
@@ -81,13 +81,19 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
 
     /// Compares the name in the subject with the durable name.
     private static func checkName(
-        _ consumer: String,
+        _ consumer: ByteString,
         of fields: ConsumerFields,
         endpoint: Endpoint
     ) throws(APIError) {
         let name = consumer.isEmpty ? fields.plain.name : consumer
         guard !name.utf8.contains(where: #"/\"#.utf8.contains) else {
             throw APIError(400, 10_127, "Consumer name can not contain path separators")
+        }
+        let prefix = ConsumerConfiguration.copyPrefix
+        guard !name.starts(with: prefix) else {
+            let text =
+                "consumer names that start with \(prefix) are reserved for mirrors and sources"
+            throw APIError(400, 10_003, text)
         }
         if fields.durableName.isEmpty {
             guard endpoint == .consumerDurableCreate else { return }
@@ -104,7 +110,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                 "consumer expected to be ephemeral but a durable name was set in request"
             )
         }
-        guard consumer.utf8.elementsEqual(fields.durableName.utf8) else {
+        guard consumer == fields.durableName else {
             throw APIError(
                 400,
                 10_017,
@@ -115,7 +121,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
 
     /// Compares the filter in the subject, on which permissions may depend, with the settings.
     private static func checkFilter(
-        _ filter: String,
+        _ filter: ByteString,
         of settings: ConsumerConfiguration
     ) throws(APIError) {
         guard !filter.isEmpty else { return }
@@ -126,7 +132,7 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
                 "consumer with multiple subject filters cannot use subject based API"
             )
         }
-        guard filter.utf8.elementsEqual(settings.filterSubject.utf8) else {
+        guard filter == settings.filterSubject else {
             throw APIError(
                 400,
                 10_131,

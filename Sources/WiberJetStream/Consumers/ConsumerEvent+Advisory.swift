@@ -5,8 +5,8 @@ import WiberWire
 extension ConsumerEvent {
     /// Returns the message that reports the event; `domain` may be empty.
     public func advisory(
-        stream: String,
-        consumer: String,
+        stream: ByteString,
+        consumer: ByteString,
         domain: String,
         id: String,
         time: Timestamp

@@ -5,7 +5,7 @@ import WiberConsumer
 struct ConsumerFields: Equatable {
     /// The settings that have the same form in JSON.
     var plain = ConsumerConfiguration()
-    var durableName = ""
+    var durableName: ByteString = ""
     var ackWait: Int64 = 0
     var deliveriesMax: Int64 = 0
     var backoff: [Int64] = []

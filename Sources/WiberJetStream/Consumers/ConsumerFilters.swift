@@ -1,3 +1,4 @@
+import WiberBase
 import WiberConsumer
 import WiberSubject
 

@@ -8,7 +8,7 @@ extension ConsumerInfo {
     /// With `explains`, it adds the condition in fields that start with `wiber_`.
     public func writeFields(
         into json: inout JSONWriter,
-        stream: String,
+        stream: ByteString,
         now: Timestamp,
         explains: Bool
     ) {
@@ -56,7 +56,7 @@ private struct ConsumerInfoFields {
     }
 
     struct Group: Equatable {
-        var name = ""
+        var name: ByteString = ""
         var pinID = ""
         var pinnedSince = Timestamp(rawValue: 0)
 
@@ -128,9 +128,9 @@ private struct ConsumerInfoFields {
 
     init() {}
 
-    init(_ info: ConsumerInfo, stream: String, now: Timestamp) {
+    init(_ info: ConsumerInfo, stream: ByteString, now: Timestamp) {
         plain = info
-        self.stream = stream
+        self.stream = stream.text
         self.now = now
         settings = ConsumerFields(info.configuration)
         settings.plain.metadata = ServerMetadata.added(

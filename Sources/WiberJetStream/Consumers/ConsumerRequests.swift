@@ -28,10 +28,10 @@ public enum ConsumerRequests {
         [Field("pause_until", \.self, .time)]
     )
     private static let reset = FieldTable(UInt64(0), [Field("seq", \.self, .unsigned)])
-    private static let unpin = FieldTable("", [Field("group", \.self, .text)])
+    private static let unpin = FieldTable<ByteString>("", [Field("group", \.self, .text)])
 
     /// Checks that `CONSUMER.UNPIN` names one of a consumer's priority groups.
-    public static func checkUnpin(_ payload: [UInt8], groups: [String]) throws(APIError) {
+    public static func checkUnpin(_ payload: [UInt8], groups: [ByteString]) throws(APIError) {
         let group = try unpin.decode(bounded(payload))
         guard !group.isEmpty else { throw .invalidJSON("consumer group not specified") }
         try PriorityRules.check(name: group)

@@ -209,7 +209,7 @@ struct ConsumerRules {
     }
 
     private func checkRest() throws(APIError) {
-        let sample = settings.sampleFrequency
+        let sample = settings.sampleFrequency.text
         let percent = sample.last == "%" ? sample.dropLast() : sample[...]
         try require(
             sample.isEmpty || (sample.utf8.count <= 21 && (Int64(percent) ?? -1) >= 0),

@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 public import WiberConsumer
 import WiberWire
 
@@ -6,7 +6,7 @@ extension ConsumerStatus {
     /// Returns the status message's header block, including the empty line that ends it.
     ///
     /// Clients match these texts, so they are exactly those of nats-server.
-    public func headers(stream: String, consumer: String) -> [UInt8] {
+    public func headers(stream: ByteString, consumer: ByteString) -> [UInt8] {
         var block = HeaderBlock()
         switch self {
         case .heartbeat(let last, let stalledOn):

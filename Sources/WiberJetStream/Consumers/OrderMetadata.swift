@@ -5,9 +5,9 @@ import WiberWire
 
 /// The metadata keys with which a consumer asks for event-time order.
 enum OrderMetadata {
-    static let orderKey = "wiber.order"
-    static let windowKey = "wiber.order.window"
-    static let eventTime = "event-time"
+    static let orderKey: ByteString = "wiber.order"
+    static let windowKey: ByteString = "wiber.order.window"
+    static let eventTime: ByteString = "event-time"
     static let windowDefault = Instant.Span.milliseconds(250)
     private static let knownKeys = [
         ConsumerConfiguration.deadLetterKey, KeySource.metadataKey, orderKey, windowKey,
@@ -22,7 +22,7 @@ enum OrderMetadata {
             let shown = String(decoding: key.utf8.prefix(64), as: UTF8.self)
             throw refusal(
                 "Unknown metadata key '\(shown)': Wiber's keys are"
-                    + " \(knownKeys.joined(separator: ", "))."
+                    + " \(knownKeys.map(\.text).joined(separator: ", "))."
             )
         }
         guard let order = settings.metadata[orderKey] else {
@@ -49,11 +49,11 @@ enum OrderMetadata {
     }
 
     /// Returns the metadata, with both keys added if only the `reorderWindow` was set.
-    static func metadata(of settings: ConsumerConfiguration) -> [String: String] {
+    static func metadata(of settings: ConsumerConfiguration) -> [ByteString: ByteString] {
         var metadata = settings.metadata
         if settings.reorderWindow > 0, metadata[orderKey] == nil {
             metadata[orderKey] = eventTime
-            metadata[windowKey] = DurationText.format(nanoseconds: settings.reorderWindow)
+            metadata[windowKey] = "\(DurationText.format(nanoseconds: settings.reorderWindow))"
         }
         return metadata
     }

@@ -1,3 +1,4 @@
+import WiberBase
 import WiberConsumer
 
 /// The rules for priority groups, with the codes and texts of nats-server.
@@ -41,12 +42,12 @@ enum PriorityRules {
         for group in priority.groups { try check(name: group) }
     }
 
-    static func check(name: String) throws(APIError) {
+    static func check(name: ByteString) throws(APIError) {
         guard !name.isEmpty else {
             throw APIError(400, 10_161, "Group name cannot be an empty string")
         }
         guard name.utf8.count <= nameLengthMax,
-            name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_/=".contains($0)) })
+            name.utf8.allSatisfy({ TopicConfiguration.isPlainName([$0]) || "/=".utf8.contains($0) })
         else {
             throw APIError(
                 400,

@@ -1,3 +1,4 @@
+import WiberBase
 public import WiberConsumer
 import WiberWire
 
@@ -91,8 +92,8 @@ private struct PullFields {
             request.ackPendingMin = UInt64(clamping: try json.integer() ?? 0)
         } else if name.isWord("group") {
             // One byte more than a valid name has is enough to refuse it.
-            let group = (try json.text() ?? "").utf8.prefix(PriorityRules.nameLengthMax + 1)
-            request.group = String(decoding: group, as: UTF8.self)
+            let group = try json.byteString() ?? ""
+            request.group = ByteString(bytes: group.utf8.prefix(PriorityRules.nameLengthMax + 1))
         } else if name.isWord("id") {
             // No pin has the ID 0, which stands for any text that is not a number.
             let id = try json.text() ?? ""

@@ -1,3 +1,4 @@
+public import WiberBase
 public import WiberConsumer
 
 /// The rules that give each message of a work queue at most one consumer.
@@ -8,7 +9,7 @@ public enum WorkQueueRules {
     /// Checks a consumer against the filters of each of the work queue's other consumers.
     public static func check(
         _ settings: ConsumerConfiguration,
-        besides others: [[String]]
+        besides others: [[ByteString]]
     ) throws(APIError) {
         guard settings.ackPolicy == .explicit else {
             throw APIError(400, 10_098, "workqueue stream requires explicit ack")

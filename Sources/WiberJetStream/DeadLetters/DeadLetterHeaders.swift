@@ -21,8 +21,8 @@ public enum DeadLetterHeaders {
         _ letter: DeadLetter,
         of message: Message,
         subject: UnsafeRawBufferPointer,
-        topic: String,
-        consumer: String
+        topic: ByteString,
+        consumer: ByteString
     ) -> [UInt8] {
         var lines = lines(of: message.body.headers).map { line in
             line.has("Nats-Msg-Id:") || line.has(prefix) ? originalPrefix.utf8 + line : line
@@ -50,7 +50,7 @@ public enum DeadLetterHeaders {
     }
 
     /// Returns whether a message is a dead letter of this consumer.
-    public static func isLetter(_ body: MessageBody, topic: String, consumer: String) -> Bool {
+    public static func isLetter(_ body: MessageBody, topic: ByteString, consumer: ByteString) -> Bool {
         guard let headers = body.headers else { return false }
         return NATSHeaders.value(of: "Wiber-Dead-Topic", in: headers)?.elementsEqual(topic.utf8)
             == true

@@ -21,8 +21,8 @@ public enum DeadLetterID {
     public static func redrive(
         of sequence: Sequence,
         in group: GroupID,
-        topic: String,
-        consumer: String
+        topic: ByteString,
+        consumer: ByteString
     ) -> [UInt8] {
         Array("\(redrivePrefix(topic))\(consumer).\(group.rawValue).\(sequence)".utf8)
     }
@@ -30,8 +30,8 @@ public enum DeadLetterID {
     /// Returns whether a message of `topic` was sent back to a consumer other than this one.
     public static func isRedrive(
         _ body: MessageBody,
-        in topic: String,
-        forOtherThan consumer: String
+        in topic: ByteString,
+        forOtherThan consumer: ByteString
     ) -> Bool {
         guard let id = body.internalID else { return false }
         let prefix = redrivePrefix(topic)
@@ -39,7 +39,7 @@ public enum DeadLetterID {
     }
 
     /// Names contain no dots.
-    private static func redrivePrefix(_ topic: String) -> String {
+    private static func redrivePrefix(_ topic: ByteString) -> String {
         "\(MessageBody.internalIDPrefix)redrive.\(topic)."
     }
 }

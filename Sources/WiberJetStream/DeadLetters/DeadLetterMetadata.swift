@@ -8,7 +8,7 @@ enum DeadLetterMetadata {
     /// Checks the settings of a consumer of `topic`.
     ///
     /// The dead-letter topic need not exist yet.
-    static func check(_ settings: ConsumerConfiguration, topic: String) throws(APIError) {
+    static func check(_ settings: ConsumerConfiguration, topic: ByteString) throws(APIError) {
         guard let target = settings.deadLetterTopic else { return }
         guard TopicConfiguration.isValidName(target.utf8) else {
             throw refusal("Invalid \(key): use the name of a topic, or remove the key.")

@@ -1,16 +1,16 @@
-import WiberBase
+public import WiberBase
 import WiberSubject
 
 /// The payload of `STREAM.REDRIVE`, which sends one page of a topic's dead letters back.
 public struct RedriveRequest: Equatable, Sendable {
     /// The topic from which the letters came.
-    public var topic = ""
+    public var topic: ByteString = ""
     /// The consumer that gave up on them.
-    public var consumer = ""
+    public var consumer: ByteString = ""
     /// The consumer's filters; a letter that matches none of them stays.
-    public var filters: [String] = []
+    public var filters: [ByteString] = []
     /// Selects the letters whose subject matches; empty for all.
-    public var subject = ""
+    public var subject: ByteString = ""
     /// The first sequence of the dead-letter topic to look at.
     public var start: UInt64 = 0
     /// The sequence before which the redrive ends; 0 for the present end of the topic.
@@ -55,8 +55,8 @@ public struct RedriveRequest: Equatable, Sendable {
         filters.isEmpty || filters.contains { Self.matches($0, subject) }
     }
 
-    private static func matches(_ pattern: String, _ subject: UnsafeRawBufferPointer) -> Bool {
-        Array(pattern.utf8).withUnsafeBytes { Subject.matches($0, subject) }
+    private static func matches(_ pattern: ByteString, _ subject: UnsafeRawBufferPointer) -> Bool {
+        pattern.utf8.withUnsafeBytes { Subject.matches($0, subject) }
     }
 }
 

@@ -80,6 +80,24 @@ extension FieldKind where Value == String {
     public static var text: Self { Self(read: { try $0.text() }, write: { $1.string($0) }) }
 }
 
+extension FieldKind where Value == ByteString {
+    /// A name, a subject or a key.
+    ///
+    /// Invalid UTF-8 is refused, because repairing it would make different names equal.
+    public static var text: Self {
+        Self { json in
+            try json.byteString().map { try checked($0, json) }
+        } write: { text, json in
+            json.string(text)
+        }
+    }
+
+    fileprivate static func checked(_ text: ByteString, _ json: JSONReader) throws -> ByteString {
+        guard text.isValidUTF8 else { throw json.error("valid UTF-8") }
+        return text
+    }
+}
+
 extension FieldKind where Value == Int64 {
     /// A number or a duration in nanoseconds, for rules that depend on its sign.
     public static var signed: Self {
@@ -129,17 +147,23 @@ extension FieldKind where Value == Timestamp {
     }
 }
 
-extension FieldKind where Value == [String: String] {
+extension FieldKind where Value == [ByteString: ByteString] {
     /// An object of strings, which is written in the order of its keys.
     public static var textMap: Self {
         Self { json in
             guard !json.takeNull() else { return nil }
-            var map: [String: String] = [:]
-            try json.object { (key, json) throws(JSONError) in map[key] = try json.text() ?? "" }
+            var map: [ByteString: ByteString] = [:]
+            guard try json.openObject() else { return map }
+            repeat {
+                let key = try FieldKind<ByteString>.checked(json.byteName(), json)
+                map[key] = try FieldKind<ByteString>.text.read(&json) ?? ""
+            } while try json.nextField()
             return map
         } write: { map, json in
             json.object { json in
-                for (key, text) in map.sorted(by: { $0.key < $1.key }) { json.field(key, text) }
+                for (key, text) in map.sorted(by: { $0.key < $1.key }) {
+                    json.field(key.text, text)
+                }
             }
         }
     }

@@ -35,7 +35,7 @@ extension TopicConfiguration.Copying {
     }
 
     /// Checks the settings of a topic that captures `subjects`, without looking at other topics.
-    public func validate(subjects: [String]) throws(APIError) {
+    public func validate(subjects: [ByteString]) throws(APIError) {
         if let mirror {
             guard subjects.isEmpty else {
                 throw APIError(400, 10_034, "stream mirrors can not contain subjects")
@@ -96,17 +96,19 @@ extension TopicConfiguration.Copying {
 
     private static func validate(
         republish rule: TopicConfiguration.Transform,
-        _ subjects: [String]
+        _ subjects: [ByteString]
     ) throws(APIError) {
         let prefix = "stream configuration for republish"
         guard let transform = try? SubjectTransform(rule) else {
-            let (source, destination) = (rule.source.prefix(256), rule.destination.prefix(256))
+            let (source, destination) = (
+                rule.source.text.prefix(256), rule.destination.text.prefix(256)
+            )
             throw .invalidStream(
                 "\(prefix) with transform from '\(source)' to '\(destination)' not valid"
             )
         }
         guard !rule.destination.isEmpty else { return }
-        let results = SubjectPattern(String(decoding: transform.results, as: UTF8.self))
+        let results = SubjectPattern(bytes: transform.results)
         guard !subjects.contains(where: { SubjectPattern($0).overlaps(results) }) else {
             throw .invalidStream("\(prefix) destination forms a cycle")
         }

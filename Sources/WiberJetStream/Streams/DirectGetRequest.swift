@@ -52,7 +52,7 @@ public struct DirectGetRequest: Equatable, Sendable {
         do { fields = try Fields.table.decode(Array(payload)) } catch { throw .malformedRequest }
         if !subject.isEmpty {
             guard fields.lastSubject.isEmpty else { throw .badRequest }
-            fields.lastSubject = String(decoding: subject, as: UTF8.self)
+            fields.lastSubject = ByteString(bytes: subject)
         }
         selection = try fields.selection()
         if fields.batch != 0 { batch = UInt64(clamping: fields.batch) }
@@ -66,12 +66,12 @@ public struct DirectGetRequest: Equatable, Sendable {
 
     private struct Fields: Equatable, Sendable {
         var sequence: UInt64 = 0
-        var lastSubject = ""
-        var nextSubject = ""
+        var lastSubject: ByteString = ""
+        var nextSubject: ByteString = ""
         var startTime: Timestamp?
         var batch: Int64 = 0
         var bytesMax: Int64 = 0
-        var lastSubjects: [String] = []
+        var lastSubjects: [ByteString] = []
         var lastSequence: UInt64 = 0
         var endTime: Timestamp?
         var omitsHeaders = false

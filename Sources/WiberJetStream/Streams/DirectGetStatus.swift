@@ -64,7 +64,7 @@ extension Message {
     ///
     /// The block has the stored headers, followed by those that describe the message.
     public func appendDirectHeaders(
-        stream: String,
+        stream: ByteString,
         subject: UnsafeRawBufferPointer,
         position: DirectGetStatus.BatchPosition?,
         to block: inout [UInt8]

@@ -48,9 +48,9 @@ extension StreamConfiguration {
     }
 
     /// Reads the payload of a request to create or update the stream that its subject names.
-    public init(_ payload: [UInt8], for stream: String) throws(APIError) {
+    public init(_ payload: [UInt8], for stream: ByteString) throws(APIError) {
         self = try Self.table.decodeOptional(payload)
-        guard name.utf8.elementsEqual(stream.utf8) else { throw .streamMismatch }
+        guard name == stream else { throw .streamMismatch }
         try validateName()
         metadata = ServerMetadata.removed(from: metadata)
     }

@@ -155,7 +155,7 @@ extension StreamConfiguration {
     }
 
     /// Returns the text with which nats-server refuses a reserved subject, if it does.
-    private static func noAckText(_ subject: String) -> String? {
+    private static func noAckText(_ subject: ByteString) -> String? {
         guard subject != ">" else { return "capturing all subjects requires no-ack to be true" }
         let api = [("$JS.>", "jetstream"), ("$SYS.>", "system")]
             .first { SubjectPattern($0.0).overlaps(SubjectPattern(subject)) }

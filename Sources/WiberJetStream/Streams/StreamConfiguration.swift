@@ -25,9 +25,9 @@ public struct StreamConfiguration: Equatable, Sendable {
         var ackPendingMax: UInt64 = 0
     }
 
-    var name = ""
-    var description = ""
-    package internal(set) var subjects: [String] = []
+    var name: ByteString = ""
+    var description: ByteString = ""
+    package internal(set) var subjects: [ByteString] = []
     var retentionPolicy = TopicConfiguration.RetentionPolicy.limits
     var limits = Limits()
     var discardsNew = false
@@ -48,7 +48,7 @@ public struct StreamConfiguration: Equatable, Sendable {
     var allowsTimeToLive = false
     var deleteMarkerTimeToLive: Int64 = 0
     package internal(set) var copying = TopicConfiguration.Copying()
-    var metadata: [String: String] = [:]
+    var metadata: [ByteString: ByteString] = [:]
     /// Whether the request is refused if the server would choose another value for a setting.
     var isPedantic = false
 

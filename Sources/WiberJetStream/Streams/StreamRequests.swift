@@ -5,7 +5,7 @@ public struct StreamListRequest: Equatable, Sendable {
     /// The number of streams to skip.
     public var offset: Int64 = 0
     /// Selects the streams that capture a subject that this pattern matches; empty for all.
-    public var subject = ""
+    public var subject: ByteString = ""
 
     /// The request's fields.
     public static let table = FieldTable(
@@ -21,7 +21,7 @@ public struct StreamInfoRequest: Equatable, Sendable {
     /// Whether the sequences of deleted messages are listed.
     public var listsDeleted = false
     /// The subjects whose messages are counted; empty for none.
-    public var filter = ""
+    public var filter: ByteString = ""
 
     /// The request's fields.
     public static let table = FieldTable(
@@ -36,7 +36,7 @@ public struct StreamInfoRequest: Equatable, Sendable {
 /// The payload of `STREAM.PURGE`.
 public struct StreamPurgeRequest: Equatable, Sendable {
     /// The subjects to purge; empty for all.
-    public var filter = ""
+    public var filter: ByteString = ""
     /// The first sequence that is not purged; 0 for no bound.
     public var before: UInt64 = 0
     /// The number of the newest matching messages that stay.
@@ -64,9 +64,9 @@ public struct MessageGetRequest: Equatable, Sendable {
     /// The message's sequence, or with ``nextSubject`` the first one to consider.
     public var sequence: UInt64 = 0
     /// Selects the newest message that matches.
-    public var lastSubject = ""
+    public var lastSubject: ByteString = ""
     /// Selects the oldest message that matches.
-    public var nextSubject = ""
+    public var nextSubject: ByteString = ""
     /// The earliest time of the message.
     public var startTime: Timestamp?
     /// Whether the response leaves out the message's headers.

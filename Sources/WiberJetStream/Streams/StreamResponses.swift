@@ -74,7 +74,7 @@ public enum StreamResponse {
         case delete
 
         /// Returns the subject of the advisory.
-        public func subject(stream: String) -> String {
+        public func subject(stream: ByteString) -> String {
             let event =
                 switch self {
                 case .create: "CREATED"

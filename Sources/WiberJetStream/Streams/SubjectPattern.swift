@@ -1,3 +1,4 @@
+public import WiberBase
 import WiberSubject
 
 /// A subject from a request, which may contain wildcards and may be invalid.
@@ -6,7 +7,7 @@ public struct SubjectPattern: Equatable, Sendable {
     public let bytes: [UInt8]
 
     /// Creates a pattern.
-    public init(_ text: String) { bytes = Array(text.utf8) }
+    public init(_ text: some UTF8Text) { bytes = Array(text.utf8) }
 
     init(bytes: [UInt8]) { self.bytes = bytes }
 

@@ -8,7 +8,7 @@ import WiberWire
 /// settings cannot destroy them. The value `none` removes a setting.
 enum WiberMetadata {
     private struct Key: Sendable {
-        let name: String
+        let name: ByteString
         /// The valid values, for the error message.
         let expected: String
         /// Returns the value, or `nil` if the topic has the default.
@@ -55,30 +55,30 @@ enum WiberMetadata {
 
     /// Adds a key for each setting in which the topic differs from the default.
     static func added(
-        to metadata: [String: String],
+        to metadata: [ByteString: ByteString],
         from topic: TopicConfiguration
-    ) -> [String: String] {
+    ) -> [ByteString: ByteString] {
         var metadata = metadata
-        for key in keys { metadata[key.name] = key.read(topic) }
+        for key in keys { metadata[key.name] = key.read(topic).map { ByteString($0) } }
         return metadata
     }
 
     /// Changes the settings whose keys are present, and returns the application's own keys.
     static func apply(
-        _ metadata: [String: String],
+        _ metadata: [ByteString: ByteString],
         to topic: inout TopicConfiguration
-    ) throws(APIError) -> [String: String] {
+    ) throws(APIError) -> [ByteString: ByteString] {
         var rest = metadata
         for key in keys {
-            guard let text = rest.removeValue(forKey: key.name), text != key.read(topic) else {
-                continue
-            }
+            guard let text = rest.removeValue(forKey: key.name)?.text,
+                key.read(topic)?.utf8.elementsEqual(text.utf8) != true
+            else { continue }
             guard key.write(text, &topic) else {
                 throw .invalidStream("Invalid metadata \(key.name): use \(key.expected).")
             }
         }
-        guard !rest.keys.contains(where: { $0.hasPrefix(prefix) }) else {
-            let known = keys.map(\.name).joined(separator: ", ")
+        guard !rest.keys.contains(where: { $0.starts(with: prefix) }) else {
+            let known = keys.map(\.name.text).joined(separator: ", ")
             throw .invalidStream(
                 "Unknown metadata key with the prefix \(prefix) Use one of \(known)."
             )
@@ -87,7 +87,7 @@ enum WiberMetadata {
     }
 
     private static func duration(
-        _ name: String,
+        _ name: ByteString,
         _ path: any WritableKeyPath<TopicConfiguration, UInt64?> & Sendable
     ) -> Key {
         Key(name: name, expected: "a duration from 1s on, such as 1h30m, or none") { topic in

@@ -22,7 +22,7 @@ public struct CheckpointPiece: Sendable {
     /// Some of the topics.
     public internal(set) var topics: [TopicRecord] = []
     /// Some names of deleted topics, which the configuration file must not create again.
-    public internal(set) var deletedNames: [String] = []
+    public internal(set) var deletedNames: [ByteString] = []
 }
 
 extension CheckpointPiece {
@@ -58,7 +58,7 @@ extension CheckpointPiece {
             piece.topics.append(try TopicRecord.decode(&reader))
         }
         for _ in 0..<(try reader.integer(UInt32.self)) {
-            piece.deletedNames.append(try reader.string(limit: 255))
+            piece.deletedNames.append(try reader.byteString(limit: 255))
         }
         return piece
     }
@@ -68,11 +68,11 @@ extension CheckpointPiece {
 public struct CheckpointEncoder: Sendable {
     private var cluster: [UInt8] = []
     private var topics: ArraySlice<TopicRecord>
-    private var deletedNames: ArraySlice<String>
+    private var deletedNames: ArraySlice<ByteString>
     private var number: UInt32 = 0
 
     /// Starts a checkpoint, which later changes of `state` do not affect.
-    public init(_ state: MetaState, deletedNames: [String]) {
+    public init(_ state: MetaState, deletedNames: [ByteString]) {
         state.encodeCluster(into: &cluster)
         topics = state.allTopics[...]
         self.deletedNames = deletedNames[...]

@@ -45,10 +45,10 @@ extension TopicConfiguration.Copying {
         isMirrorDirect = flags & 16 != 0
         let isMirror = flags & 8 != 0
         for _ in 0..<(try Self.count(&reader, most: isMirror ? 1 : Self.sourcesMax)) {
-            var origin = TopicConfiguration.Origin(name: try reader.string(limit: 255))
+            var origin = TopicConfiguration.Origin(name: try reader.byteString(limit: 255))
             origin.startSequence = try reader.integer()
             origin.startTime = try reader.identifier()
-            origin.filter = try reader.string(limit: 4_096)
+            origin.filter = try reader.byteString(limit: 4_096)
             for _ in 0..<(try Self.count(&reader, most: Self.transformsMax)) {
                 origin.transforms.append(try Self.rule(&reader))
             }
@@ -58,8 +58,8 @@ extension TopicConfiguration.Copying {
 
     private static func rule(_ reader: inout ByteReader) throws(CodecError) -> Transform {
         Transform(
-            source: try reader.string(limit: 4_096),
-            destination: try reader.string(limit: 4_096)
+            source: try reader.byteString(limit: 4_096),
+            destination: try reader.byteString(limit: 4_096)
         )
     }
 

@@ -72,8 +72,8 @@ extension MetaCommand {
             let tag = try reader.integer(UInt8.self)
             var value = ByteReader(try reader.slice(Int(try reader.integer(UInt32.self))))
             if tag == metadataTag {
-                let key = try value.string(limit: value.remaining)
-                stream.metadata[key] = try value.string(limit: value.remaining)
+                let key = try value.byteString(limit: value.remaining)
+                stream.metadata[key] = try value.byteString(limit: value.remaining)
             } else if tag == retentionTag {
                 let number = try value.integer(UInt8.self)
                 guard let policy = TopicConfiguration.RetentionPolicy(rawValue: number) else {
@@ -84,7 +84,7 @@ extension MetaCommand {
                 stream.copying = try TopicConfiguration.Copying(&value)
             } else if tag == inheritedTag {
                 let subject = try value.slice(value.remaining)
-                stream.inheritedSubjects.append(String(decoding: subject, as: UTF8.self))
+                stream.inheritedSubjects.append(ByteString(bytes: subject))
             } else if let flag = flags.first(where: { $0.tag == tag }) {
                 stream[keyPath: flag.path] = true
             } else if let number = numbers.first(where: { $0.tag == tag }) {

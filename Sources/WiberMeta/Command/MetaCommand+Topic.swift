@@ -99,13 +99,15 @@ extension MetaCommand {
     }
 
     static func decodeTopic(_ reader: inout ByteReader) throws(CodecError) -> TopicConfiguration {
-        var topic = TopicConfiguration(name: try reader.string(limit: 255), replicas: 1)
+        var topic = TopicConfiguration(name: try reader.byteString(limit: 255), replicas: 1)
         guard TopicConfiguration.isValidName(Array(topic.name.utf8)) else {
             throw .invalid(field: "name", value: UInt64(topic.name.utf8.count))
         }
-        topic.description = try reader.string()
+        topic.description = try reader.byteString()
         topic.subjects = []
-        for _ in 0..<(try count(&reader)) { topic.subjects.append(try reader.string(limit: 4_096)) }
+        for _ in 0..<(try count(&reader)) {
+            topic.subjects.append(try reader.byteString(limit: 4_096))
+        }
         topic.replicas = Int(try reader.integer(UInt32.self))
         topic.retention.maxAge = try limit(&reader)
         topic.retention.maxBytes = try limit(&reader)
@@ -142,7 +144,7 @@ extension MetaCommand {
     ) throws(CodecError) {
         if flags & restoredFromFlag != 0 { topic.restoredFrom = try UniqueID.decode(&reader) }
         topic.isRestoring = topic.restoredFrom != nil && flags & isRestoringFlag != 0
-        if flags & ownSubjectFlag != 0 { topic.ownSubject = try reader.string(limit: 255) }
+        if flags & ownSubjectFlag != 0 { topic.ownSubject = try reader.byteString(limit: 255) }
     }
 
     static func limit(_ reader: inout ByteReader) throws(CodecError) -> UInt64? {

@@ -23,7 +23,7 @@ extension MetaState {
     }
 
     /// Whether a topic other than `group` captures a subject that one of the patterns matches.
-    public func overlaps(_ patterns: [String], except group: GroupID?) -> Bool {
+    public func overlaps(_ patterns: [ByteString], except group: GroupID?) -> Bool {
         patterns.contains { overlapping($0, except: group) != nil }
     }
 
@@ -78,7 +78,7 @@ extension MetaState {
                 ? nil : "The topic is not being restored.")
     }
 
-    private func refusal(ofSubjects subjects: [String], _ group: GroupID?) -> String? {
+    private func refusal(ofSubjects subjects: [ByteString], _ group: GroupID?) -> String? {
         if let refusal = ReservedSubjects.refusal(ofAny: subjects) { return refusal }
         for subject in subjects {
             guard let other = overlapping(subject, except: group), let record = topic(other) else {

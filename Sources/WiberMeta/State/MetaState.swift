@@ -33,7 +33,7 @@ public enum MetaChange: Equatable, Sendable {
     /// The cluster's feature level rose.
     case levelRaised(FeatureLevel)
     /// The state was replaced by a checkpoint; the value is its list of deleted topics' names.
-    case checkpointLoaded(deletedNames: [String])
+    case checkpointLoaded(deletedNames: [ByteString])
 }
 
 /// The cluster's nodes and topics, which every node derives from the meta group's log.
@@ -61,7 +61,7 @@ public struct MetaState: Equatable, Sendable {
     /// Whether ``MetaCommand/markTestLevel`` has been applied.
     public internal(set) var isTestLevelMarked = false
     private var topics: [GroupID: TopicRecord] = [:]
-    private var groupOfName: [String: GroupID] = [:]
+    private var groupOfName: [ByteString: GroupID] = [:]
     private var subjects = SubjectIndex()
     /// The number of replicas on each node.
     private(set) var load: [NodeID: Int] = [:]
@@ -107,13 +107,13 @@ public struct MetaState: Equatable, Sendable {
     /// Returns the topic with this group ID.
     public func topic(_ group: GroupID) -> TopicRecord? { topics[group] }
     /// Returns the group ID of the topic with this name.
-    public func group(named name: String) -> GroupID? { groupOfName[name] }
+    public func group(named name: ByteString) -> GroupID? { groupOfName[name] }
     /// The oldest topic that captures a subject.
-    public func group(capturing subject: String) -> GroupID? {
+    public func group(capturing subject: ByteString) -> GroupID? {
         subjects.group(capturing: subject)
     }
 
-    func overlapping(_ subject: String, except group: GroupID?) -> GroupID? {
+    func overlapping(_ subject: ByteString, except group: GroupID?) -> GroupID? {
         subjects.group(overlapping: subject, except: group)
     }
 

@@ -7,19 +7,19 @@ import WiberSubject
 struct OriginGraph {
     /// One rule of an origin: the subjects that it takes from a topic, and those that it stores.
     private struct Edge {
-        let origin: String
+        let origin: ByteString
         let rule: SubjectTransform
         let stored: [[UInt8]]
     }
 
     private let topic: TopicConfiguration
-    private let others: (String) -> TopicConfiguration?
-    private var edges: [String: [Edge]] = [:]
+    private let others: (ByteString) -> TopicConfiguration?
+    private var edges: [ByteString: [Edge]] = [:]
     /// The remaining comparisons, after which the topics count as a cycle.
     private var budget = 250_000
 
     /// Creates the graph in which `topic` replaces any other topic of its name.
-    init(with topic: TopicConfiguration, others: @escaping (String) -> TopicConfiguration?) {
+    init(with topic: TopicConfiguration, others: @escaping (ByteString) -> TopicConfiguration?) {
         self.topic = topic
         self.others = others
     }
@@ -28,7 +28,7 @@ struct OriginGraph {
     mutating func hasCycle() -> Bool {
         guard isOwnOrigin() else { return false }
         for (index, edge) in edges(into: topic.name).enumerated() {
-            var visited: [String: Set<Int>] = [:]
+            var visited: [ByteString: Set<Int>] = [:]
             var open = [edge]
             while let later = open.popLast() {
                 for (number, earlier) in edges(into: later.origin).enumerated() {
@@ -47,7 +47,7 @@ struct OriginGraph {
 
     /// Returns whether the names alone form a cycle.
     private func isOwnOrigin() -> Bool {
-        var visited: Set<String> = []
+        var visited: Set<ByteString> = []
         var open = topic.stream.copying.origins.map(\.name)
         while let name = open.popLast() {
             if name == topic.name { return true }
@@ -57,7 +57,7 @@ struct OriginGraph {
         return false
     }
 
-    private mutating func edges(into name: String) -> [Edge] {
+    private mutating func edges(into name: ByteString) -> [Edge] {
         if let known = edges[name] { return known }
         guard let copying = (name == topic.name ? topic : others(name))?.stream.copying else {
             return []

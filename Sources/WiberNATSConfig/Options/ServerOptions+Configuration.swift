@@ -1,4 +1,5 @@
 import WiberAuth
+import WiberBase
 package import WiberConfig
 import WiberShard
 
@@ -24,7 +25,7 @@ extension ServerOptions {
         {
             // Certificates are the only authentication, and the HTTP API must not bypass them.
             let user = User(name: "client", proof: .none)
-            cluster.access = AccessPolicy(users: [user], anonymousUser: user.name)
+            cluster.access = AccessPolicy(users: [user], anonymousUser: user.name.text)
         }
         if cluster.access.users.contains(where: Self.hasPlainPassword) {
             cluster.warnings = ["A password is plain text. Use the hash from `wiber passwd`."]

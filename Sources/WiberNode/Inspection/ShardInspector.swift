@@ -217,7 +217,8 @@ package final class ShardInspector {
 
     /// Whether this node is the meta leader and finds no nodes for a new topic.
     package func isUnplaced(_ topic: String) -> Bool {
-        replicas.groups.meta.isLeader && cluster.placement.unplacedTopics.contains(topic)
+        replicas.groups.meta.isLeader
+            && cluster.placement.unplacedTopics.contains(ByteString(topic))
     }
 
     /// A topic that violates its placement constraints although suitable nodes exist, if any.
@@ -227,7 +228,7 @@ package final class ShardInspector {
             let placement = topic.configuration.placement
             return cluster.meta.state.place(replicas: count, on: placement).count == count
         }
-        return topic?.configuration.name
+        return topic?.configuration.name.text
     }
 
     /// Whether this node has applied the deletion of a message inside the log.
@@ -272,7 +273,7 @@ package final class ShardInspector {
         guard let raft = replicas.groups[slot].raft else { return nil }
         return GroupView(
             id: replicas.groups[slot].id,
-            name: replicas.groups[slot].configuration.name,
+            name: replicas.groups[slot].configuration.name.text,
             isArchived: replicas.groups[slot].configuration.isArchived,
             configuration: raft.configuration,
             role: raft.role,

@@ -104,7 +104,7 @@ public struct ClusterRebuild {
         }
         configuration.replicas = 1
         let group = try appendMeta(.createTopic(configuration, replicas: [Self.node]))
-        store.register(group, name: configuration.name, since: LogIndex(group.rawValue))
+        store.register(group, name: configuration.name.text, since: LogIndex(group.rawValue))
         store.persist(group, term: Self.term, votedFor: Self.node)
         var state = TopicState.offline(configuration)
         let first = state.control(.noOp, [], group: group, entry: nextEntry(of: group), wall: now)

@@ -14,13 +14,13 @@ struct TopicCatalog {
     private(set) var isEndLost = false
     private var configurations: [GroupID: TopicConfiguration] = [:]
     private var deletedGroups: Set<GroupID> = []
-    private var deletedNames: Set<String> = []
+    private var deletedNames: Set<ByteString> = []
     /// The names of the topics that have a replica in the data directory.
-    private var localNames: [GroupID: String] = [:]
+    private var localNames: [GroupID: ByteString] = [:]
 
     init(_ log: LogSalvage) throws {
         for group in log.groups where group.id != .meta {
-            localNames[group.id] = group.name ?? "topic-\(group.id)"
+            localNames[group.id] = ByteString(group.name ?? "topic-\(group.id)")
         }
         guard let meta = log.groups.first(where: { $0.id == .meta }) else { return }
         let end = try meta.forEachChunk { chunk in
@@ -38,7 +38,7 @@ struct TopicCatalog {
 
     /// The topics by name; `isGuessed` marks a replica whose configuration is lost.
     var topics: [(group: GroupID, configuration: TopicConfiguration, isGuessed: Bool)] {
-        var byName: [String: (GroupID, TopicConfiguration, Bool)] = [:]
+        var byName: [ByteString: (GroupID, TopicConfiguration, Bool)] = [:]
         // Of two topics with one name, the older one was deleted by an entry that is lost.
         for group in Set(configurations.keys).union(localNames.keys).sorted()
         where !deletedGroups.contains(group) {
@@ -51,7 +51,7 @@ struct TopicCatalog {
     }
 
     /// The names of deleted topics that were not created again, in order.
-    var deleted: [String] {
+    var deleted: [ByteString] {
         deletedNames.subtracting(topics.map { $0.configuration.name }).sorted()
     }
 

@@ -1,3 +1,4 @@
+public import WiberBase
 import WiberCluster
 public import WiberFrontend
 public import WiberLog
@@ -73,12 +74,12 @@ extension ShardCore {
     }
 
     /// The topic that stores NATS publishes to a literal subject; `nil` if no topic captures it.
-    public func topicName(capturing subject: String) -> String? {
+    public func topicName(capturing subject: String) -> ByteString? {
         frontend.listing.topicName(capturing: subject)
     }
 
     /// A literal subject that the topic captures; `nil` if it has none or does not exist.
-    public func defaultSubject(ofTopic name: String) -> String? {
+    public func defaultSubject(ofTopic name: String) -> ByteString? {
         frontend.listing.defaultSubject(ofTopic: name)
     }
 

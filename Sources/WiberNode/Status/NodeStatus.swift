@@ -196,7 +196,7 @@ final class NodeStatus {
         var metrics: [Metric] = []
         for (slot, group) in replicas.groups.enumerated() where group.raft != nil {
             // No topic can have this name.
-            let labels = [("topic", group.id == .meta ? "$meta" : group.configuration.name)]
+            let labels = [("topic", group.id == .meta ? "$meta" : group.configuration.name.text)]
             func add(_ name: String, _ help: String, _ value: UInt64) {
                 metrics.append(
                     Metric(
@@ -264,7 +264,8 @@ final class NodeStatus {
                 help: "Committed log entries that a follower has not confirmed to the leader.",
                 kind: .gauge,
                 labels: [
-                    ("topic", group.configuration.name), ("node", transport.peers.name(of: member)),
+                    ("topic", group.configuration.name.text),
+                    ("node", transport.peers.name(of: member)),
                 ],
                 value: Double(group.applied.rawValue - match.rawValue)
             )

@@ -190,7 +190,8 @@ package final class SegmentFetcher {
             [
                 (
                     "topic",
-                    groups.slotOfGroup[group].map { groups[$0].configuration.name } ?? "\(group)"
+                    groups.slotOfGroup[group].map { groups[$0].configuration.name.text }
+                        ?? "\(group)"
                 ),
                 ("last", "\(log.store.lastIndex(group) ?? .zero)"),
                 ("bytes", "\(task.fetchedBytes)"),

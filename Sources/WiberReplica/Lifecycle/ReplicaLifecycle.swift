@@ -142,7 +142,7 @@ package final class ReplicaLifecycle {
         let first = LogIndex(groups[slot].id.rawValue)
         return log.store.register(
             groups[slot].id,
-            name: groups[slot].configuration.name,
+            name: groups[slot].configuration.name.text,
             since: member.since > .zero ? member.since : first
         )
     }

@@ -1,6 +1,7 @@
 import Crypto
 import Foundation
 import WiberAuth
+import WiberBase
 import WiberNATSProtocol
 
 /// Finds the user whose credentials a client has presented.
@@ -29,7 +30,7 @@ struct LoginCheck: Sendable {
     /// The bytes that identify a login by password or token.
     var fingerprint: [UInt8] {
         let name = login.token == nil ? login.user ?? "" : nil
-        return Array("\(name?.utf8.count ?? -1) \(name ?? "")\(secret.revealed)".utf8)
+        return Array("\(name?.utf8.count ?? -1) ".utf8) + (name?.utf8 ?? []) + secret.revealed.utf8
     }
 
     private var secret: Secret { login.token ?? login.password ?? Secret("") }

@@ -1,6 +1,7 @@
 import Crypto
 import Foundation
 package import WiberAuth
+import WiberBase
 import WiberNATSProtocol
 
 /// A user's Ed25519 key, in the text form of NKeys.
@@ -15,7 +16,7 @@ package struct NKeyPair {
 
     /// Derives the public key, and returns `nil` if the seed is invalid.
     package init?(seed: Secret) {
-        guard let bytes = NKeyText.seed.decode(seed.revealed),
+        guard let bytes = NKeyText.seed.decode(seed.revealed.text),
             let key = try? Curve25519.Signing.PrivateKey(rawRepresentation: bytes)
         else { return nil }
         self.init(key)

@@ -1,6 +1,7 @@
 import CWiber
 import Crypto
 package import WiberAuth
+import WiberBase
 
 /// Makes and checks bcrypt hashes, which takes about 0.1 s at the default cost.
 package enum PasswordHash {
@@ -22,7 +23,10 @@ package enum PasswordHash {
 
     /// Compares a password with a hash or a plain text, in a time that does not reveal either.
     static func matches(_ password: Secret, _ expected: Secret) -> Bool {
-        let given = expected.isHash ? hash(password, setting: expected.revealed) : password.revealed
+        let given =
+            expected.isHash
+            ? hash(password, setting: expected.revealed.text).map { ByteString($0) }
+            : password.revealed
         guard let given else { return false }
         // Digests compare in constant time.
         return SHA256.hash(data: Array(given.utf8))
@@ -31,9 +35,8 @@ package enum PasswordHash {
 
     private static func hash(_ password: Secret, setting: String) -> String? {
         var hash = [UInt8](repeating: 0, count: 64)
-        guard !password.revealed.utf8.contains(0),
-            wiber_bcrypt(password.revealed, setting, &hash) == 0
-        else { return nil }
+        let bytes = password.revealed.utf8.map { CChar(truncatingIfNeeded: $0) }
+        guard !bytes.contains(0), wiber_bcrypt(bytes + [0], setting, &hash) == 0 else { return nil }
         return text(hash)
     }
 

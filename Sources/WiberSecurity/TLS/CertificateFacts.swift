@@ -2,6 +2,7 @@ import Foundation
 import NIOSSL
 import SwiftASN1
 import WiberAuth
+import WiberBase
 import X509
 
 /// Reads the names and the validity period of a certificate, without verifying it.
@@ -49,9 +50,9 @@ struct CertificateFacts {
         let names = (alternatives ?? SubjectAlternativeNames()).compactMap {
             name -> CertificateName? in
             switch name {
-            case .dnsName(let text): .dns(text.lowercased())
-            case .rfc822Name(let text): .email(text)
-            case .uniformResourceIdentifier(let text): .uri(text)
+            case .dnsName(let text): .host(text)
+            case .rfc822Name(let text): .email(ByteString(text))
+            case .uniformResourceIdentifier(let text): .uri(ByteString(text))
             default: nil
             }
         }

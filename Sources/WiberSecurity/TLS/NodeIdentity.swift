@@ -1,5 +1,6 @@
 import Foundation
 import WiberAuth
+import WiberBase
 
 /// The name that makes a certificate a node's certificate.
 public struct NodeIdentity: Equatable, Sendable {
@@ -18,10 +19,11 @@ public struct NodeIdentity: Equatable, Sendable {
     init?(among names: [CertificateName], cluster: String) {
         let prefix = NodeIdentity(cluster: cluster, node: "").uri
         let nodes = names.compactMap { name -> String? in
-            guard case .uri(let uri) = name, uri.hasPrefix(prefix) else { return nil }
-            return String(uri.dropFirst(prefix.count))
+            guard case .uri(let uri) = name, uri.starts(with: prefix) else { return nil }
+            return String(decoding: uri.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
         }
-        guard nodes.count == 1, let node = nodes.first, !node.isEmpty, Self.escaped(node) == node
+        guard nodes.count == 1, let node = nodes.first, !node.isEmpty,
+            Self.escaped(node).utf8.elementsEqual(node.utf8)
         else { return nil }
         self.init(cluster: cluster, node: node)
     }

@@ -49,7 +49,7 @@ final class AuditLog: Sendable {
         var json = JSONWriter()
         json.object { json in
             json.field("time", Timestamp(wiber_wall_nanoseconds()).rfc3339)
-            json.field("user", short(record.user))
+            json.field("user", short(record.user.text))
             json.field("address", record.address)
             json.field("action", short(record.action))
             json.field("target", short(record.target))
@@ -64,7 +64,7 @@ extension AuditRecord {
     init(_ event: TraceEvent) {
         let fields = Dictionary(event.metadata) { first, _ in first }
         self.init(
-            user: fields["user"],
+            user: fields["user"].map { ByteString($0) },
             address: fields["address"] ?? "",
             action: fields["action"] ?? "\(event.message)",
             target: fields["target"] ?? "",
@@ -73,7 +73,11 @@ extension AuditRecord {
     }
 
     /// A record that says that others are missing.
-    static func notice(user: String, about target: String = "", _ outcome: String) -> AuditRecord {
+    static func notice(
+        user: ByteString,
+        about target: String = "",
+        _ outcome: String
+    ) -> AuditRecord {
         AuditRecord(user: user, address: "", action: "audit", target: target, outcome: outcome)
     }
 }

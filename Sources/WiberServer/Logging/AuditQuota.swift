@@ -1,3 +1,4 @@
+import WiberBase
 import WiberHTTP
 
 /// Limits the records that need no privilege, so that a flood cannot rotate the others away.
@@ -10,7 +11,7 @@ struct AuditQuota {
     private static let usersMax = 256
 
     private struct Kind: Hashable {
-        var user: String
+        var user: ByteString
         let outcome: String
     }
 

@@ -7,9 +7,9 @@ import WiberSubject
 /// setting.
 public struct TopicChanges: Equatable, Sendable {
     /// The free-form description.
-    public var description: String?
+    public var description: ByteString?
     /// The subject filters that the topic captures.
-    public var subjects: [String]?
+    public var subjects: [ByteString]?
     /// The event that removes a message, in addition to the limits.
     public var retentionPolicy: TopicConfiguration.RetentionPolicy?
     /// The maximum age of a message, in nanoseconds.

@@ -116,7 +116,7 @@ final class ConsumerWorker {
         commandCount += 1
         let label = "\(session.name)-\(commandCount)"
         var settings = settings
-        settings.description = label
+        settings.description = ByteString(label)
         let payload = settings.json(stream: plan.topic, action: action)
         session.request(plan.subject("CREATE"), payload, world) {
             [unowned self, plan] reply, world in
@@ -160,7 +160,7 @@ final class ConsumerWorker {
 
     private func subscribe(_ world: World) {
         guard pushSubscription == nil else { return }
-        pushSubscription = session.subscribe(plan.configuration.push.subject, world) {
+        pushSubscription = session.subscribe(plan.configuration.push.subject.text, world) {
             [unowned self] message, world in
             if message.status == nil { take(message, pulledBy: nil, world) }
         }

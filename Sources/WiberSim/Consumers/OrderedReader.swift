@@ -62,10 +62,10 @@ final class OrderedReader {
         var settings = plan.configuration
         settings.name = "\(session.name)-\(consumerCount)"
         settings.startSequence = last.stream.rawValue + 1
-        settings.push.subject = session.newSubject()
+        settings.push.subject = ByteString(session.newSubject())
         plan = PlannedConsumer(settings, topic: plan.topic)
         (last.consumer, heardAt) = (0, world.now)
-        subscription = session.subscribe(settings.push.subject, world) { [unowned self] in
+        subscription = session.subscribe(settings.push.subject.text, world) { [unowned self] in
             take($0, $1)
         }
         session.request(plan.subject("CREATE"), settings.json(stream: plan.topic), world) { _, _ in

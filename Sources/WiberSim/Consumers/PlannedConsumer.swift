@@ -34,7 +34,7 @@ final class PlannedConsumer {
         let policy = world.settings.keysPolicy
         let topic = policy == .limits ? Self.drawTopic(&random) : RemovalChecker.topic
         var settings = ConsumerConfiguration()
-        (settings.name, settings.isDurable) = (name, true)
+        (settings.name, settings.isDurable) = (ByteString(name), true)
         settings.filterSubjects = Self.drawFilters(
             topic,
             isExclusive: policy == .workQueue,
@@ -57,7 +57,7 @@ final class PlannedConsumer {
             settings.metadata[KeySource.metadataKey] = "subject:2"
         }
         if settings.ackPolicy == .explicit, random.chance(perMille: 400) {
-            settings.deadLetterTopic = DeadLetterChecker.topic
+            settings.deadLetterTopic = ByteString(DeadLetterChecker.topic)
         }
         if policy != .workQueue, random.chance(perMille: 450) {
             settings.deliverPolicy =
@@ -76,7 +76,7 @@ final class PlannedConsumer {
         isExclusive = policy == .workQueue
     }
 
-    var name: String { configuration.name }
+    var name: String { configuration.name.text }
 
     /// Returns the subject of a request about this consumer, such as `INFO`.
     func subject(_ verb: String) -> String { "$JS.API.CONSUMER.\(verb).\(topic).\(name)" }
@@ -99,14 +99,14 @@ final class PlannedConsumer {
 
     /// Returns the ack subject of a delivery, which need not have happened.
     func ackSubject(of delivery: Delivery) -> String {
-        var bytes = AckSubject.prefix(stream: topic, consumer: name)
+        var bytes = AckSubject.prefix(stream: ByteString(topic), consumer: configuration.name)
         AckSubject.append(delivery, to: &bytes)
         return String(decoding: bytes, as: UTF8.self)
     }
 
     /// Returns the numbers in a message's ack subject, or `nil` if it is not this consumer's.
     func delivery(of message: NATSSession.Message) -> Delivery? {
-        let prefix = AckSubject.prefix(stream: topic, consumer: name)
+        let prefix = AckSubject.prefix(stream: ByteString(topic), consumer: configuration.name)
         guard let reply = message.reply?.utf8, reply.starts(with: prefix) else { return nil }
         return Array(reply.dropFirst(prefix.count)).withUnsafeBytes(AckSubject.parse)
     }
@@ -135,11 +135,13 @@ final class PlannedConsumer {
         _ topic: String,
         isExclusive: Bool = false,
         _ random: inout RandomSource
-    ) -> [String] {
+    ) -> [ByteString] {
         if isExclusive, random.chance(perMille: 950) {
             return ["keys.\(random.draw(0...Settings.subjects - 1))"]
         }
-        guard topic == "keys" else { return random.chance(perMille: 300) ? [topic] : [] }
+        guard topic == "keys" else {
+            return random.chance(perMille: 300) ? [ByteString(topic)] : []
+        }
         return random.pick([[], [], ["keys.*"], ["keys.1"], ["keys.1", "keys.4"]]) ?? []
     }
 

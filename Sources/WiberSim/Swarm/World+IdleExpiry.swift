@@ -24,7 +24,7 @@ extension World {
                 guard !world.areFaultsOver else { return }
                 if client.link == nil { client.connect(world, to: node) }
                 guard client.link != nil else { return }
-                let publish = client.newPublish(topic.name, world)
+                let publish = client.newPublish(topic.name.text, world)
                 publish.sentAt = world.now
                 client.publish(publish, world)
             }
@@ -39,7 +39,7 @@ extension SafetyChecker {
         // Leave a margin of 10 %, because clocks run up to 2 % fast.
         let idle = (record.configuration.deleteAfterIdle ?? 0) / 10 * 9
         let use = world.now - min(world.now, idle)
-        let problem = world.history.ended(record.configuration.name, unusedSince: use)
+        let problem = world.history.ended(record.configuration.name.text, unusedSince: use)
         require(problem == nil, "use", problem ?? "")
     }
 }

@@ -49,7 +49,7 @@ extension TopicAccess {
 
     /// Checks an admin command, in which a change needs the permission for its JetStream subject.
     func check(_ command: AdminCommand) throws(Forbidden) {
-        func require(_ endpoint: Endpoint, _ topic: String) throws(Forbidden) {
+        func require(_ endpoint: Endpoint, _ topic: some UTF8Text) throws(Forbidden) {
             try checkPublish(to: "$JS.API.\(endpoint.row.prefix).\(topic)")
         }
         switch command {
@@ -67,11 +67,16 @@ extension TopicAccess {
         case .purge(let name, _), .keep(let name, _), .purgeSubject(let name, _, _, _):
             try require(.streamPurge, name)
         case .remove(let name, _), .erase(let name, _): try require(.messageDelete, name)
-        case .importBlock(let name, _), .finishRestore(let name): try require(.streamRestore, name)
-        case .beginBackup(let name): try checkSubscription(to: name)
+        case .importBlock(let name, let block):
+            try require(.streamRestore, name)
+            for consumer in Self.consumers(in: block) {
+                try checkTargets(of: consumer, in: ByteString(name))
+            }
+        case .finishRestore(let name): try require(.streamRestore, name)
+        case .beginBackup(let name): try checkSubscription(to: ByteString(name))
         case .readMessage(let name, let query):
-            let subject = query.subject.map { String(decoding: $0, as: UTF8.self) }
-            try checkSubscription(to: name, subject: subject)
+            let subject = query.subject.map { ByteString(bytes: $0) }
+            try checkSubscription(to: ByteString(name), subject: subject)
         case .jetStream(let subject, let payload): try check("$JS.API.\(subject)", payload)
         case .restricted(_, let inner): try check(inner)
         case .balance, .balanceLeaders, .drain, .addNode, .removeNode, .replaceNode, .readBackup,
@@ -86,7 +91,7 @@ extension TopicAccess {
             Result { () throws(Forbidden) in
                 guard let parsed = JetStreamSubject(message.subject) else { return }
                 if parsed.endpoint.isAdministrative {
-                    try checkPublish(to: String(decoding: parsed.canonical, as: UTF8.self))
+                    try checkPublish(to: ByteString(bytes: parsed.canonical))
                 }
                 try check(message, parsed)
             }
@@ -95,13 +100,13 @@ extension TopicAccess {
 }
 
 extension DirectGetRequest.Selection {
-    fileprivate var filters: [String] {
+    fileprivate var filters: [ByteString] {
         let patterns: [SubjectPattern] =
             switch self {
             case .at, .next(nil, _): []
             case .last(let pattern), .next(let pattern?, _): [pattern]
             case .lastOfEach(let patterns, _, _): patterns
             }
-        return patterns.map { String(decoding: $0.bytes, as: UTF8.self) }
+        return patterns.map { ByteString(bytes: $0.bytes) }
     }
 }

@@ -12,14 +12,14 @@ package struct Forbidden: Error {
     package init(_ reason: String) { text = "Permissions Violation: \(reason)" }
 
     /// A request needs the permission to publish to `subject`.
-    package init(publishTo subject: String) {
+    package init(publishTo subject: ByteString) {
         self.init(
-            "this user may not publish to \(subject.prefix(256)). Ask an administrator to allow it."
+            "this user may not publish to \(subject.text.prefix(256)). Ask an administrator to allow it."
         )
     }
 
     /// A request could return messages that match the denied pattern.
-    init(reading denied: [UInt8], in topic: String) {
+    init(reading denied: [UInt8], in topic: ByteString) {
         self.init(
             "the request could read \(String(decoding: denied, as: UTF8.self)) in \(topic), which"
                 + " this user is denied. Use a consumer whose filter excludes it, or another user."
@@ -42,7 +42,7 @@ package struct TopicAccess {
     // MARK: Reading
 
     /// The denied patterns that messages of a topic can match; all of them if it is unknown.
-    func hidden(in topic: String) -> [[UInt8]] { hidden(among: denied, in: topic) }
+    func hidden(in topic: ByteString) -> [[UInt8]] { hidden(among: denied, in: topic) }
 
     /// The user's denied patterns, and those on which topics republish denied messages.
     private var denied: [[UInt8]] {
@@ -67,7 +67,7 @@ package struct TopicAccess {
         return patterns
     }
 
-    private func hidden(among denied: [[UInt8]], in topic: String) -> [[UInt8]] {
+    private func hidden(among denied: [[UInt8]], in topic: ByteString) -> [[UInt8]] {
         guard !denied.isEmpty else { return [] }
         let stored = storedSubjects(of: topic, withNames: true)
         return denied.filter { rule in stored.contains { Subject.overlaps(rule, $0) } }
@@ -76,14 +76,14 @@ package struct TopicAccess {
     /// Refuses a read whose filters overlap a denied subject of the topic.
     ///
     /// An empty filter or an empty list selects all messages.
-    func checkRead(of topic: String, filters: [String]) throws(Forbidden) {
+    func checkRead(of topic: ByteString, filters: [ByteString]) throws(Forbidden) {
         try Self.check(filters, against: hidden(in: topic), in: topic)
     }
 
     static func check(
-        _ filters: [String],
+        _ filters: [ByteString],
         against hidden: [[UInt8]],
-        in topic: String
+        in topic: ByteString
     ) throws(Forbidden) {
         for filter in filters.isEmpty ? [""] : filters {
             let pattern = Array(filter.utf8)
@@ -95,7 +95,10 @@ package struct TopicAccess {
     }
 
     /// Refuses a read outside the JetStream API, for which the `allow` list counts too.
-    package func checkSubscription(to topic: String, subject: String? = nil) throws(Forbidden) {
+    package func checkSubscription(
+        to topic: ByteString,
+        subject: ByteString? = nil
+    ) throws(Forbidden) {
         try checkRead(of: topic, filters: [subject ?? ""])
         guard permissions.subscribe.allow != nil else { return }
         let patterns =
@@ -120,9 +123,9 @@ package struct TopicAccess {
     }
 
     /// Patterns that match every subject that a topic's messages can have.
-    private func storedSubjects(of topic: String, withNames: Bool) -> [[UInt8]] {
+    private func storedSubjects(of topic: ByteString, withNames: Bool) -> [[UInt8]] {
         guard let first = slot(topic) else { return [Array(">".utf8)] }
-        var patterns: [String] = []
+        var patterns: [ByteString] = []
         var (waiting, seen) = ([first], Set([first]))
         while let next = waiting.popLast() {
             let settings = groups[next].configuration
@@ -144,12 +147,12 @@ package struct TopicAccess {
 
     // MARK: Writing
 
-    package func checkPublish(to subject: String) throws(Forbidden) {
+    package func checkPublish(to subject: ByteString) throws(Forbidden) {
         guard permissions.mayPublish(to: subject) else { throw Forbidden(publishTo: subject) }
     }
 
     /// Refuses to put messages into a topic by name, unless all its subjects are permitted.
-    package func checkWrite(to topic: String) throws(Forbidden) {
+    package func checkWrite(to topic: ByteString) throws(Forbidden) {
         let subjects = slot(topic).map { groups[$0].configuration.subjects } ?? []
         for subject in subjects.isEmpty ? [topic] : subjects
         where !permissions.mayPublish(toAll: Array(subject.utf8)) {
@@ -159,8 +162,8 @@ package struct TopicAccess {
 
     /// Refuses topic settings that would capture, copy or rename denied messages.
     func checkSettings(
-        of topic: String,
-        subjects: [String],
+        of topic: ByteString,
+        subjects: [ByteString],
         copying: TopicConfiguration.Copying,
         isNew: Bool
     ) throws(Forbidden) {
@@ -182,5 +185,5 @@ package struct TopicAccess {
         }
     }
 
-    private func slot(_ topic: String) -> Int? { groups.slotOfName[Array(topic.utf8)] }
+    private func slot(_ topic: ByteString) -> Int? { groups.slotOfName[Array(topic.utf8)] }
 }

@@ -190,9 +190,10 @@ final class ConsumerAPI {
         }
     }
 
-    private func unusedName(in topic: TopicConsumers) -> String {
+    private func unusedName(in topic: TopicConsumers) -> ByteString {
         while true {
-            let name = String(shard.random.next() >> 23 | 1 << 40, radix: 36, uppercase: true)
+            let number = shard.random.next() >> 23 | 1 << 40
+            let name = ByteString(String(number, radix: 36, uppercase: true))
             if topic[name] == nil { return name }
         }
     }

@@ -216,7 +216,7 @@ package final class LeaderRequests: RequestHandler {
         }
         var request = APIRequest(subject, message)
         request.horizon = horizon
-        guard request.endpoint.row.prefix.hasPrefix("CONSUMER") else {
+        guard request.endpoint.row.prefix.utf8.starts(with: "CONSUMER".utf8) else {
             return streamAPI.perform(request, asLeaderOf: slot)
         }
         guard let topic = consumers[slot] else { return responder.fail(request, .streamRestoring) }
@@ -242,7 +242,7 @@ package final class LeaderRequests: RequestHandler {
     ) -> Bool {
         guard let headers = message.headers else { return true }
         let hidden = headers.split(separator: UInt8(ascii: " ")).map { Array($0) }
-        let topic = String(decoding: subject.stream, as: UTF8.self)
+        let topic = ByteString(bytes: subject.stream)
         shard.work.charge(steps: 4 * hidden.count * consumer.definition.configuration.filters.count)
         do {
             try TopicAccess.check(

@@ -71,7 +71,7 @@ final class StreamCatalog {
     }
 
     /// Returns the topics with a subject that overlaps `subject`, or all if it is empty, by name.
-    private func sortedSlots(capturing subject: String) -> [Int] {
+    private func sortedSlots(capturing subject: ByteString) -> [Int] {
         let pattern = SubjectPattern(subject)
         return topicSlots.filter { slot in
             subject.isEmpty

@@ -182,7 +182,7 @@ final class StreamEditor {
         byteCount -= job.byteCount
     }
 
-    private func announce(_ action: StreamResponse.Action, _ stream: String) {
+    private func announce(_ action: StreamResponse.Action, _ stream: ByteString) {
         let json = Advisory.json(
             type: "advisory.v1.stream_action",
             id: "\(shard.selfID)-\(shard.token())",

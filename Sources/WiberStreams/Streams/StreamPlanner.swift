@@ -40,7 +40,7 @@ struct StreamPlanner {
     }
 
     /// Returns the next step, or `nil` if the stream already is as the request wants it.
-    func step(for change: Change, of stream: String) throws(APIError) -> Step? {
+    func step(for change: Change, of stream: ByteString) throws(APIError) -> Step? {
         let record = groups.slotOfName[Array(stream.utf8)].flatMap {
             meta.state.topic(groups[$0].id)
         }

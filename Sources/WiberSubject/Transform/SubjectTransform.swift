@@ -25,7 +25,7 @@ public struct SubjectTransform: Sendable {
     public init(_ rule: TopicConfiguration.Transform) throws(Invalid) {
         let source = Array((rule.source.isEmpty ? ">" : rule.source).utf8)
         guard source.count <= Self.lengthMax, source.withUnsafeBytes(Subject.isValid) else {
-            throw .source("invalid subject \(rule.source.prefix(256))")
+            throw .source("invalid subject \(rule.source.text.prefix(256))")
         }
         let patterns = source.split(separator: Subject.separator)
         let wildcards = patterns.indices.filter { patterns[$0] == [Subject.any] }

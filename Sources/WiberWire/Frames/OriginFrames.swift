@@ -19,7 +19,7 @@ public struct OriginRequest: Sendable, Equatable {
     /// Whether the leader holds the request until it has messages.
     public var mayWait = false
     /// The patterns of which a message's subject must match one.
-    public var filters: [String] = []
+    public var filters: [ByteString] = []
 
     /// The longest time for which the leader holds a request.
     public static let waitMax = Instant.Span.seconds(5)
@@ -59,7 +59,7 @@ public struct OriginRequest: Sendable, Equatable {
         guard count <= TopicConfiguration.Copying.transformsMax else {
             throw .invalid(field: "filters", value: UInt64(count))
         }
-        for _ in 0..<count { request.filters.append(try reader.string(limit: 4_096)) }
+        for _ in 0..<count { request.filters.append(try reader.byteString(limit: 4_096)) }
         return request
     }
 }

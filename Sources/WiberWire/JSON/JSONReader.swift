@@ -1,4 +1,4 @@
-import WiberBase
+public import WiberBase
 
 /// An error for input that is not valid JSON, or does not have the expected shape.
 public struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
@@ -124,6 +124,21 @@ public struct JSONReader {
         return try string()
     }
 
+    /// Reads a string without repairing it, or returns `nil` for `null`.
+    ///
+    /// The result is invalid UTF-8 if the input is, or if it escapes half of a surrogate pair.
+    public mutating func byteString() throws(JSONError) -> ByteString? {
+        if takeWord("null") { return nil }
+        return ByteString(bytes: try unescaped())
+    }
+
+    /// Reads a field's name like ``name()``, but without repairing it.
+    public mutating func byteName() throws(JSONError) -> ByteString {
+        let name = ByteString(bytes: try unescaped())
+        try expect(UInt8(ascii: ":"), "a colon")
+        return name
+    }
+
     /// Skips the next value, whatever its type.
     public mutating func skip() throws(JSONError) { try skip(depth: 0) }
 
@@ -218,12 +233,16 @@ public struct JSONReader {
     }
 
     private mutating func string() throws(JSONError) -> String {
+        String(decoding: try unescaped(), as: UTF8.self)
+    }
+
+    private mutating func unescaped() throws(JSONError) -> [UInt8] {
         try expect(UInt8(ascii: "\""), "a string")
         var text: [UInt8] = []
         while let byte = peek {
             offset += 1
             switch byte {
-            case UInt8(ascii: "\""): return String(decoding: text, as: UTF8.self)
+            case UInt8(ascii: "\""): return text
             case UInt8(ascii: "\\"): try escape(&text)
             case 0..<32: throw error("a printable character")
             default: text.append(byte)
@@ -243,7 +262,8 @@ public struct JSONReader {
         case UInt8(ascii: "r"): text.append(13)
         case UInt8(ascii: "t"): text.append(9)
         case UInt8(ascii: "u"):
-            let scalar = Unicode.Scalar(try codePoint()) ?? "\u{fffd}"
+            // No UTF-8 contains this byte.
+            guard let scalar = Unicode.Scalar(try codePoint()) else { return text.append(0xff) }
             text.append(contentsOf: String(Character(scalar)).utf8)
         default: throw error("an escape sequence")
         }

@@ -7,7 +7,7 @@ extension JSONWriter {
     /// `subject` is used for a message that was stored without one. Headers and payloads that are
     /// not valid UTF-8 are written as `headers_base64` and `data_base64`. Pass `isLate` only for
     /// delivery in event-time order.
-    public mutating func object(_ message: Message, subject: String, isLate: Bool? = nil) {
+    public mutating func object(_ message: Message, subject: ByteString, isLate: Bool? = nil) {
         object { json in
             json.field("sequence", message.sequence.rawValue)
             json.field("time", message.time)

@@ -54,6 +54,9 @@ public struct JSONWriter: Sendable {
         string(text)
     }
 
+    /// Writes a name, a subject or a key as a string field.
+    public mutating func field(_ name: String, _ text: ByteString) { field(name, text.text) }
+
     /// Writes a string field, or null.
     public mutating func field(_ name: String, _ text: String?) {
         key(name)
@@ -154,6 +157,9 @@ public struct JSONWriter: Sendable {
         var text = text
         text.withUTF8 { string(UnsafeRawBufferPointer($0)) }
     }
+
+    /// Writes a name, a subject or a key as a string value.
+    public mutating func string(_ text: ByteString) { string(text.text) }
 
     /// Writes a string value from bytes, which must be valid UTF-8.
     public mutating func string(_ text: UnsafeRawBufferPointer) {

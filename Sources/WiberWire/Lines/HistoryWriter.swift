@@ -2,8 +2,8 @@ public import WiberBase
 
 /// Writes the reply to HISTORY, message by message.
 public struct HistoryWriter: Sendable {
-    private let topic: String
-    private let subject: String
+    private let topic: ByteString
+    private let subject: ByteString
     private let from: Sequence
     private let limit: UInt64
     private var messages = JSONWriter()
@@ -14,7 +14,7 @@ public struct HistoryWriter: Sendable {
     ///
     /// `subject` is used for messages that were stored without one, and defaults to the topic's
     /// name.
-    public init(topic: String, subject: String? = nil, from: Sequence, limit: UInt64) {
+    public init(topic: ByteString, subject: ByteString? = nil, from: Sequence, limit: UInt64) {
         self.topic = topic
         self.subject = subject ?? topic
         self.from = from

@@ -107,10 +107,10 @@ struct LineParser {
     private mutating func authenticate() throws(LineError) -> LineRequest {
         try checkControl()
         var login = Login()
-        let first = text(word())
+        let first = ByteString(bytes: word())
         if offset + 1 < line.count {
             login.user = first
-            login.password = Secret(String(decoding: line[(offset + 1)...], as: UTF8.self))
+            login.password = Secret(ByteString(bytes: line[(offset + 1)...]))
         } else if !first.isEmpty {
             login.token = Secret(first)
         }
@@ -258,9 +258,7 @@ struct LineParser {
                 UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "_"), UInt8(ascii: "-"):
                 break
             default:
-                guard TopicConfiguration.isValidName(name), UTF8Check.isValid(name) else {
-                    throw Self.badName
-                }
+                guard TopicConfiguration.isValidName(name) else { throw Self.badName }
                 return false
             }
             wasDot = byte == UInt8(ascii: ".")

@@ -31,7 +31,7 @@ public enum LineWriter {
     /// `subject` is used for a message that was stored without one.
     public static func jsonMessage(
         topic: [UInt8],
-        subject: String,
+        subject: ByteString,
         _ message: Message,
         isLate: Bool? = nil,
         into bytes: inout [UInt8]

@@ -43,6 +43,8 @@ public struct NATSConnect: Equatable, Sendable {
     @discardableResult
     public mutating func update(_ json: UnsafeRawBufferPointer) throws(NATSFailure) -> Login {
         func given(_ text: String?) -> String? { text == "" ? nil : text }
+        func secret(_ text: ByteString?) -> Secret? { nonEmpty(text).map { Secret($0) } }
+        func nonEmpty(_ text: ByteString?) -> ByteString? { text?.isEmpty == false ? text : nil }
         var login = Login()
         var hasAccount = false
         var isAccountNew = false
@@ -60,9 +62,9 @@ public struct NATSConnect: Equatable, Sendable {
                 case "name": if let text = try reader.text() { self.name = text }
                 case "lang": if let text = try reader.text() { language = text }
                 case "version": if let text = try reader.text() { version = text }
-                case "user": login.user = given(try reader.text())
-                case "pass": login.password = given(try reader.text()).map(Secret.init)
-                case "auth_token": login.token = given(try reader.text()).map(Secret.init)
+                case "user": login.user = nonEmpty(try reader.byteString())
+                case "pass": login.password = secret(try reader.byteString())
+                case "auth_token": login.token = secret(try reader.byteString())
                 case "nkey": login.nkey = given(try reader.text())
                 case "sig": login.signature = given(try reader.text())
                 case "jwt", "proxy_sig", "remote_account": _ = try reader.text()

@@ -131,7 +131,7 @@ public enum NATSWriter {
     }
 
     /// Returns the JSON of a stream's plain acknowledgements, up to the sequence.
-    public static func acknowledgementStart(_ stream: String, domain: String) -> [UInt8] {
+    public static func acknowledgementStart(_ stream: ByteString, domain: String) -> [UInt8] {
         var json: [UInt8] = []
         acknowledgement(stream, .zero, isDuplicate: false, domain: domain, into: &json)
         json.removeLast("0}".utf8.count)
@@ -163,7 +163,7 @@ public enum NATSWriter {
     /// `stamp` adds `hlc` and `lamport`, as strings because JSON numbers lose precision. Strict
     /// clients reject unknown fields, so only a publisher that sent a `Wiber-` header gets them.
     public static func acknowledgement(
-        _ stream: String,
+        _ stream: ByteString,
         _ sequence: Sequence,
         isDuplicate: Bool,
         domain: String = "",
@@ -189,7 +189,7 @@ public enum NATSWriter {
     /// Writes nothing if the message may have been stored. JetStream has no code for that, and
     /// clients treat a timeout as an unknown outcome.
     public static func refusal(
-        _ stream: String,
+        _ stream: ByteString,
         _ code: LineErrorCode,
         _ text: String,
         into bytes: inout [UInt8]

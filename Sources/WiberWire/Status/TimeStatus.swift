@@ -33,7 +33,7 @@ public struct TimeStatus: Sendable {
     /// The answering node's logical clocks.
     public let latest: LogicalTime
     /// The topics whose timestamps are in the future.
-    public var topicsAhead: [(name: String, lead: Instant.Span)] = []
+    public var topicsAhead: [(name: ByteString, lead: Instant.Span)] = []
     private let policy: ClockSettings.Policy
     private let error: Instant.Span
     private let isErrorAssumed: Bool

@@ -49,7 +49,7 @@ struct BackupFolderTests {
     private func read(_ path: String) async throws -> [String] {
         var names: [String] = []
         try await BackupSource(path).forEachBlock { item, _ in
-            if case .topic(let topic) = item { names.append(topic.configuration.name) }
+            if case .topic(let topic) = item { names.append(topic.configuration.name.text) }
         }
         return names
     }

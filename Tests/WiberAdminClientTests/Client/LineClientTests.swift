@@ -100,6 +100,7 @@ struct MessageLineTests {
         ("plain", Array("plain".utf8)), (#"a\nb\r\\n"#, Array("a\nb\r\\n".utf8)),
         (#"\xff\x00z"#, [0xff, 0, 0x7a]), (#"\xfg"#, Array(#"\xfg"#.utf8)),
         (#"\x1"#, Array(#"\x1"#.utf8)), (#"\q\"#, Array(#"\q\"#.utf8)), ("", []),
+        ("\u{301}", [0xcc, 0x81]),
     ])
     func `escapes are decoded, and invalid ones are kept`(text: String, bytes: [UInt8]) throws {
         let line = try #require(MessageLine("MSG t 1 time \(text)"))

@@ -10,4 +10,10 @@ struct HeaderFieldTests {
             #expect(Headers.Field(parsing: text) == nil, "\(text)")
         }
     }
+
+    @Test func `names and colons are matched as bytes`() {
+        let headers: Headers = ["\u{212A}V-Operation": "DEL"]
+        #expect(headers["KV-Operation"] == nil)
+        #expect(Headers.Field(parsing: "Key:\u{301}")?.value == "\u{301}")
+    }
 }

@@ -20,6 +20,14 @@ struct ObjectStoreTests {
         }
     }
 
+    @Test func `names that Unicode calls equivalent are two objects`() async throws {
+        try await withStore(.wiber) { store, _ in
+            for name in ["\u{212A}", "K"] { try await store.put(name, "x") }
+            let page = try await store.page(filter: "", range: 0..<9)
+            #expect(page.entries.map(\.name.utf8.first) == [0x4b, 0x66, 0xe2])
+        }
+    }
+
     @Test(arguments: ServerKind.allCases)
     func `objects are streamed, replaced, watched and deleted`(kind: ServerKind) async throws {
         try await withStore(kind) { store, _ in

@@ -154,7 +154,7 @@ final class Rig {
 
     func matches(_ subject: String) -> Bool {
         let filters = dispatcher.configuration.filters
-        return filters.isEmpty || filters.contains(subject)
+        return filters.isEmpty || filters.contains(ByteString(subject))
     }
 
     /// Runs the dispatcher, and returns its new deliveries as `s2/c3/d1/p0`.

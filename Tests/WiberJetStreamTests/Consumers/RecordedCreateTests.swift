@@ -38,7 +38,7 @@ struct RecordedCreateTests {
         try Array(subject.utf8).withUnsafeBytes { bytes in
             let subject = try #require(JetStreamSubject(bytes))
             var topic = TopicConfiguration(name: text(subject.stream), replicas: 1)
-            topic.subjects = ["\(topic.name.lowercased()).>"]
+            topic.subjects = ["\(topic.name.text.lowercased()).>"]
             if topic.name == "L" {
                 topic.stream.consumerAckPendingMax = 10
                 topic.stream.consumerInactiveThreshold = 90_000_000_000
@@ -47,8 +47,8 @@ struct RecordedCreateTests {
                 payload: Array(payload.utf8),
                 endpoint: subject.endpoint,
                 stream: topic.name,
-                consumer: text(subject.consumer),
-                filter: text(subject.rest),
+                consumer: ByteString(bytes: subject.consumer),
+                filter: ByteString(bytes: subject.rest),
                 topic: topic
             )
         }

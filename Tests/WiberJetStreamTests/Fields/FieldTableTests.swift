@@ -15,7 +15,7 @@ struct FieldTableTests {
         var window: UInt64 = 0
         var policy = 0
         var subjects: [String] = []
-        var metadata: [String: String] = [:]
+        var metadata: [ByteString: ByteString] = [:]
         var start: Timestamp?
         var inner = Inner()
     }

@@ -35,7 +35,7 @@ struct CheckpointTests {
         @discardableResult
         mutating func checkpoint(size: Int = 1, deleted: [String] = []) -> Int {
             let start = chunks.count
-            var encoder = CheckpointEncoder(state, deletedNames: deleted)
+            var encoder = CheckpointEncoder(state, deletedNames: deleted.map { ByteString($0) })
             while !encoder.isFinished { append(.checkpoint, encoder.nextPiece(size: size)) }
             return start
         }

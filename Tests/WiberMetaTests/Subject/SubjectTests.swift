@@ -16,14 +16,14 @@ struct SubjectTests {
     func `a pattern matches token by token`(pattern: String, subject: String, isMatch: Bool) {
         var state = MetaState.formed()
         state.create(topic("t", [pattern]), replicas: 1, at: 5)
-        #expect(state.group(capturing: subject) == (isMatch ? GroupID(5) : nil))
+        #expect(state.group(capturing: ByteString(subject)) == (isMatch ? GroupID(5) : nil))
     }
 
     @Test(arguments: ["", ".", "a.", ".a", "a..b", "a.*", "a.>", ">"])
     func `no topic captures an invalid subject`(subject: String) {
         var state = MetaState.formed()
         state.create(topic("t", [">", "*", "*.*", "a.>", ""]), replicas: 1, at: 5)
-        #expect(state.group(capturing: subject) == nil)
+        #expect(state.group(capturing: ByteString(subject)) == nil)
     }
 
     @Test func `the oldest matching topic captures the subject`() {
@@ -54,7 +54,7 @@ struct SubjectTests {
             let subject = text(&random, from: ["a", "b", "c", "d"], end: "a")
             let tokens = subject.split(separator: ".").map(String.init)
             let expected = patterns.first { matches($0.1[...], tokens[...]) }?.0
-            #expect(state.group(capturing: subject) == expected, "\(subject)")
+            #expect(state.group(capturing: ByteString(subject)) == expected, "\(subject)")
         }
     }
 

@@ -15,7 +15,7 @@ struct IsolationTests {
             options.topics.append(TopicConfiguration(name: "single-\(nodeIndex)", replicas: 1))
         }
         let harness = NodeHarness(options)
-        let names = options.topics.map(\.name)
+        let names = options.topics.map(\.name.text)
         #expect(harness.run { names.allSatisfy { harness.isSettled($0) } })
         let leader = try #require(harness.leader("stuck"))
         let single = try #require(names.first { harness.replicas($0) == [leader] })

@@ -22,7 +22,7 @@ struct StatsTests {
         options.nodes = nodes
         options.topics = topics
         let harness = NodeHarness(options)
-        #expect(harness.run { topics.allSatisfy { harness.isSettled($0.name) } })
+        #expect(harness.run { topics.allSatisfy { harness.isSettled($0.name.text) } })
         return harness
     }
 
@@ -126,7 +126,7 @@ struct StatsTests {
     }
 
     @Test func `subjects lead to topics, and topics to a literal subject`() throws {
-        let subjects = [
+        let subjects: [ByteString: [ByteString]] = [
             "news": ["news.>", "news"], "eu": ["shop.*.eu", "shop.eu"], "all": ["x.>"],
         ]
         let topics = subjects.keys.sorted().map { name in

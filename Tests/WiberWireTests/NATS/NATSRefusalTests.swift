@@ -1,4 +1,5 @@
 import Testing
+import WiberBase
 import WiberWire
 
 @Suite("NATS error codes of refused publishes")

@@ -109,7 +109,7 @@ final class ConsumerChecker {
     }
 
     private func advance(_ plan: PlannedConsumer, _ topic: Topic, _ world: World) {
-        guard let stored = topic.state[plan.name] else {
+        guard let stored = topic.state[plan.configuration.name] else {
             return world.checker.require(
                 topic.consumers.removeValue(forKey: plan.name) == nil || plan.mayBeDeleted,
                 "consumer state",
@@ -123,7 +123,7 @@ final class ConsumerChecker {
             topic.consumers[plan.name] = LoggedConsumer(stored, plan, topic.messages)
         }
         topic.consumers[plan.name]?.advance(to: stored, topic.messages, world.checker)
-        let label = stored.definition.configuration.description
+        let label = stored.definition.configuration.description.text
         if labels.committed.insert(label).inserted { checkRefusal(label, world) }
     }
 

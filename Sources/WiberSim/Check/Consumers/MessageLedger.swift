@@ -13,8 +13,8 @@ extension SubjectSet {
     }
 
     /// Creates the set that a consumer's filters match.
-    init(filters: [String]) {
-        let isAll = filters.isEmpty || filters.contains { $0.hasSuffix("*") || $0.hasSuffix(">") }
+    init(filters: [ByteString]) {
+        let isAll = filters.isEmpty || filters.contains { "*>".utf8.contains($0.utf8.last ?? 0) }
         self = isAll ? Self(rawValue: .max) : Self(filters.map { Self(subject: $0.utf8) })
     }
 }

@@ -39,8 +39,8 @@ final class CopyChecker {
         ["mirror", "part", source].map { name in
             var topic = TopicConfiguration(name: name, replicas: replicas)
             let origins = plan.filter { $0.copy == name }.map { feed in
-                var origin = TopicConfiguration.Origin(name: feed.origin)
-                origin.filter = feed.filter
+                var origin = TopicConfiguration.Origin(name: ByteString(feed.origin))
+                origin.filter = ByteString(feed.filter)
                 return origin
             }
             (topic.subjects, topic.dedupWindow) = ([], 0)

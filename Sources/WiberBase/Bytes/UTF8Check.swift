@@ -20,7 +20,7 @@ public enum UTF8Check {
     }
 
     /// The length in bytes of the character at `offset`, or 0 if it is malformed.
-    static func sequenceLength(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Int {
+    package static func sequenceLength(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Int {
         let first = bytes[offset]
         if first < 0x80 { return 1 }
         let length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2

@@ -52,7 +52,9 @@ package final class ClientOutput {
     /// Publishes a message of this node, which a topic may capture.
     package func publish(_ payload: [UInt8], to subject: [UInt8]) {
         payload.withUnsafeBytes { payload in
-            subject.withUnsafeBytes { outlet?.publish(NATSPublish(subject: $0, payload: payload)) }
+            subject.withUnsafeBytes {
+                outlet?.publish(NATSPublish(subject: $0, payload: payload), hops: 0)
+            }
         }
     }
 }

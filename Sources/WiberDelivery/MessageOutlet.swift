@@ -17,7 +17,9 @@ package protocol MessageOutlet: AnyObject {
     func endDeliveries()
 
     /// Publishes a message of this node, which a topic may capture.
-    func publish(_ message: NATSPublish)
+    ///
+    /// `hops` is the number of times that topics have republished it.
+    func publish(_ message: NATSPublish, hops: UInt8)
     /// Returns the subjects that gained or lost a subscriber since the last call.
     ///
     /// The result is `nil` if any subject may be affected.

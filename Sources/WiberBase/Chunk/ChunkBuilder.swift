@@ -41,7 +41,7 @@ public struct ChunkBuilder: Sendable {
     public mutating func append(_ message: MessageBody, time: Timestamp) -> Int {
         let start = bodies.count
         message.encode(into: &bodies)
-        hasIDs = hasIDs || message.id != nil
+        hasIDs = hasIDs || message.hasID
         hasTimesToLive = hasTimesToLive || message.timeToLive != nil
         addRow(from: start, time: time)
         return bodies.count - start

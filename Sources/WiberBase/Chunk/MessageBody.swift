@@ -1,24 +1,33 @@
 /// The encoded fields of one message, borrowed from its chunk.
 ///
 ///     byte  size  field
-///     0     1     flags        1 subject, 2 event time, 4 message id, 8 headers, 16 time to live
+///     0     1     flags        1 subject, 2 event time, 4 message id, 8 headers, 16 time to live,
+///                              32 internal id, 64 hops
 ///     1     2+n   subject      length u16, bytes; absent: the topic's name
 ///     …     8     event time   nanoseconds since 1970
 ///     …     2+n   message id   length u16, bytes
 ///     …     4+n   headers      length u32, bytes
 ///     …     8     time to live nanoseconds of log time
+///     …     2+n   internal id  length u16, bytes
+///     …     1     hops
 ///     …           payload      the rest
+///
+/// No client protocol can set the internal ID or the hops (decision 50).
 public struct MessageBody {
     /// The subject, or `nil` if it is the topic's name.
     public var subject: UnsafeRawBufferPointer?
     /// The event time that the producer supplied.
     public var eventTime: Timestamp?
-    /// The message ID for deduplication.
+    /// The producer's message ID for deduplication.
     public var id: UnsafeRawBufferPointer?
     /// The header block, as the producer sent it.
     public var headers: UnsafeRawBufferPointer?
     /// The TTL in nanoseconds of log time, counted from the message's timestamp; `nil` for none.
     public var timeToLive: UInt64?
+    /// The ID of a copy that a node has made, such as a dead letter.
+    public var internalID: UnsafeRawBufferPointer?
+    /// The number of times that topics have republished the message.
+    public var hops: UInt8 = 0
     /// The application's data.
     public var payload: UnsafeRawBufferPointer
 
@@ -26,14 +35,8 @@ public struct MessageBody {
     public static let growthMax = 16
     static let eventTimeFlag: UInt8 = 2
 
-    /// The start of the IDs that a node gives to its own copies of messages.
-    public static let internalIDPrefix = "$wiber."
-
-    /// The ID, if the message is a copy that a node has made, such as a dead letter.
-    public var internalID: UnsafeRawBufferPointer? {
-        guard let id, id.first == UInt8(ascii: "$") else { return nil }
-        return id.starts(with: Self.internalIDPrefix.utf8) ? id : nil
-    }
+    /// Whether the message has an ID of either kind.
+    public var hasID: Bool { id != nil || internalID != nil }
 
     /// Creates a body that has only a payload.
     public init(payload: UnsafeRawBufferPointer) { self.payload = payload }
@@ -46,13 +49,17 @@ public struct MessageBody {
     ) throws(CodecError) -> MessageBody {
         var reader = ByteReader(bytes)
         let flags = try reader.integer(UInt8.self)
-        guard flags < 32 else { throw .invalid(field: "flags", value: UInt64(flags)) }
+        guard flags < 128 else { throw .invalid(field: "flags", value: UInt64(flags)) }
         var body = MessageBody(payload: bytes)
         if flags & 1 != 0 { body.subject = try reader.slice(Int(try reader.integer(UInt16.self))) }
         if flags & eventTimeFlag != 0 { body.eventTime = try reader.identifier() }
         if flags & 4 != 0 { body.id = try reader.slice(Int(try reader.integer(UInt16.self))) }
         if flags & 8 != 0 { body.headers = try reader.slice(Int(try reader.integer(UInt32.self))) }
         if flags & 16 != 0 { body.timeToLive = try reader.integer() }
+        if flags & 32 != 0 {
+            body.internalID = try reader.slice(Int(try reader.integer(UInt16.self)))
+        }
+        if flags & 64 != 0 { body.hops = try reader.integer() }
         body.payload = try reader.slice(reader.remaining)
         return body
     }
@@ -61,17 +68,20 @@ public struct MessageBody {
     public var encodedLength: Int {
         1 + (subject.map { 2 + $0.count } ?? 0) + (eventTime == nil ? 0 : 8)
             + (id.map { 2 + $0.count } ?? 0) + (headers.map { 4 + $0.count } ?? 0)
-            + (timeToLive == nil ? 0 : 8) + payload.count
+            + (timeToLive == nil ? 0 : 8) + payload.count + ownFieldsLength
     }
+
+    private var ownFieldsLength: Int { (internalID.map { 2 + $0.count } ?? 0) + (hops > 0 ? 1 : 0) }
 
     /// Appends the body.
     ///
-    /// - Precondition: subject and id are shorter than 64 KiB, which admission checks.
+    /// - Precondition: the subject and the IDs are shorter than 64 KiB, which admission checks.
     public func encode(into bytes: inout [UInt8]) {
         let flags: UInt8 =
             (subject == nil ? 0 : 1) | (eventTime == nil ? 0 : Self.eventTimeFlag)
             | (id == nil ? 0 : 4) | (headers == nil ? 0 : 8) | (timeToLive == nil ? 0 : 16)
-        bytes.append(flags)
+        let ownFlags: UInt8 = (internalID == nil ? 0 : 32) | (hops > 0 ? 64 : 0)
+        bytes.append(flags | ownFlags)
         if let subject {
             bytes.appendInteger(UInt16(subject.count))
             bytes.append(contentsOf: subject)
@@ -86,6 +96,11 @@ public struct MessageBody {
             bytes.append(contentsOf: headers)
         }
         if let timeToLive { bytes.appendInteger(timeToLive) }
+        if let internalID {
+            bytes.appendInteger(UInt16(internalID.count))
+            bytes.append(contentsOf: internalID)
+        }
+        if hops > 0 { bytes.append(hops) }
         bytes.append(contentsOf: payload)
     }
 }

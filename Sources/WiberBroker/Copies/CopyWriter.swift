@@ -69,7 +69,7 @@ package final class CopyWriter {
     /// `size` is the size of the original, which is what `max_msg_size` limits.
     package func append(_ body: MessageBody, size: Int, _ slot: Int) -> Outcome {
         var body = body
-        if groups[slot].configuration.dedupWindow == 0 || body.internalID != nil { body.id = nil }
+        if groups[slot].configuration.dedupWindow == 0 { body.id = nil }
         return admit(body, size: size, at: clocks.messageTime(slot), slot)
     }
 
@@ -107,6 +107,7 @@ package final class CopyWriter {
         let sizeMax = group.configuration.stream.messageSizeMax
         guard sizeMax == 0 || size <= sizeMax else { return .refused(.tooLarge) }
         var body = copy
+        body.internalID = nil  // It names a consumer of the origin.
         let ownLifetime = group.configuration.allowsTimeToLive ? body.timeToLive : nil
         body.timeToLive = ownLifetime ?? group.configuration.timeToLiveDefault
         var conditions = PublishConditions()

@@ -9,8 +9,8 @@ package import WiberWire
 /// Only the leader that has admitted a message publishes it.
 package final class Republisher {
     private let groups: GroupTable
-    /// Publishes a message of this node, which a topic may capture.
-    package var publish: (NATSPublish) -> Void = { _ in }
+    /// Publishes a message that has been republished `hops` times, which a topic may capture.
+    package var publish: (NATSPublish, _ hops: UInt8) -> Void = { _, _ in }
 
     /// The number of times that a message is republished, which ends a loop through several topics.
     private static let hopsMax = 8
@@ -94,16 +94,15 @@ package final class Republisher {
             ("Nats-Last-Sequence", Array("\(previous)".utf8)),
         ]
         if isHeadersOnly { fields.append(("Nats-Msg-Size", Array("\(body.payload.count)".utf8))) }
-        var hops = 0
         let headers = NATSHeaders.rewritten(
             body.headers,
             dropping: { line in
-                if line.starts(with: "Nats-Stream:".utf8) { hops += 1 }
-                return line.starts(with: "Nats-Expected-".utf8)
+                line.starts(with: "Nats-Expected-".utf8)
+                    || body.hops == 0 && NATSHeaders.isDescription(line)
             },
             adding: fields
         )
-        guard hops < Self.hopsMax, target.count <= SubjectTransform.lengthMax else { return }
+        guard body.hops < Self.hopsMax, target.count <= SubjectTransform.lengthMax else { return }
         publishCount += 1
         (target + headers).withUnsafeBytes { bytes in
             var outgoing = NATSPublish(
@@ -111,7 +110,7 @@ package final class Republisher {
                 payload: isHeadersOnly ? .init(start: nil, count: 0) : body.payload
             )
             outgoing.headers = UnsafeRawBufferPointer(rebasing: bytes[target.count...])
-            publish(outgoing)
+            publish(outgoing, body.hops + 1)
         }
     }
 }

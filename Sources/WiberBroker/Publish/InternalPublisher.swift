@@ -52,9 +52,9 @@ package final class InternalPublisher {
         publisher.queue(slot, body, from: Self.connection)
     }
 
-    /// Publishes the payload of a stored message with other fields.
+    /// Publishes the payload of a stored message with other fields, and an internal `id`.
     package func publish(
-        copyOf payload: UnsafeRawBufferPointer,
+        copyOf original: MessageBody,
         subject: [UInt8],
         headers: [UInt8],
         id: [UInt8],
@@ -62,11 +62,12 @@ package final class InternalPublisher {
         completion: @escaping (Outcome) -> Void
     ) {
         (subject + headers + id).withUnsafeBytes { parts in
-            var body = MessageBody(payload: payload)
+            var body = MessageBody(payload: original.payload)
+            body.hops = original.hops
             let own = UnsafeRawBufferPointer(rebasing: parts.prefix(subject.count))
             if groups[slot].stores(own) { body.subject = own }
             body.headers = .init(rebasing: parts.dropFirst(subject.count).prefix(headers.count))
-            body.id = .init(rebasing: parts.suffix(id.count))
+            body.internalID = .init(rebasing: parts.suffix(id.count))
             publish(body, slot, completion: completion)
         }
     }

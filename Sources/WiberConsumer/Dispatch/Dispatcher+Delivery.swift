@@ -264,7 +264,7 @@ extension Dispatcher {
         _ run: inout Run,
         _ host: any DispatchHost
     ) {
-        if message.body.id != nil, host.isForAnotherConsumer(message) {
+        if message.body.internalID != nil, host.isForAnotherConsumer(message) {
             return skip(message, at: position, &run)
         }
         let open = position.map { tracker.progress.open[$0] }

@@ -148,6 +148,9 @@ public struct ConsumerConfiguration: Equatable, Sendable {
     /// It comes from the metadata keys `wiber.order` and `wiber.order.window`.
     public var reorderWindow: UInt64 = 0
 
+    /// The start of the names of the consumers that a node keeps for mirrors and sources.
+    public static let copyPrefix = "JS_COPY_"
+
     /// Creates the settings of an empty request, without defaults.
     public init() {}
 

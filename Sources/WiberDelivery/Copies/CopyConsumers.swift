@@ -15,7 +15,7 @@ final class CopyConsumers {
     private let lookups: TopicLookups
     private let consumers: ConsumerService
 
-    private static let prefix = "JS_COPY_"
+    private static let prefix = ConsumerConfiguration.copyPrefix
     /// The metadata key with the name of the copy.
     private static let copyKey: ByteString = "copied_to"
 
@@ -39,6 +39,10 @@ final class CopyConsumers {
         var settings = ConsumerConfiguration()
         settings.name = Self.name(copy: copy, key: request.key)
         if let consumer = topic[settings.name] {
+            // A client can choose the name of a copy so that its hash equals that of another.
+            guard consumer.definition.configuration.metadata[Self.copyKey] == copy else {
+                return .consumerRefused
+            }
             consumer.acknowledgeUnread(before: request.committed)
             return nil
         }

@@ -216,13 +216,14 @@ final class DeadLetterCourier: Job {
 
     private func send(_ letter: DeadLetter, _ message: Message, to target: Int) {
         let origin = groups[topic.slot]
+        let name = origin.configuration.name
         let subject = message.body.subject.map { Array($0) } ?? origin.ownSubject
         let headers = subject.withUnsafeBytes { subject in
             DeadLetterHeaders.letter(
                 letter,
                 of: message,
                 subject: subject,
-                topic: origin.configuration.name,
+                topic: name,
                 consumer: consumer.definition.configuration.name
             )
         }
@@ -230,10 +231,10 @@ final class DeadLetterCourier: Job {
         inFlight = (inFlight.count + 1, inFlight.bytes + size)
         context.scheduler.charge(bytes: size)
         context.lower.broker.internalPublisher.publish(
-            copyOf: message.body.payload,
+            copyOf: message.body,
             subject: subject,
             headers: headers,
-            id: DeadLetterID.letter(of: sequence, in: origin.id, consumer.definition),
+            id: DeadLetterID.letter(of: message, in: origin.id, named: name, consumer.definition),
             target
         ) { [self] outcome in
             inFlight = (inFlight.count - 1, inFlight.bytes - size)

@@ -187,12 +187,15 @@ final class RunnerHost: DispatchHost {
     }
 
     private func extendedHeaders(of body: MessageBody, notes: DeliveryNotes) -> [UInt8] {
-        var headers = body.headers.map { Array($0) } ?? []
+        var headers = NATSHeaders.rewritten(
+            body.headers,
+            dropping: { notes.pin != nil && $0.starts(with: "Nats-Pin-Id:".utf8) },
+            adding: []
+        )
         while headers.last == UInt8(ascii: "\n") || headers.last == UInt8(ascii: "\r") {
             headers.removeLast()
         }
-        if headers.isEmpty { headers.appendLiteral("NATS/1.0") }
-        if body.headers == nil, let id = body.id, body.internalID == nil {
+        if body.headers == nil, let id = body.id {
             headers.appendLiteral("\r\nNats-Msg-Id: ")
             // A carriage return would end the header for some clients.
             headers += id.filter { $0 != UInt8(ascii: "\r") }
@@ -218,7 +221,7 @@ final class RunnerHost: DispatchHost {
 extension MessageBody {
     /// Whether the text protocol has set a field that NATS clients expect in a header.
     fileprivate var hasFieldsWithoutHeaders: Bool {
-        headers == nil && (id != nil && internalID == nil || eventTime != nil)
+        headers == nil && (id != nil || eventTime != nil)
     }
 }
 

@@ -10,6 +10,13 @@ import WiberWire
 extension NATSFrontend {
     /// Passes a publish to the topic that captures it, or refuses it if its headers are invalid.
     func store(_ publish: NATSPublish, in group: GroupID, from client: NATSClient) {
+        if let headers = publish.headers.flatMap(NATSHeaders.withoutStatus) {
+            return headers.withUnsafeBytes { headers in
+                var plain = publish
+                plain.headers = headers
+                store(plain, in: group, from: client)
+            }
+        }
         guard let slot = groups.slotOfGroup[group] else { return }
         let reply = groups[slot].configuration.stream.sendsNoAcks ? nil : publish.reply
         client.acknowledgements.append(group, reply: reply)

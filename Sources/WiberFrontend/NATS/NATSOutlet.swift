@@ -61,8 +61,8 @@ final class NATSOutlet: MessageOutlet {
 
     func endDeliveries() { run.end(router) }
 
-    func publish(_ message: NATSPublish) {
-        store(message, router.routeOwn(message, mayBeStored: true))
+    func publish(_ message: NATSPublish, hops: UInt8) {
+        store(message, hops: hops, router.routeOwn(message, storedHops: hops))
     }
 
     /// Sends postponed messages as far as the budget allows, and returns whether that was the last.
@@ -71,20 +71,20 @@ final class NATSOutlet: MessageOutlet {
         let work = router.shard.work
         work.perform(.replies) {
             while !router.postponed.isEmpty, !work.isExhausted, !router.hub.hasPostponedOutput {
-                router.postponed.popFirst { message, target, mayBeStored in
+                router.postponed.popFirst { message, target, hops in
                     let routing = router.route(message, by: target, from: nil)
-                    if mayBeStored { store(message, routing) }
+                    if let hops { store(message, hops: hops, routing) }
                 }
             }
         }
         return router.postponed.isEmpty
     }
 
-    private func store(_ message: NATSPublish, _ routing: NATSRouter.Routing) {
+    private func store(_ message: NATSPublish, hops: UInt8, _ routing: NATSRouter.Routing) {
         guard let slot = routing.topic.flatMap({ groups.slotOfGroup[$0] }) else { return }
         var body = MessageBody(payload: message.payload)
         if groups[slot].stores(message.subject) { body.subject = message.subject }
-        body.headers = message.headers
+        (body.headers, body.hops) = (message.headers, hops)
         body.id = message.headers.flatMap { NATSHeaders.value(of: "Nats-Msg-Id", in: $0) }
         guard body.id?.count ?? 0 <= LineLimits.idLengthMax else { return }
         publisher.publishUntracked(body, slot)

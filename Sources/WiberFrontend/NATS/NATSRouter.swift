@@ -48,16 +48,18 @@ package final class NATSRouter {
     }
 
     /// Routes a message of this node, unless it is postponed.
+    ///
+    /// `storedHops` is the count of republishes if a topic may store the message, and else `nil`.
     @discardableResult
     func routeOwn(
         _ message: NATSPublish,
         by target: UnsafeRawBufferPointer? = nil,
-        mayBeStored: Bool = false
+        storedHops: UInt8? = nil
     ) -> Routing {
         guard mustPostpone(target ?? message.subject) else {
             return route(message, by: target, from: nil)
         }
-        postponed.append(message, by: target ?? message.subject, mayBeStored: mayBeStored)
+        postponed.append(message, by: target ?? message.subject, storedHops: storedHops)
         return Routing()
     }
 

@@ -14,7 +14,7 @@ final class PostponedMessages {
 
     private let shard: ShardContext
     private let memory: ClientMemory
-    private var waiting = RingBuffer<(encoded: [UInt8], deadline: Instant)>()
+    private var waiting = RingBuffer<(encoded: [UInt8], storedHops: UInt8?, deadline: Instant)>()
     /// The number of waiting messages for each subject, whose later messages must not overtake them.
     private var counts: [[UInt8]: Int] = [:]
     private var byteCount = 0
@@ -33,23 +33,23 @@ final class PostponedMessages {
     }
 
     /// Keeps a copy of a message, within an eighth of `client_memory`.
-    func append(_ message: NATSPublish, by target: UnsafeRawBufferPointer, mayBeStored: Bool) {
-        var routed = RoutedMessage(message: message, isPlain: mayBeStored, queues: [])
+    func append(_ message: NATSPublish, by target: UnsafeRawBufferPointer, storedHops: UInt8?) {
+        var routed = RoutedMessage(message: message, isPlain: true, queues: [])
         routed.target = target
         guard isEmpty || byteCount + routed.encodedLength <= memory.limit / 8 else { return drop() }
         var encoded: [UInt8] = []
         routed.encode(into: &encoded)
         shard.work.charge(bytes: encoded.count + 4 * WorkMeter.step)
-        waiting.append((encoded, shard.now + Self.waitMax))
+        waiting.append((encoded, storedHops, shard.now + Self.waitMax))
         counts[Array(target), default: 0] += 1
         charge(encoded.count + Self.overhead)
     }
 
     /// Passes the oldest message to `send`, unless it has waited too long.
     func popFirst(
-        _ send: (NATSPublish, _ target: UnsafeRawBufferPointer, _ mayBeStored: Bool) -> Void
+        _ send: (NATSPublish, _ target: UnsafeRawBufferPointer, _ storedHops: UInt8?) -> Void
     ) {
-        guard let (encoded, deadline) = waiting.popFirst() else { return }
+        guard let (encoded, storedHops, deadline) = waiting.popFirst() else { return }
         charge(-encoded.count - Self.overhead)
         shard.work.charge(steps: 4)
         encoded.withUnsafeBytes { bytes in
@@ -58,7 +58,7 @@ final class PostponedMessages {
             else { return }
             let key = Array(target)
             counts[key] = counts[key].flatMap { $0 > 1 ? $0 - 1 : nil }
-            if shard.now < deadline { send(routed.message, target, routed.isPlain) } else { drop() }
+            if shard.now < deadline { send(routed.message, target, storedHops) } else { drop() }
         }
     }
 

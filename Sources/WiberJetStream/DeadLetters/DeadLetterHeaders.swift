@@ -27,8 +27,9 @@ public enum DeadLetterHeaders {
         var lines = lines(of: message.body.headers).map { line in
             line.has("Nats-Msg-Id:") || line.has(prefix) ? originalPrefix.utf8 + line : line
         }
+        if message.body.internalID == nil { lines.removeAll { $0.has(countName) } }
         // The text protocol sets an ID and an event time without headers.
-        if message.body.headers == nil, message.body.internalID == nil, let id = message.body.id {
+        if message.body.headers == nil, let id = message.body.id {
             lines.append("\(originalPrefix)Nats-Msg-Id: ".utf8 + id.filter { $0 >= 0x20 })
         }
         if let time = message.body.eventTime, !lines.contains(where: { $0.has(eventTimeName) }) {
@@ -47,15 +48,6 @@ public enum DeadLetterHeaders {
         add("Subject", subject)
         add("Time", message.time.apiText.utf8)
         return block(lines)
-    }
-
-    /// Returns whether a message is a dead letter of this consumer.
-    public static func isLetter(_ body: MessageBody, topic: ByteString, consumer: ByteString) -> Bool {
-        guard let headers = body.headers else { return false }
-        return NATSHeaders.value(of: "Wiber-Dead-Topic", in: headers)?.elementsEqual(topic.utf8)
-            == true
-            && NATSHeaders.value(of: "Wiber-Dead-Consumer", in: headers)?
-                .elementsEqual(consumer.utf8) == true
     }
 
     /// Returns the header block with which a dead letter goes back to its topic.

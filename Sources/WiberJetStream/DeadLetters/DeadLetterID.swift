@@ -1,30 +1,62 @@
 public import WiberBase
 public import WiberConsumer
 
-/// The message IDs that let a topic recognize a repeated copy of a dead or redriven message.
+/// The internal IDs that identify dead and redriven messages, and their repeated copies.
 ///
-/// They are stored beside the headers, so a client that forwards a message does not pass them on.
+/// They are stored beside the headers, so a client can neither set them nor pass them on.
+///
+///     dead.<topic>.<consumer>.<group>.<created>.<consumer's number>.<sequence>
+///     redrive.<topic>.<consumer>.<letter's group>.<letter's sequence>.<letter's time>
+///
+/// If the message was itself a dead letter, that letter's ID follows after a space. It can
+/// therefore still be redriven after it has come back. Names contain no dots or spaces.
 public enum DeadLetterID {
+    private static let separator = UInt8(ascii: " ")
+    /// The length beyond which the IDs of earlier letters are left out, in bytes.
+    private static let earlierLengthMax = 4_096
+    private static let redriveStart = "redrive."
+
     /// Returns the ID for the copy of a dead message.
     ///
     /// A consumer's number may be reused after its deletion, but not with its time of creation.
     public static func letter(
-        of sequence: Sequence,
+        of message: Message,
         in group: GroupID,
+        named topic: ByteString,
         _ consumer: ConsumerDefinition
     ) -> [UInt8] {
-        let origin = "\(group.rawValue).\(consumer.created.rawValue).\(consumer.id).\(sequence)"
-        return Array("\(MessageBody.internalIDPrefix)dead.\(origin)".utf8)
+        let origin = "\(group.rawValue).\(consumer.created.rawValue).\(consumer.id)"
+        let own = "\(letterStart(topic, consumer.configuration.name))\(origin).\(message.sequence)"
+        guard let earlier = letterID(of: message.body), earlier.count <= earlierLengthMax else {
+            return Array(own.utf8)
+        }
+        return Array(own.utf8) + [separator] + earlier
     }
 
-    /// Returns the ID with which the letter at `sequence` of `group` goes back to a consumer.
+    /// Returns the ID with which a letter of the topic `group` goes back to a consumer.
+    ///
+    /// After a restore, another letter may have the same group and sequence, but not the same time.
     public static func redrive(
-        of sequence: Sequence,
+        of letter: Message,
         in group: GroupID,
         topic: ByteString,
         consumer: ByteString
     ) -> [UInt8] {
-        Array("\(redrivePrefix(topic))\(consumer).\(group.rawValue).\(sequence)".utf8)
+        let origin = "\(group.rawValue).\(letter.sequence).\(letter.time.rawValue)"
+        let own = Array("\(redriveStart)\(topic).\(consumer).\(origin)".utf8)
+        guard let earlier = letterID(of: letter.body)?.drop(while: { $0 != separator }) else {
+            return own
+        }
+        return own + earlier.prefix(1 + earlierLengthMax)
+    }
+
+    /// Returns whether a message is a dead letter of this consumer.
+    public static func isLetter(
+        _ body: MessageBody,
+        topic: ByteString,
+        consumer: ByteString
+    ) -> Bool {
+        letterID(of: body)?.starts(with: letterStart(topic, consumer).utf8) == true
     }
 
     /// Returns whether a message of `topic` was sent back to a consumer other than this one.
@@ -34,12 +66,18 @@ public enum DeadLetterID {
         forOtherThan consumer: ByteString
     ) -> Bool {
         guard let id = body.internalID else { return false }
-        let prefix = redrivePrefix(topic)
-        return id.starts(with: prefix.utf8) && !id.starts(with: "\(prefix)\(consumer).".utf8)
+        let start = "\(redriveStart)\(topic)."
+        return id.starts(with: start.utf8) && !id.starts(with: "\(start)\(consumer).".utf8)
     }
 
-    /// Names contain no dots.
-    private static func redrivePrefix(_ topic: ByteString) -> String {
-        "\(MessageBody.internalIDPrefix)redrive.\(topic)."
+    private static func letterStart(_ topic: ByteString, _ consumer: ByteString) -> String {
+        "dead.\(topic).\(consumer)."
+    }
+
+    /// The ID that a message has as a dead letter, or `nil` if it is none.
+    private static func letterID(of body: MessageBody) -> Slice<UnsafeRawBufferPointer>? {
+        guard let id = body.internalID else { return nil }
+        guard id.starts(with: redriveStart.utf8) else { return id[...] }
+        return id.firstIndex(of: separator).map { id[($0 + 1)...] }
     }
 }

@@ -62,21 +62,24 @@ public enum DirectGetStatus: Error, Equatable, Sendable {
 extension Message {
     /// Appends the header block with which a direct get returns this message.
     ///
-    /// The block has the stored headers, followed by those that describe the message.
+    /// The block has the stored headers, followed by those that describe the message. A
+    /// publisher's own headers of those names are left out.
     public func appendDirectHeaders(
         stream: ByteString,
         subject: UnsafeRawBufferPointer,
         position: DirectGetStatus.BatchPosition?,
         to block: inout [UInt8]
     ) {
-        var stored = body.headers?[...] ?? UnsafeRawBufferPointer(start: nil, count: 0)[...]
-        while stored.last == UInt8(ascii: "\n") || stored.last == UInt8(ascii: "\r") {
-            stored.removeLast()
-        }
-        // A stored status would make the client take the message for an error.
-        let firstLineEnd = stored.firstIndex(of: UInt8(ascii: "\r")) ?? stored.endIndex
         block.appendLiteral("NATS/1.0")
-        block += UnsafeRawBufferPointer(rebasing: stored[firstLineEnd...])
+        if let headers = body.headers {
+            let stored = NATSHeaders.rewritten(
+                headers,
+                dropping: { body.hops == 0 && NATSHeaders.isDescription($0) },
+                adding: []
+            )
+            // Without the version line and the two final line ends.
+            block += stored.drop { $0 != UInt8(ascii: "\r") }.dropLast(4)
+        }
         block.appendLiteral("\r\nNats-Stream: ")
         block += stream.utf8
         block.appendLiteral("\r\nNats-Subject: ")

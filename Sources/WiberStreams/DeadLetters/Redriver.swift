@@ -110,11 +110,7 @@ final class Redriver {
             }
             page.used.bytes += message.length
             guard groups.withTopic(slot, { $0.isLive(message.sequence) }),
-                DeadLetterHeaders.isLetter(
-                    message.body,
-                    topic: query.topic,
-                    consumer: query.consumer
-                )
+                DeadLetterID.isLetter(message.body, topic: query.topic, consumer: query.consumer)
             else { return true }
             let subject = message.body.subject.map { Array($0) } ?? ownSubject
             guard subject.withUnsafeBytes(query.selects) else { return true }
@@ -138,11 +134,11 @@ final class Redriver {
         page.used.letters += 1
         page.unfinished += 1
         publisher.publish(
-            copyOf: letter.body.payload,
+            copyOf: letter.body,
             subject: subject,
             headers: DeadLetterHeaders.redriven(letter.body),
             id: DeadLetterID.redrive(
-                of: sequence,
+                of: letter,
                 in: page.group,
                 topic: query.topic,
                 consumer: query.consumer

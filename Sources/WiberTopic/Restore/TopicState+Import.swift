@@ -150,7 +150,7 @@ extension ArraySlice<ImportedMessage> {
     /// Whether a body has an ID and a TTL, or `nil` if it is malformed.
     private static func fields(of body: ArraySlice<UInt8>) -> (id: Bool, timeToLive: Bool)? {
         body.withUnsafeBytes { bytes in
-            (try? MessageBody.decode(bytes)).map { ($0.id != nil, $0.timeToLive != nil) }
+            (try? MessageBody.decode(bytes)).map { ($0.hasID, $0.timeToLive != nil) }
         }
     }
 }

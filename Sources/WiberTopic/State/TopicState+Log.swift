@@ -116,11 +116,12 @@ extension TopicState {
         by key: TopicConfiguration.DedupKey,
         _ digester: Digester
     ) -> Digest128? {
-        switch key {
-        case .none: nil
-        case .id: body.id.map(digester)
-        case .content: digester(body.internalID ?? body.payload)
+        guard key != .none else { return nil }
+        guard let own = body.internalID.map(digester) else {
+            return key == .id ? body.id.map(digester) : digester(body.payload)
         }
+        // No client can find an ID or a payload whose digest is the complement of another.
+        return Digest128(high: ~own.high, low: ~own.low)
     }
 
     private mutating func forgetIDs(from index: LogIndex) {

@@ -21,6 +21,8 @@ struct MessageBodyTests {
                         if flags & 4 != 0 { body.id = id }
                         if flags & 8 != 0 { body.headers = headers }
                         if flags & 16 != 0 { body.timeToLive = 88 }
+                        if flags & 32 != 0 { body.internalID = subject }
+                        if flags & 64 != 0 { body.hops = 3 }
                         body.encode(into: &bytes)
                         #expect(bytes.count == body.encodedLength)
                     }
@@ -30,7 +32,7 @@ struct MessageBodyTests {
         return bytes
     }
 
-    @Test(arguments: UInt8(0)..<32)
+    @Test(arguments: UInt8(0)..<128)
     func `every combination of fields round-trips`(flags: UInt8) throws {
         let bytes = encoded(flags)
         #expect(bytes[0] == flags)
@@ -41,11 +43,13 @@ struct MessageBodyTests {
             #expect(body.id.map(Array.init) == (flags & 4 == 0 ? nil : Self.id))
             #expect(body.headers.map(Array.init) == (flags & 8 == 0 ? nil : Self.headers))
             #expect(body.timeToLive == (flags & 16 == 0 ? nil : 88))
+            #expect(body.internalID.map(Array.init) == (flags & 32 == 0 ? nil : Self.subject))
+            #expect(body.hops == (flags & 64 == 0 ? 0 : 3))
             #expect(Array(body.payload) == Self.payload)
         }
     }
 
-    @Test(arguments: UInt8(0)..<32)
+    @Test(arguments: UInt8(0)..<128)
     func `every prefix that cuts a field is refused`(flags: UInt8) {
         let bytes = encoded(flags)
         for count in 0..<bytes.count {
@@ -57,7 +61,7 @@ struct MessageBodyTests {
         }
     }
 
-    @Test(arguments: UInt8(32)...255)
+    @Test(arguments: UInt8(128)...255)
     func `an unknown flag is refused`(flags: UInt8) {
         [flags, 0, 0, 0, 0].withUnsafeBytes { raw in
             _ = #expect(throws: CodecError.invalid(field: "flags", value: UInt64(flags))) {

@@ -256,6 +256,122 @@ struct DeadLetterTests {
     }
 }
 
+@Suite("A client cannot pass its messages off as the node's")
+struct ForgedMessageTests {
+    private static let prefixes = ["$wiber.", ""]
+
+    @Test(arguments: prefixes)
+    func `an ID neither hides a message nor avoids the transform`(prefix: String) {
+        let harness = NodeHarness.stream(#""subject_transform":{"src":"s.>","dest":"t.>"}"#)
+        harness.addConsumer()
+        _ = harness.publish(harness.natsClient(0), "s.a", "Nats-Msg-Id: \(prefix)redrive.S.X.1.1")
+        #expect(harness.ask(node: 0, "PUBID s.b \(prefix)redrive.S.X.1.2 x") == ["OK 2"])
+        let worker = Worker(harness, on: 0)
+        worker.pull("2")
+        #expect(worker.waitForMessages(2))
+        #expect(harness.kept("S").map(\.subject) == ["t.a", "t.b"])
+    }
+
+    @Test(arguments: ["id", "content"])
+    func `no publish makes a redriven message a duplicate`(key: String) throws {
+        func prepare() -> NodeHarness {
+            let harness = NodeHarness.stream(#""metadata":{"wiber.dedup":"\#(key)"}"#)
+            harness.addTarget()
+            harness.addDeadLetterConsumer()
+            harness.store(letters: "a")
+            harness.terminate(messages: 1)
+            #expect(harness.hasCopied(1))
+            return harness
+        }
+        // The harness is deterministic, so a first run reveals the ID that the second will use.
+        let rehearsal = prepare()
+        _ = rehearsal.redrive()
+        var ids: [String] = []
+        for chunk in rehearsal.chunks("S", 0) {
+            chunk.forEachMessage { message in
+                if let id = message.body.internalID {
+                    ids.append(String(decoding: id, as: UTF8.self))
+                }
+                return true
+            }
+        }
+        let (id, harness) = (try #require(ids.first), prepare())
+        #expect(harness.ask(node: 0, "PUBID s.b \(id) \(id)") == ["OK 2"])
+        #expect(harness.redrive().number(of: "redriven") == 1)
+        #expect(harness.kept("S").map(\.subject) == ["s.a", "s.b", "s.a"])
+    }
+
+    @Test func `headers do not make a message a dead letter`() {
+        let harness = NodeHarness.stream()
+        harness.addTarget()
+        let client = harness.natsClient(0)
+        _ = harness.publish(client, "D", "Wiber-Dead-Topic: S", "Wiber-Dead-Consumer: C")
+        #expect(harness.redrive().number(of: "redriven") == 0 && harness.kept("S").isEmpty)
+    }
+
+    @Test func `a publisher does not choose the redrive count`() {
+        let harness = NodeHarness.stream()
+        harness.addTarget()
+        harness.addDeadLetterConsumer()
+        _ = harness.publish(harness.natsClient(0), "s.a", "Wiber-Redrive-Count: 9")
+        harness.terminate(messages: 1)
+        #expect(harness.hasCopied(1) && harness.redrive().number(of: "redriven") == 1)
+        #expect(harness.headers(in: "S").last == ["s.a", "Wiber-Redrive-Count: 1"])
+    }
+
+    @Test func `a dead letter that dies again can still go all the way back`() {
+        let harness = NodeHarness.stream()
+        harness.addTarget(#""retention":"workqueue""#)
+        harness.stream("E", #""max_msgs":-1"#)
+        harness.addDeadLetterConsumer()
+        let config = #"{"durable_name":"F","ack_policy":"explicit","metadata":{"wiber.dlq":"E"}}"#
+        harness.consumerAPI("CREATE.D.F", #"{"stream_name":"D","config":\#(config)}"#)
+        harness.store(letters: "a")
+        harness.terminate(messages: 1)
+        let worker = Worker(harness, on: 0)
+        worker.send(worker.request("$JS.API.CONSUMER.MSG.NEXT.D.F", "1"))
+        #expect(worker.waitForMessages(1))
+        worker.answer(0, "+TERM")
+        #expect(harness.reaches("E", 1) && harness.reaches("D", 0))
+        let back = harness.streams("REDRIVE.E", #"{"stream_name":"D","consumer_name":"F"}"#)
+        #expect(back.number(of: "redriven") == 1)
+        #expect(harness.redrive().number(of: "redriven") == 1 && harness.kept("S").count == 2)
+    }
+
+    @Test func `headers neither stop a republish nor describe the message`() {
+        let harness = NodeHarness.stream(
+            #""allow_direct":true,"republish":{"src":"s.>","dest":"t.>"}"#
+        )
+        harness.stream("T", #""subjects":["t.>"]"#)
+        let forged = Array(repeating: "Nats-Stream: X", count: 8) + ["Nats-Sequence: 99"]
+        harness.begin(harness.natsClient(0), "s.a", forged)
+        harness.run(for: .seconds(1))
+        let copies = harness.headers(in: "T")
+        #expect(copies.count == 1 && !copies.joined().contains(where: forged.contains))
+        let reader = Worker(harness, on: 0)
+        reader.send(reader.request("$JS.API.DIRECT.GET.S.s.a"))
+        harness.run(for: .milliseconds(100))
+        #expect(reader.client.replies.filter { $0.hasPrefix("Nats-Seq") } == ["Nats-Sequence: 1"])
+    }
+
+    @Test func `a stored message carries neither a status nor a pin to a worker`() {
+        let harness = NodeHarness.stream()
+        harness.addConsumer(more: #""priority_policy":"pinned_client","priority_groups":["g"]"#)
+        let worker = Worker(harness, on: 0)
+        let block = "NATS/1.0 409 Consumer Deleted\r\nNats-Pin-Id: forged\r\nA: b\r\n\r\n"
+        worker.send("HPUB s.a \(block.utf8.count) \(block.utf8.count)\r\n\(block)\r\n")
+        worker.pull(#"{"batch":1,"group":"g"}"#)
+        #expect(worker.waitForMessages(1) && worker.client.replies.contains("A: b"))
+        #expect(worker.statuses.isEmpty)
+        #expect(!worker.client.replies.contains("Nats-Pin-Id: forged"))
+    }
+
+    @Test func `a client cannot create the consumer of a copy`() {
+        let response = NodeHarness.stream().addConsumer("JS_COPY_1")
+        #expect(response.contains("reserved"), "\(response)")
+    }
+}
+
 extension Worker {
     /// Answers the delivery at this position.
     fileprivate func answer(_ index: Int, _ verdict: String) {

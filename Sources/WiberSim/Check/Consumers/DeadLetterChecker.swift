@@ -64,7 +64,7 @@ final class DeadLetterChecker {
                     "was copied before its death was committed"
                 } else if text != world.history.topics[origin.topic]?.texts[origin.sequence] {
                     "has a copy with another payload"
-                } else if !ids.insert(letter.body.id.map(Array.init) ?? []).inserted {
+                } else if !ids.insert(letter.body.internalID.map(Array.init) ?? []).inserted {
                     "was copied twice"
                 } else {
                     nil

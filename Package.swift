@@ -173,10 +173,10 @@ let package = Package(
         pure(
             "WiberStreams",
             [
-                "WiberAuth", "WiberBase", "WiberBroker", "WiberCluster", "WiberConsumer",
-                "WiberDelivery", "WiberJetStream", "WiberMeta", "WiberRaft", "WiberReplica",
-                "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic", "WiberTransport",
-                "WiberWire",
+                "WiberAuth", "WiberBackup", "WiberBase", "WiberBroker", "WiberCluster",
+                "WiberConsumer", "WiberDelivery", "WiberJetStream", "WiberMeta", "WiberRaft",
+                "WiberReplica", "WiberShard", "WiberStorage", "WiberSubject", "WiberTopic",
+                "WiberTransport", "WiberWire",
             ]
         ),
         pure(

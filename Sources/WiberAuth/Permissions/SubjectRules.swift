@@ -59,4 +59,12 @@ public struct SubjectRules: Equatable, Sendable {
         self.allow = allow
         self.deny = deny
     }
+
+    /// Whether the rules permit some of the subjects that match `pattern`.
+    public func permitsPart(of pattern: [UInt8]) -> Bool {
+        let parts = allow?.compactMap { Subject.intersection($0.subject, pattern) } ?? [pattern]
+        return parts.contains { part in
+            !deny.contains { $0.queue == nil && part.withUnsafeBytes($0.covers) }
+        }
+    }
 }

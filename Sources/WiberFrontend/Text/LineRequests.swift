@@ -335,7 +335,7 @@ final class LineRequests {
             try access.checkPublish(to: name)
             guard !publish.topicIsSubject else { return }
             guard let slot = slot(named: publish.topic) else {
-                return try access.checkPublish(to: "$JS.API.STREAM.CREATE.\(name)")
+                return try access.checkCreation(of: name)
             }
             if !groups[slot].configuration.subjects.contains(name) {
                 try access.checkWrite(to: name)

@@ -2,6 +2,7 @@ import Foundation
 import Hummingbird
 import Synchronization
 import WiberAdminClient
+import WiberAuth
 import WiberBase
 import WiberConsumer
 import WiberFrontend
@@ -34,6 +35,7 @@ struct ConsumerRoutes: Sendable {
         route(router, .get, "/api/consumers") { request, _ in
             let listing = try Self.listing(request)
             let search = String(request.uri.queryParameters["search"] ?? "")
+            let permissions = Caller.current.user?.permissions ?? Permissions()
             let topics = try await host.inspect { $0.consumerCounts() }
                 .filter { permissions.mayPublish(to: "$JS.API.CONSUMER.LIST.\($0.topic)") }
                 .filter { search.isEmpty || $0.topic.utf8.firstRange(of: search.utf8) != nil }

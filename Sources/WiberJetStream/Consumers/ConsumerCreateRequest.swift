@@ -91,7 +91,8 @@ public struct ConsumerCreateRequest: Equatable, Sendable {
         }
         let prefix = ConsumerConfiguration.copyPrefix
         guard !name.starts(with: prefix) else {
-            let text = "consumer names that start with \(prefix) are reserved for mirrors and sources"
+            let text =
+                "consumer names that start with \(prefix) are reserved for mirrors and sources"
             throw APIError(400, 10_003, text)
         }
         if fields.durableName.isEmpty {

@@ -1,4 +1,5 @@
 import WiberAuth
+import WiberBackup
 import WiberBase
 import WiberConsumer
 import WiberJetStream
@@ -22,11 +23,7 @@ extension TopicAccess {
         case .consumerCreate, .consumerDurableCreate:
             guard let consumer = ConsumerCreateRequest.uncheckedSettings(payload) else { return }
             try checkRead(of: topic, filters: consumer.filters)
-            if let target = consumer.deadLetterTopic { try checkWrite(to: target) }
-            let target = consumer.push.subject
-            if consumer.isPush, !Array(target.utf8).withUnsafeBytes(permissions.mayDirectReplies) {
-                throw Forbidden(publishTo: target)
-            }
+            try checkTargets(of: consumer, in: topic)
         case .messageGet:
             guard let get = try? MessageGetRequest.decode(payload) else { return }
             let last = get.startTime == nil ? get.lastSubject : ""
@@ -47,21 +44,29 @@ extension TopicAccess {
         }
     }
 
-    /// Checks an admin command, in which a change needs the permission for its JetStream subject.
+    /// Checks an admin command, which needs the permission for its JetStream subject.
     func check(_ command: AdminCommand) throws(Forbidden) {
         func require(_ endpoint: Endpoint, _ topic: some UTF8Text) throws(Forbidden) {
             try checkPublish(to: "$JS.API.\(endpoint.row.prefix).\(topic)")
+        }
+        func checkUpdate(_ name: String, subjects: [ByteString]?) throws(Forbidden) {
+            try require(.streamUpdate, name)
+            let old = configuration(of: ByteString(name))
+            try checkSettings(
+                of: ByteString(name),
+                subjects: subjects ?? old?.subjects ?? [],
+                copying: old?.stream.copying ?? .init(),
+                isNew: false
+            )
         }
         switch command {
         case .createTopic(let topic):
             try require(topic.isRestoring ? .streamRestore : .streamCreate, topic.name)
             let (subjects, copying) = (topic.subjects, topic.stream.copying)
             try checkSettings(of: topic.name, subjects: subjects, copying: copying, isNew: true)
-        case .updateTopic(let name, let changes):
-            try require(.streamUpdate, name)
-            guard let subjects = changes.subjects else { return }
-            try checkSettings(of: name, subjects: subjects, copying: .init(), isNew: false)
-        case .moveTopic(let name, _), .setReplicas(let name, _): try require(.streamUpdate, name)
+        case .updateTopic(let name, let changes): try checkUpdate(name, subjects: changes.subjects)
+        case .moveTopic(let name, _), .setReplicas(let name, _):
+            try checkUpdate(name, subjects: nil)
         case .deleteTopic(let name): try require(.streamDelete, name)
         case .transfer(let name, _): try require(.streamStepDown, name)
         case .purge(let name, _), .keep(let name, _), .purgeSubject(let name, _, _, _):
@@ -85,12 +90,33 @@ extension TopicAccess {
         }
     }
 
+    /// Checks the places to which a consumer makes the node send messages.
+    private func checkTargets(
+        of consumer: ConsumerConfiguration,
+        in topic: ByteString
+    ) throws(Forbidden) {
+        if let target = consumer.deadLetterTopic { try checkWrite(to: target, lettersOf: topic) }
+        let target = consumer.push.subject
+        if consumer.isPush, !target.utf8.withUnsafeBytes(permissions.mayDirectReplies) {
+            throw Forbidden(publishTo: target)
+        }
+    }
+
+    /// The consumers in a block of a backup; none if it is invalid, which its performer rejects.
+    private static func consumers(in bytes: [UInt8]) -> [ConsumerConfiguration] {
+        guard let block = try? ConsumerBlock(Block.decode(bytes[...])) else { return [] }
+        return block.records.withUnsafeBytes { records in
+            (try? CheckpointPiece(records, nextSequence: block.nextSequence))?.configurations ?? []
+        }
+    }
+
     private func check(_ subject: String, _ payload: [UInt8]) throws(Forbidden) {
         let request = StoredRequest(subject: Array(subject.utf8), reply: nil, payload: payload)
         try request.withMessage { message in
             Result { () throws(Forbidden) in
                 guard let parsed = JetStreamSubject(message.subject) else { return }
-                if parsed.endpoint.isAdministrative {
+                // The list of topics is monitoring, which the role alone grants.
+                if parsed.endpoint != .streamList {
                     try checkPublish(to: ByteString(bytes: parsed.canonical))
                 }
                 try check(message, parsed)

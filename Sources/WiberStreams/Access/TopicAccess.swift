@@ -115,20 +115,27 @@ package struct TopicAccess {
     /// Whether the text protocol shows a topic's settings and size to the user.
     package func maySee(_ topic: TopicConfiguration) -> Bool {
         if permissions.mayPublish(to: "$JS.API.STREAM.INFO.\(topic.name)") { return true }
-        let rules = (permissions.publish.allow ?? []) + (permissions.subscribe.allow ?? [])
         return (try? checkSubscription(to: topic.name)) != nil
             || topic.subjects.contains { subject in
-                rules.contains { Subject.overlaps($0.subject, Array(subject.utf8)) }
+                permissions.publish.permitsPart(of: subject.utf8)
+                    || permissions.subscribe.permitsPart(of: subject.utf8)
             }
     }
 
     /// Patterns that match every subject that a topic's messages can have.
-    private func storedSubjects(of topic: ByteString, withNames: Bool) -> [[UInt8]] {
+    ///
+    /// Without `withPast`, those that the topic has only inherited are left out.
+    private func storedSubjects(
+        of topic: ByteString,
+        withNames: Bool,
+        withPast: Bool = true
+    ) -> [[UInt8]] {
         guard let first = slot(topic) else { return [Array(">".utf8)] }
         var patterns: [ByteString] = []
         var (waiting, seen) = ([first], Set([first]))
         while let next = waiting.popLast() {
-            let settings = groups[next].configuration
+            var settings = groups[next].configuration
+            if next == first, !withPast { settings.stream.inheritedSubjects = [] }
             patterns += settings.localSubjects + (withNames ? settings.nameSubjects : [])
             for origin in settings.stream.copying.origins {
                 // Only an older topic is certain to be the one from which all copies came.
@@ -152,12 +159,36 @@ package struct TopicAccess {
     }
 
     /// Refuses to put messages into a topic by name, unless all its subjects are permitted.
-    package func checkWrite(to topic: ByteString) throws(Forbidden) {
-        let subjects = slot(topic).map { groups[$0].configuration.subjects } ?? []
-        for subject in subjects.isEmpty ? [topic] : subjects
-        where !permissions.mayPublish(toAll: Array(subject.utf8)) {
-            throw Forbidden(publishTo: subject)
+    ///
+    /// Dead letters keep the subjects of their `source` topic, so they could pose as the messages
+    /// that the topic copies or transforms. If it captures no subject, no rule grants the topic as a
+    /// whole, so everything that it has or would get must be permitted.
+    package func checkWrite(
+        to topic: ByteString,
+        lettersOf source: ByteString? = nil
+    ) throws(Forbidden) {
+        if permissions.mayPublish(toAll: Array(">".utf8)) { return }
+        guard var patterns = configuration(of: topic)?.subjects.map(\.utf8) else {
+            throw Forbidden(
+                "topic \(topic.text.prefix(256)) does not exist, so this user's permissions for its"
+                    + " subjects cannot be checked. Create the topic first."
+            )
         }
+        if patterns.isEmpty {
+            patterns = storedSubjects(of: topic, withNames: false) + [topic.utf8]
+            if let source { patterns += storedSubjects(of: source, withNames: false) }
+        } else if source != nil {
+            patterns = storedSubjects(of: topic, withNames: false, withPast: false)
+        }
+        if let pattern = patterns.first(where: { !permissions.mayPublish(toAll: $0) }) {
+            throw Forbidden(publishTo: ByteString(bytes: pattern))
+        }
+    }
+
+    /// Refuses the topic that a first publish would create, which captures only its name.
+    package func checkCreation(of topic: ByteString) throws(Forbidden) {
+        try checkPublish(to: "$JS.API.STREAM.CREATE.\(topic)")
+        try checkSettings(of: topic, subjects: [], copying: .init(), isNew: true)
     }
 
     /// Refuses topic settings that would capture, copy or rename denied messages.
@@ -183,6 +214,10 @@ package struct TopicAccess {
         {
             throw Forbidden(publishTo: target)
         }
+    }
+
+    func configuration(of topic: ByteString) -> TopicConfiguration? {
+        slot(topic).map { groups[$0].configuration }
     }
 
     private func slot(_ topic: ByteString) -> Int? { groups.slotOfName[Array(topic.utf8)] }
